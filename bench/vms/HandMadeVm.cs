@@ -103,9 +103,8 @@ internal sealed class HandMadeVm : IAsyncDisposable
             string uri = $"tcp:{host}:{MemoryPort}";
             await b.RunAsync("migrate-incoming", new() { ["uri"] = uri });
 
-            // Without KVM, QEMU can miss writes to memory that it has sent already, and the guest would sometimes crash.
-            await a.RunAsync("migrate-set-parameters", new() { ["max-bandwidth"] = long.MaxValue });
-            await a.RunAsync("stop");
+            // As Kcore does for QEMU 7 without KVM, which would miss writes after a second pass over the memory.
+            await a.RunAsync("migrate-set-parameters", new() { ["downtime-limit"] = 0 });
             await a.RunAsync("migrate", new() { ["uri"] = uri });
             await a.SeesAsync("MIGRATION", "pre-switchover");
 

@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Running;
 using Microsoft.Win32.SafeHandles;
@@ -47,7 +46,7 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, TimeProvider ti
     {
         JsonElement[] nodes = await NodesAsync(token);
         ImmutableArray<SourceDisk> present = [.. _disks.Where(d => d.IsBoot || Has(nodes, d.Node))];
-        bool isExact = CapabilityProbe.VersionIn((await guest.ReportAsync(token)).Version) >= _isExact;
+        bool isExact = guest.Version >= _isExact;
         foreach (SourceDisk disk in present)
         {
             await AddFilterAsync(disk, FileNodeIn(nodes, disk), isExact, token);

@@ -56,7 +56,7 @@ internal abstract record QmpMessage
         if (message.TryGetProperty("QMP", out JsonElement greeting))
         {
             JsonElement version = greeting.GetProperty("version").GetProperty("qemu");
-            return new Greeting(version.GetProperty("major").GetInt32(), version.GetProperty("minor").GetInt32(), version.GetProperty("micro").GetInt32());
+            return new Greeting(version.GetProperty("major").GetUInt16(), version.GetProperty("minor").GetUInt16(), version.GetProperty("micro").GetUInt16());
         }
 
         return null;

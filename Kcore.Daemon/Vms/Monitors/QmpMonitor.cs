@@ -14,7 +14,6 @@ internal sealed class QmpMonitor : IVmMonitor
     private readonly Stream _stream;
     private readonly QmpReader _reader;
     private readonly TimeProvider _time;
-    private readonly string _version;
     private readonly SemaphoreSlim _writing = new(1);
     private readonly CancellationTokenSource _closing = new();
 
@@ -27,11 +26,14 @@ internal sealed class QmpMonitor : IVmMonitor
     {
         News = new Published<QmpMessage>(greeting);
         (_stream, _reader, _time) = (stream, reader, time);
-        _version = $"QEMU {greeting.Major}.{greeting.Minor}.{greeting.Micro}";
+        Version = new Version(greeting.Major, greeting.Minor, greeting.Micro);
         Ended = ReadAllAsync();
     }
 
     public Task<GuestEnd> Ended { get; }
+
+    /// <summary>The version of the running QEMU, which may be older than the installed one.</summary>
+    public Version Version { get; }
 
     /// <summary>The last event. Events only tell when to ask QEMU for a state again, because an event may come before anybody waits for it.</summary>
     private Published<QmpMessage> News { get; }
@@ -69,7 +71,7 @@ internal sealed class QmpMonitor : IVmMonitor
         string status = answer.ValueKind == JsonValueKind.Object && answer.TryGetProperty("status", out JsonElement text) ? text.ToString() : "";
         bool isFull = status == "io-error" && IsDiskFull(await ExecuteAsync("query-block", null, token));
         (GuestState state, string? detail) = StateOf(status, isFull);
-        return new GuestReport(state, detail, _version);
+        return new GuestReport(state, detail, $"QEMU {Version}");
     }
 
     public async Task<string?> MachineAsync(CancellationToken token)

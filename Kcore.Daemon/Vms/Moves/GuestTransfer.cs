@@ -103,10 +103,7 @@ internal sealed class GuestTransfer(QmpMonitor guest, VmRecord vm, VmMove move, 
             token);
     }
 
-    /// <summary>
-    /// Sends the memory. QEMU pauses the guest for the last part, and the disks of both nodes are equal then. Without KVM, the guest is paused all the time: QEMU can miss a write
-    /// of the running guest to memory that it has sent already, and the guest would crash on the other node.
-    /// </summary>
+    /// <summary>Sends the memory. QEMU pauses the guest for the last part, and the disks of both nodes are equal then.</summary>
     /// <exception cref="IOException">The transfer has failed. The guest may be paused (<see cref="UndoAsync"/>).</exception>
     public async Task SendMemoryAsync(Action<TransferProgress> report, CancellationToken token)
     {
@@ -115,35 +112,21 @@ internal sealed class GuestTransfer(QmpMonitor guest, VmRecord vm, VmMove move, 
 
         // Slow the guest down if it changes its memory faster than the network can send it.
         await guest.ExecuteAsync("migrate-set-capabilities", Capabilities("events", "pause-before-switchover", "auto-converge"), token);
-        bool isPaused = vm.Hypervisor == HypervisorKind.QemuTcg;
-        if (isPaused)
-        {
-            // QEMU would send 128 MiB/s at most, to leave some of the network to others.
-            await guest.ExecuteAsync("migrate-set-parameters", new JsonObject { ["max-bandwidth"] = long.MaxValue }, token);
-            await guest.ExecuteAsync("stop", null, token);
-        }
-
-        using var progress = new TimeLimit(isPaused ? PausePatience : Timeout.InfiniteTimeSpan, time, token);
-        await guest.ExecuteAsync("migrate", new JsonObject { ["uri"] = "unix:" + files.SocketOf(GuestLine.Memory) }, progress.Token);
-        long last = 0;
+        await MemoryPasses.LimitAsync(guest, vm.Hypervisor, token);
+        await guest.ExecuteAsync("migrate", new JsonObject { ["uri"] = "unix:" + files.SocketOf(GuestLine.Memory) }, token);
         await guest.UntilAsync(
             "query-migrate",
             migration =>
             {
                 if (migration.TryGetProperty("ram", out JsonElement memory))
                 {
-                    long total = memory.GetProperty("total").GetInt64(), remaining = memory.GetProperty("remaining").GetInt64();
-                    report(new TransferProgress("memory", total - remaining, total));
-                    if (remaining != last)
-                    {
-                        last = remaining;
-                        progress.Restart();
-                    }
+                    long total = memory.GetProperty("total").GetInt64();
+                    report(new TransferProgress("memory", total - memory.GetProperty("remaining").GetInt64(), total));
                 }
 
                 return HasReached(migration, "pre-switchover");
             },
-            progress.Token);
+            token);
         using var limit = new TimeLimit(PausePatience, time, token);
         foreach ((_, string copy) in _disks)
         {

@@ -46,6 +46,18 @@ internal static class BootSector
         0x10, 0x00, 0x40, 0x00, 0x00, 0x00, 0x00, 0x10, 0x40, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
     ]);
 
+    /// <summary>Increments a number in each of the 16 pages from 0x20000, without end.</summary>
+    public static byte[] ChangesMemory { get; } = Make(
+    [
+        0xfa,                   //       cli
+        0xb8, 0x00, 0x20,       //       mov  ax, 0x2000
+        0x8e, 0xd8,             //       mov  ds, ax
+        0x31, 0xdb,             //       xor  bx, bx
+        0x66, 0xff, 0x07,       // next: inc  dword [bx]
+        0x81, 0xc3, 0x00, 0x10, //       add  bx, 0x1000
+        0xeb, 0xf7,             //       jmp  next
+    ]);
+
     private static byte[] PowerOff =>
     [
         0xba, 0x04, 0x06,       // mov dx, 0x604

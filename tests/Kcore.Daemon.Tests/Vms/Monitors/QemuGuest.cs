@@ -26,7 +26,8 @@ internal sealed class QemuGuest : IAsyncDisposable
     public RunningProcess Hypervisor => RunningProcess.Find(_process.Id, _ => true)!;
 
     /// <param name="directory">The directory for the disk, the seed and the sockets.</param>
-    public static async Task<QemuGuest> StartAsync(string directory, byte[] bootSector, Func<VmLaunch, VmLaunch>? change = null)
+    /// <param name="further">Further arguments of QEMU.</param>
+    public static async Task<QemuGuest> StartAsync(string directory, byte[] bootSector, Func<VmLaunch, VmLaunch>? change = null, params string[] further)
     {
         HostCapabilities host = await new CapabilityProbe(new VmOptions(), TimeProvider.System).ReadAsync(CancellationToken.None);
         Skip.If(host.Qemu is null, "needs QEMU (./dev setup installs it)");
@@ -56,7 +57,7 @@ internal sealed class QemuGuest : IAsyncDisposable
         };
         launch = change?.Invoke(launch) ?? launch;
         VmCommand command = QemuCommand.For(launch, host);
-        var process = Process.Start(new ProcessStartInfo(command.Program, command.Arguments) { UseShellExecute = false, RedirectStandardError = true })!;
+        var process = Process.Start(new ProcessStartInfo(command.Program, [.. command.Arguments, .. further]) { UseShellExecute = false, RedirectStandardError = true })!;
         return new QemuGuest(launch, process);
     }
 
