@@ -3,9 +3,11 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -46,13 +48,7 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
         });
         NodeRoutes.Map(routes.MapPost, Root, Routes.VmSnapshots + "/{snapshot}", null, async (context, id) =>
         {
-            await arrivals.ReceiveSnapshotAsync(
-                id,
-                ApiMessage.Value(context, "snapshot"),
-                NumberOf(context, "bytes"),
-                DateTimeOffset.FromUnixTimeMilliseconds(NumberOf(context, "createdAt")),
-                SlowBodyOf(context),
-                context.RequestAborted);
+            await arrivals.ReceiveSnapshotAsync(id, SnapshotOf(context), SlowBodyOf(context), context.RequestAborted);
             await ReplyAsync(context, "received", id);
         });
         NodeRoutes.Map(routes.MapPost, Root, Guest, 0, async (context, id) =>
@@ -80,6 +76,15 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
 
         return context.Request.Body;
     }
+
+    /// <summary>Reads the description of a snapshot. Older nodes send no list of further disks.</summary>
+    private static MovingSnapshot SnapshotOf(HttpContext context) => new(
+        ObjectName.Check(ApiMessage.Value(context, "snapshot"), "snapshot"),
+        NumberOf(context, "bytes"),
+        DateTimeOffset.FromUnixTimeMilliseconds(NumberOf(context, "createdAt")),
+        context.Request.Query["disks"] is [{ } disks]
+            ? [.. SnapshotList.Parse(disks)?.Disks ?? throw new RefusedException(ErrorCode.InvalidArgument, "'disks' is not a list of disks")]
+            : []);
 
     private static long NumberOf(HttpContext context, string name) => long.TryParse(context.Request.Query[name], NumberStyles.None, CultureInfo.InvariantCulture, out long number)
         ? number

@@ -6,6 +6,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Forwarding;
@@ -24,11 +25,12 @@ internal sealed class VmDestination(LocalNode self, NodeProxy proxy) : IVmDestin
     public Task SendDiskAsync(NodeId node, UInt128 vm, Func<Stream, CancellationToken, Task> write, CancellationToken token) =>
         SendAsync(node, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Disk, write, token);
 
-    public Task SendSnapshotAsync(NodeId node, UInt128 vm, SnapshotInfo snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token) => SendAsync(
-        node,
-        FormattableString.Invariant($"{ArrivalEndpoints.PathOf(vm)}{Routes.VmSnapshots}/{snapshot.Name}?bytes={snapshot.DiskBytes}&createdAt={snapshot.CreatedAt.ToUnixTimeMilliseconds()}"),
-        write,
-        token);
+    public Task SendSnapshotAsync(NodeId node, UInt128 vm, MovingSnapshot snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token)
+    {
+        string disks = Uri.EscapeDataString(new SnapshotList([.. snapshot.Disks]).ToJson());
+        string query = FormattableString.Invariant($"?bytes={snapshot.Bytes}&createdAt={snapshot.CreatedAt.ToUnixTimeMilliseconds()}&disks={disks}");
+        return SendAsync(node, $"{ArrivalEndpoints.PathOf(vm)}{Routes.VmSnapshots}/{snapshot.Name}{query}", write, token);
+    }
 
     public Task StartGuestAsync(NodeId node, UInt128 vm, CancellationToken token) =>
         proxy.SendAsync(node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Guest, null, ApiJson.Default.ChangeReceipt, null, token);

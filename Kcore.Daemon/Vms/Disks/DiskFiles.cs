@@ -171,7 +171,7 @@ internal sealed partial class DiskFiles(VmDirectories directories)
     /// <summary>Returns a disk of another node as it will be on this one.</summary>
     public VmDisk Place(VmDisk disk)
     {
-        string? chosen = disk.MissingStorage ?? disk.Storage;
+        string? chosen = disk.ChosenStorage;
         bool isMissing = chosen is not null && !directories.Storages.ContainsKey(chosen);
         return disk with { Storage = isMissing ? null : chosen, MissingStorage = isMissing ? chosen : null };
     }

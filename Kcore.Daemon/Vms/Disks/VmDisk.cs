@@ -32,6 +32,10 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     /// <summary>The name that the disk gets as a kept one when the guest has released it. Null while it belongs to the VM.</summary>
     public string? KeptAs { get; init; }
 
+    /// <summary>The storage that a user chose, whether the present node has it or not.</summary>
+    [JsonIgnore]
+    public string? ChosenStorage => MissingStorage ?? Storage;
+
     [JsonIgnore]
     public bool IsLeaving => KeptAs is not null;
 

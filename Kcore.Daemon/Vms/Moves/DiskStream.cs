@@ -77,19 +77,12 @@ internal static class DiskStream
 
     /// <summary>Writes all files and flushes them to disk.</summary>
     /// <param name="from">Read up to and including the checksum.</param>
-    /// <param name="disk">An empty file.</param>
+    /// <param name="disks">Empty files with the sizes that the disks must have. The first one is the disk from which the VM boots, and the others are in the order of the sender.</param>
     /// <param name="variables">An empty file. It stays empty if the VM has no UEFI variables.</param>
-    /// <param name="diskBytes">The size that the disk must have.</param>
-    /// <param name="token">Cancels the transfer.</param>
     /// <param name="others">Empty files, in the order of the sender.</param>
     /// <exception cref="InvalidDataException">The content is damaged.</exception>
     /// <exception cref="IOException">The stream ended early, or a file cannot be written.</exception>
-    public static Task ReceiveAsync(Stream from, SparseFile disk, SparseFile variables, long diskBytes, CancellationToken token, params IReadOnlyList<SparseFile> others) =>
-        ReceiveAllAsync(from, [(disk, diskBytes)], variables, others, token);
-
-    /// <param name="disks">Empty files with the sizes that the disks must have. The first one is the disk from which the VM boots, and the others are in the order of the sender.</param>
-    /// <inheritdoc cref="ReceiveAsync"/>
-    public static async Task ReceiveAllAsync(Stream from, IReadOnlyList<(SparseFile File, long Bytes)> disks, SparseFile variables, IReadOnlyList<SparseFile> others, CancellationToken token)
+    public static async Task ReceiveAsync(Stream from, IReadOnlyList<(SparseFile File, long Bytes)> disks, SparseFile variables, IReadOnlyList<SparseFile> others, CancellationToken token)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] header = new byte[HeaderBytes];

@@ -10,7 +10,7 @@ internal interface IVmDestination
 {
     /// <summary>Asks the node to check whether it can take the VM, and to prepare for it.</summary>
     /// <param name="dataBytes">
-    /// For each disk, the number of bytes that are not holes. The first number is that of the disk from which the VM boots, with the snapshots. The others are in the order of
+    /// For each disk, the number of bytes that are not holes, with those of snapshots. The first number is that of the disk from which the VM boots. The others are in the order of
     /// <see cref="VmRecord.Disks"/>.
     /// </param>
     /// <returns>What the user should know about the VM on the other node.</returns>
@@ -24,7 +24,7 @@ internal interface IVmDestination
 
     /// <summary>Sends a snapshot. The disk must have been sent before.</summary>
     /// <inheritdoc cref="SendDiskAsync"/>
-    Task SendSnapshotAsync(NodeId node, UInt128 vm, SnapshotInfo snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token);
+    Task SendSnapshotAsync(NodeId node, UInt128 vm, MovingSnapshot snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token);
 
     /// <summary>Starts a hypervisor that waits for the running guest.</summary>
     /// <exception cref="RefusedException">The guest cannot continue on the node.</exception>

@@ -6,7 +6,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Programs;
@@ -20,7 +19,6 @@ using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Daemon.Vms.Starting;
 using Kcore.Gossip;
 
@@ -120,8 +118,8 @@ internal sealed class VmArrivals(
 
     /// <summary>Stores a snapshot of a VM whose disk was received.</summary>
     /// <inheritdoc cref="ReceiveAsync(UInt128, Stream, CancellationToken)"/>
-    public Task ReceiveSnapshotAsync(UInt128 id, string name, long bytes, DateTimeOffset createdAt, Stream body, CancellationToken token) =>
-        ReceiveAsync(id, (vm, ended) => new SnapshotFiles(directories.Of(vm.Name), ObjectName.Check(name, "snapshot")).ReceiveAsync(body, bytes, createdAt, ended), token);
+    public Task ReceiveSnapshotAsync(UInt128 id, MovingSnapshot snapshot, Stream body, CancellationToken token) =>
+        ReceiveAsync(id, (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm.Name), snapshot, table.Current.Current, body, ended), token);
 
     private async Task ReceiveAsync(UInt128 id, Func<VmRecord, CancellationToken, Task> store, CancellationToken token)
     {
@@ -378,7 +376,7 @@ internal sealed class VmArrivals(
             }
 
             using var variablesFile = new SparseFile(variables);
-            await DiskStream.ReceiveAllAsync(body, received, variablesFile, others, token);
+            await DiskStream.ReceiveAsync(body, received, variablesFile, others, token);
             hasVariables = variablesFile.Length > 0;
         }
         finally

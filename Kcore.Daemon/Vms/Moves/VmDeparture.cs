@@ -31,6 +31,7 @@ internal sealed class VmDeparture(
     private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(5);
 
     private readonly DiskFiles _further = new(directories);
+    private readonly SnapshotTransfer _snapshots = new(directories);
 
     /// <summary>Performs the next step of the move.</summary>
     /// <param name="vm">A VM in the phase <see cref="VmPhase.Leaving"/>.</param>
@@ -85,8 +86,8 @@ internal sealed class VmDeparture(
     public async Task<ImmutableArray<string>> AnnounceAsync(VmRecord vm, VmMove move, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
-        SnapshotInfo[] snapshots = [.. SnapshotFiles.Of(files).Select(s => s.Describe(vm.Name, self.Name))];
-        if (snapshots.Length > 0 && catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level < VmMove.LiveLevel)
+        MovingSnapshot[] snapshots = [.. SnapshotFiles.Of(files).Select(_snapshots.Describe)];
+        if (snapshots.Any(s => catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level < (s.Disks.IsEmpty ? VmMove.LiveLevel : VmMove.SnapshotDisksLevel)))
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition, $"node {NameOf(move)} has an older version of Kcore, which cannot take the snapshots of VM '{vm.Name}'", ["--to can name another node"], $"kctl get snapshots {vm.Name}");
@@ -100,7 +101,7 @@ internal sealed class VmDeparture(
             ImmutableHashSet<string> devices = await GuestDevices.ListAsync(monitor, token);
             CheckAttached(vm, move, devices);
             guest = LiveGuest.Of(
-                CapabilityProbe.VersionIn((await monitor.ReportAsync(token)).Version)?.ToString() ?? "",
+                monitor.Version.ToString(),
                 await monitor.MachineAsync(token) ?? throw new IOException("QEMU reports no machine type"),
                 run.Process?.CommandLine() ?? throw new IOException("its hypervisor has ended"),
                 files,
@@ -109,11 +110,20 @@ internal sealed class VmDeparture(
                 [.. own.LaunchOf(vm).Where(n => devices.Contains(n.Id))]);
         }
 
-        return await destination.AnnounceAsync(
-            move.Peer,
-            vm with { Move = move with { Guest = guest, HasTpm = File.Exists(files.Tpm) } },
-            [snapshots.Sum(s => s.UsedBytes) + (File.Exists(files.Disk) ? DiskStream.DataBytes(files.Disk) : 0), .. _further.AllOf(vm).Select(DiskStream.DataBytes)],
-            token);
+        return await destination.AnnounceAsync(move.Peer, vm with { Move = move with { Guest = guest, HasTpm = File.Exists(files.Tpm) } }, DataBytesOf(vm, files), token);
+    }
+
+    /// <summary>Returns the space that each disk needs. A disk of a snapshot counts for the first disk in the same storage, or for the one from which the VM boots.</summary>
+    private ImmutableArray<long> DataBytesOf(VmRecord vm, VmFiles files)
+    {
+        string?[] storages = [null, .. vm.Disks.Select(d => d.ChosenStorage)];
+        long[] bytes = [File.Exists(files.Disk) ? DiskStream.DataBytes(files.Disk) : 0, .. _further.AllOf(vm).Select(DiskStream.DataBytes)];
+        foreach ((string? storage, string path) in SnapshotFiles.Of(files).SelectMany(_snapshots.DisksOf))
+        {
+            bytes[Math.Max(0, Array.IndexOf(storages, storage))] += DiskStream.DataBytes(path);
+        }
+
+        return [.. bytes];
     }
 
     /// <summary>Refuses a running guest that lacks a disk of its VM or may release a NIC meanwhile, because its new hypervisor must have the same devices.</summary>
@@ -213,13 +223,7 @@ internal sealed class VmDeparture(
     {
         foreach (SnapshotFiles snapshot in SnapshotFiles.Of(directories.Of(vm.Name)))
         {
-            long total = DiskStream.DataBytes(snapshot.Disk);
-            await destination.SendSnapshotAsync(
-                move.Peer,
-                vm.Id,
-                snapshot.Describe(vm.Name, self.Name),
-                (to, t) => DiskStream.SendAsync(snapshot.Disk, snapshot.FirmwareVariables, to, sent => Report(local, new TransferProgress($"snapshot {snapshot.Name}", sent, total)), t),
-                token);
+            await destination.SendSnapshotAsync(move.Peer, vm.Id, _snapshots.Describe(snapshot), (to, t) => _snapshots.SendAsync(snapshot, to, p => Report(local, p), t), token);
         }
     }
 

@@ -38,6 +38,9 @@ internal sealed record VmMove(UInt128 Attempt, NodeId Peer, MoveStage Stage)
     /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on can receive VMs with further disks.</summary>
     public const int FurtherDisksLevel = 7;
 
+    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on can receive snapshots with further disks.</summary>
+    public const int SnapshotDisksLevel = 9;
+
     /// <summary>Whether the source node has decided to move the VM.</summary>
     public bool IsBegun => Attempt != 0;
 

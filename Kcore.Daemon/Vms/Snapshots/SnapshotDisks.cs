@@ -1,18 +1,11 @@
 using System.Collections.Immutable;
-using System.Text.Json;
-using System.Text.Json.Serialization;
+using System.Text;
 using Kcore.Contracts;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Images;
 
 namespace Kcore.Daemon.Vms.Snapshots;
-
-/// <summary>The content of <see cref="SnapshotFiles.List"/>.</summary>
-/// <param name="Disks">The disks of which the snapshot has a copy.</param>
-/// <param name="Next">In the snapshot that a roll back makes: the disks that the VM gets (<see cref="RollbackDisks"/>). Null in all others.</param>
-internal sealed record SnapshotList(VmDisk[] Disks, VmDisk[]? Next = null);
 
 /// <summary>
 /// The further disks in snapshots. Each copy is in the storage of its disk, so that the two can share blocks. A list beside the copy of the boot disk names them. It exists before
@@ -40,7 +33,7 @@ internal sealed class SnapshotDisks(VmDirectories directories)
             throw new IOException($"{taken} exists, but no snapshot uses it");
         }
 
-        DurableFile.Write(snapshot.List, JsonSerializer.SerializeToUtf8Bytes(list, SnapshotListContext.Default.SnapshotList));
+        DurableFile.Write(snapshot.List, Encoding.UTF8.GetBytes(list.ToJson()));
     }
 
     /// <summary>Describes a snapshot with its further disks.</summary>
@@ -172,20 +165,12 @@ internal sealed class SnapshotDisks(VmDirectories directories)
     private static SnapshotList? Read(SnapshotFiles snapshot)
     {
         using FileStream? file = HypervisorFile.OpenRead(snapshot.List);
-        try
+        if (file is null)
         {
-            SnapshotList? list = file is null ? null : JsonSerializer.Deserialize(file, SnapshotListContext.Default.SnapshotList);
+            return null;
+        }
 
-            // The names become parts of paths, and the hypervisor can write to this directory.
-            return list is null || list.Disks.Concat(list.Next ?? []).All(d => ObjectName.IsValid(d.Name)) ? list : throw new IOException($"{snapshot.List} is damaged");
-        }
-        catch (JsonException e)
-        {
-            throw new IOException($"{snapshot.List} is damaged", e);
-        }
+        using var text = new StreamReader(file);
+        return SnapshotList.Parse(text.ReadToEnd()) ?? throw new IOException($"{snapshot.List} is damaged");
     }
 }
-
-[JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
-[JsonSerializable(typeof(SnapshotList))]
-internal sealed partial class SnapshotListContext : JsonSerializerContext;

@@ -2,12 +2,8 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Kcore.Contracts;
-using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms.Snapshots;
 
@@ -57,34 +53,6 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
         }
     }
 
-    /// <summary>Stores a snapshot that another node sends.</summary>
-    /// <inheritdoc cref="DiskStream.ReceiveAsync"/>
-    public async Task ReceiveAsync(Stream from, long diskBytes, DateTimeOffset createdAt, CancellationToken token)
-    {
-        string variables = FirmwareVariables + DurableFile.NewExtension;
-        OwnFiles.Delete(Unfinished);
-        OwnFiles.Delete(variables);
-        using (var disk = new SparseFile(HypervisorFile.OpenNew(Unfinished).SafeFileHandle))
-        using (var variablesFile = new SparseFile(HypervisorFile.OpenNew(variables).SafeFileHandle))
-        {
-            await DiskStream.ReceiveAsync(from, disk, variablesFile, diskBytes, token);
-        }
-
-        if (new FileInfo(variables).Length > 0)
-        {
-            File.Move(variables, FirmwareVariables);
-        }
-        else
-        {
-            OwnFiles.Delete(variables);
-        }
-
-        SystemUser.Find(VmUnits.User)?.Give(Unfinished);
-        Date(Unfinished, createdAt);
-        File.Move(Unfinished, Disk);
-        DirectorySync.Flush(Vm.Directory);
-    }
-
     /// <summary>Sets the time of a snapshot whose disk does not have its final name yet, and flushes the disk.</summary>
     public static void Date(string path, DateTimeOffset time)
     {
@@ -92,14 +60,6 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
         File.SetLastWriteTimeUtc(disk.SafeFileHandle, time.UtcDateTime);
         disk.Flush(flushToDisk: true);
     }
-
-    /// <summary>Describes the snapshot for another node, which receives only these files.</summary>
-    /// <exception cref="RefusedException">FailedPrecondition: the snapshot has further disks, which would be lost.</exception>
-    public SnapshotInfo Describe(string vm, string node) => SnapshotDisks.Of(this).IsEmpty ? DescribeBoot(node) : throw new RefusedException(
-        ErrorCode.FailedPrecondition,
-        $"snapshot '{vm}/{Name}' has further disks, with which it cannot move",
-        [$"kctl export vm {vm}/{Name} {vm}.qcow2 copies it to files"],
-        $"kctl delete snapshot {vm}/{Name}");
 
     /// <summary>Describes the snapshot without its further disks.</summary>
     public SnapshotInfo DescribeBoot(string node) =>

@@ -64,7 +64,7 @@ public sealed class DiskStreamTests : IDisposable
         using var variables = new SparseFile(PathOf("received-variables"));
         using var first = new SparseFile(PathOf("received-first"));
         using var second = new SparseFile(PathOf("received-second"));
-        await DiskStream.ReceiveAsync(new MemoryStream(sent.ToArray()), disk, variables, Size, CancellationToken.None, first, second);
+        await DiskStream.ReceiveAsync(new MemoryStream(sent.ToArray()), [(disk, Size)], variables, [first, second], CancellationToken.None);
         Assert.Equal((Size, 0, "booted"), (new FileInfo(PathOf("received")).Length, first.Length, await File.ReadAllTextAsync(PathOf("received-second"))));
         await Assert.ThrowsAsync<InvalidDataException>(() => ReceiveAsync(sent.ToArray()));
     }
@@ -82,7 +82,7 @@ public sealed class DiskStreamTests : IDisposable
         Assert.Equal(further.Append(PathOf("disk")).Sum(DiskStream.DataBytes), reported);
 
         Task ReceiveAllAsync(params (string Name, long Bytes)[] expected) => WithFilesAsync(expected, async (disks, variables) =>
-            await DiskStream.ReceiveAllAsync(new MemoryStream(sent.ToArray()), disks, variables, [], CancellationToken.None));
+            await DiskStream.ReceiveAsync(new MemoryStream(sent.ToArray()), disks, variables, [], CancellationToken.None));
         await ReceiveAllAsync(("received", Size), ("received-data", 200_000), ("received-log", 70_000));
         Assert.Equal([Hash("disk"), Hash("data"), Hash("log")], (string[])[Hash("received"), Hash("received-data"), Hash("received-log")]);
 
@@ -134,6 +134,6 @@ public sealed class DiskStreamTests : IDisposable
     {
         using var disk = new SparseFile(PathOf("received"));
         using var variables = new SparseFile(PathOf("received-variables"));
-        await DiskStream.ReceiveAsync(new MemoryStream(stream), disk, variables, size, CancellationToken.None);
+        await DiskStream.ReceiveAsync(new MemoryStream(stream), [(disk, size)], variables, [], CancellationToken.None);
     }
 }

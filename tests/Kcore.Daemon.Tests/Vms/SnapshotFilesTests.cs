@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
-using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Snapshots;
 
 namespace Kcore.Daemon.Tests.Vms;
@@ -150,7 +148,6 @@ public sealed class SnapshotFilesTests : IDisposable
 
         Assert.Equal([true, false, true], new[] { whole, half, moved }.Select(File.Exists));
         Assert.Equal(["log"], _disks.Describe(new SnapshotFiles(_files, "whole"), "a").Disks!.Value.Select(d => d.Name));
-        Assert.Throws<RefusedException>(() => new SnapshotFiles(_files, "whole").Describe("web-01", "a"));
 
         string interrupted = Copy("interrupted", s => s.Unfinished);
         new VmDisks(_directories).Remove(VmSample.Record);
@@ -171,32 +168,6 @@ public sealed class SnapshotFilesTests : IDisposable
         OwnFiles.DeleteUnfinished(_files);
 
         Assert.Equal(wanted.Order(StringComparer.Ordinal), Directory.GetFiles(_files.Directory).Order(StringComparer.Ordinal));
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_snapshot_arrives_on_another_node_with_its_time(bool hasVariables)
-    {
-        var sent = new SnapshotFiles(_files, "before-upgrade");
-        await File.WriteAllBytesAsync(sent.Disk, [.. new byte[1 << 20], .. "data"u8]);
-        if (hasVariables)
-        {
-            await File.WriteAllTextAsync(sent.FirmwareVariables, "variables");
-        }
-
-        VmFiles other = _files with { Directory = Path.Combine(_directory, "other", "vms", "web-01") };
-        VmDisks.MakeDirectory(other);
-        var received = new SnapshotFiles(other, sent.Name);
-        using var stream = new MemoryStream();
-        await DiskStream.SendAsync(sent.Disk, sent.FirmwareVariables, stream, _ => { }, default);
-        stream.Position = 0;
-        await received.ReceiveAsync(stream, new FileInfo(sent.Disk).Length, _now, default);
-
-        Assert.Equal(_now, received.Describe("web-01", "b").CreatedAt);
-        Assert.Equal(await File.ReadAllBytesAsync(sent.Disk), await File.ReadAllBytesAsync(received.Disk));
-        Assert.Equal(hasVariables, File.Exists(received.FirmwareVariables));
-        Assert.Equal(hasVariables ? 2 : 1, Directory.GetFiles(other.Directory).Length);
     }
 
     [Fact]

@@ -6,6 +6,7 @@ using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Seed;
+using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Fuzz.Mutators;
 using Microsoft.Win32.SafeHandles;
 
@@ -14,7 +15,13 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Replies of hypervisors, user data for guests, and disks from other nodes.</summary>
 internal static class VmTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, UserDataText, Disk, Copy];
+    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, UserDataText, Disk, Copy, Snapshot];
+
+    private static FuzzTarget Snapshot() => new(
+        "snapshot-list",
+        new JsonMutator("\"Disks\"", "\"Next\"", "\"Name\"", "\"Storage\"", "\"../x\""),
+        [Encoding.UTF8.GetBytes(new SnapshotList([new("data", 1 << 20, 0) { Storage = "fast" }], [new("log", 1, 1)]).ToJson())],
+        bytes => SnapshotList.Parse(Encoding.UTF8.GetString(bytes)));
 
     private static FuzzTarget Qmp() => new(
         "qmp-messages",
@@ -100,7 +107,7 @@ internal static class VmTargets
 
                 // A stream in memory completes synchronously, and the files are written synchronously.
                 using var stream = new MemoryStream([.. pieces, .. end, .. checksum]);
-                DiskStream.ReceiveAllAsync(stream, [(disk, Size), (further, Size)], store, [], CancellationToken.None).GetAwaiter().GetResult();
+                DiskStream.ReceiveAsync(stream, [(disk, Size), (further, Size)], store, [], CancellationToken.None).GetAwaiter().GetResult();
                 return (disk.Length, further.Length) == (Size, Size) ? "received" : throw new FuzzFailureException($"Disks of {disk.Length} and {further.Length} bytes were accepted.", pieces);
             })
         {

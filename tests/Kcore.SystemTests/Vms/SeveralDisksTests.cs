@@ -29,6 +29,12 @@ public sealed class SeveralDisksTests(VmNodes nodes, ITestOutputHelper output) :
         (await node.KctlAsync("backup", "vm", vm.Name, "--to", folder)).OrThrow();
         (await node.KctlAsync("attach", "disk", vm.Name, "--size", "8M", "--name", "later")).OrThrow();
 
+        // The snapshot moves with all its disks, while the VM runs and while it is off. Nothing stays on the other node.
+        (await node.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name], VmTimes.Boot)).OrThrow();
+        (await node.KctlAsync(["move", "vm", vm.Name, "--to", node.Name, "--offline"], VmTimes.Boot)).OrThrow();
+        await Until.SeenAsync(Patience, "the files are gone", () => Task.FromResult(Directory.EnumerateFiles(Nodes.C.VmDirectory, "snapshot-one.*", SearchOption.AllDirectories).FirstOrDefault()));
+        await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
+
         KctlResult back = (await Nodes.A.KctlAsync("rollback", "vm", $"{vm.Name}/one", "--force")).OrThrow();
         Assert.Contains("disk 'later' was attached after the snapshot", back.Stderr, StringComparison.Ordinal);
         await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);

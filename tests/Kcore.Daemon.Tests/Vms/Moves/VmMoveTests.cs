@@ -251,7 +251,7 @@ public sealed class VmMoveTests : IAsyncLifetime
 
         public Task SendDiskAsync(NodeId node, UInt128 vm, Func<Stream, CancellationToken, Task> write, CancellationToken token) => throw Refusal();
 
-        public Task SendSnapshotAsync(NodeId node, UInt128 vm, SnapshotInfo snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token) => throw Refusal();
+        public Task SendSnapshotAsync(NodeId node, UInt128 vm, MovingSnapshot snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token) => throw Refusal();
 
         public Task StartGuestAsync(NodeId node, UInt128 vm, CancellationToken token) => throw Refusal();
 
