@@ -113,6 +113,12 @@ internal static class GroupFilter
     /// <summary>Later fragments have no ports. One with this offset could replace the flags of the first one (RFC 3128).</summary>
     public static readonly ImmutableArray<string> Fragments = ["meta l4proto tcp ip frag-off & 0x1fff == 1 drop", "ip frag-off & 0x1fff != 0 accept", "exthdr frag exists frag frag-off != 0 accept"];
 
+    /// <summary>
+    /// Where an IPv6 packet names its protocol: in its header, or in the header of a fragment. Keys of sets with intervals cannot use <c>meta l4proto</c>, because nft 1.0.6 makes
+    /// the kernel swap the bytes of this single byte, which Linux 7.3 refuses. Packets with other extension headers therefore match only rules for all protocols.
+    /// </summary>
+    public static readonly ImmutableArray<string> Protocols6 = ["ip6 nexthdr", "frag nexthdr"];
+
     /// <summary>Accepts UDP packets that answer an earlier one.</summary>
     public static readonly ImmutableArray<string> Answers = [$"{Ends} @asked4 accept", "ip6 saddr . ip6 daddr . udp sport . udp dport @asked6 accept"];
 
@@ -167,11 +173,11 @@ internal static class GroupFilter
             "meta mark set 0",
             "meta mark set ip saddr map @sources4",
             "meta mark set ip6 saddr map @sources6",
-            $"meta l4proto udp oifname . meta mark . meta l4proto . th dport @admitted add @talks4 {{ {Ends} }} accept",
+            $"meta l4proto udp oifname . meta mark . ip protocol . th dport @admitted add @talks4 {{ {Ends} }} accept",
             // Other protocols, and UDP if the set is full.
-            "oifname . meta mark . meta l4proto . th dport @admitted accept",
-            "oifname . meta l4proto . th dport . ip saddr @admitted4 accept",
-            "oifname . meta l4proto . th dport . ip6 saddr @admitted6 accept",
+            .. Protocols6.Prepend("ip protocol").Select(protocol => $"oifname . meta mark . {protocol} . th dport @admitted accept"),
+            "oifname . ip protocol . th dport . ip saddr @admitted4 accept",
+            .. Protocols6.Select(protocol => $"oifname . {protocol} . th dport . ip6 saddr @admitted6 accept"),
             // Do not count broadcasts and multicasts, such as the requests of DHCP clients. All neighbours receive them, so they are no attempt to connect.
             "ether daddr & 01:00:00:00:00:00 == 01:00:00:00:00:00 drop",
             "update @refused4 { oifname . ip saddr . meta l4proto . th dport }",

@@ -52,11 +52,11 @@ internal static class OutgoingFilter
             "meta mark set ip daddr map @sources4",
             "meta mark set ip6 daddr map @sources6",
             // The mark must not stay, because rules of the host can use marks for routing.
-            $"meta l4proto udp iifname . meta mark . meta l4proto . th dport @reachable add @told4 {{ {GroupFilter.Ends} }} meta mark set 0 accept",
-            "iifname . meta mark . meta l4proto . th dport @reachable meta mark set 0 accept",
+            $"meta l4proto udp iifname . meta mark . ip protocol . th dport @reachable add @told4 {{ {GroupFilter.Ends} }} meta mark set 0 accept",
+            .. GroupFilter.Protocols6.Prepend("ip protocol").Select(protocol => $"iifname . meta mark . {protocol} . th dport @reachable meta mark set 0 accept"),
             "meta mark set 0",
-            "iifname . meta l4proto . th dport . ip daddr @reachable4 accept",
-            "iifname . meta l4proto . th dport . ip6 daddr @reachable6 accept",
+            "iifname . ip protocol . th dport . ip daddr @reachable4 accept",
+            .. GroupFilter.Protocols6.Select(protocol => $"iifname . {protocol} . th dport . ip6 daddr @reachable6 accept"),
             // Do not count broadcasts and multicasts. Most guests send them all the time, for example to find printers.
             "ether daddr & 01:00:00:00:00:00 == 01:00:00:00:00:00 drop",
             "update @stopped4 { iifname . ip daddr . meta l4proto . th dport }",

@@ -79,6 +79,39 @@ public sealed class GroupKernelTests
         await LabGuest.TalkAsync(open);
     }
 
+    [SkippableTheory]
+    [InlineData("web")]
+    [InlineData("[fd00:1:2:3::/64]")]
+    public async Task IPv6_packets_pass_the_rules_of_both_directions_also_in_fragments(string other)
+    {
+        await using KernelLab lab = new();
+        LabNode node = lab.AddNode(1);
+        string web = lab.AddNamespace("web"), db = lab.AddNamespace("db");
+        using LabGuest webGuest = new(web), dbGuest = new(db);
+        var prefix = IPNetwork.Parse("fd00:1:2:3::/64");
+        IPAddress Address(int host) => Ipv6.AddressOf(prefix, Intents.Guest(host));
+        ImmutableArray<string> rules = [$"{other}:{Ssh}", $"{other}:{Dns}/udp"];
+        var groups = new GroupIntent
+        {
+            Filtered = [Group.Of(new CreateGroupRequest { Name = "db", Members = ["db"], Allow = rules })],
+            Limited = [Group.Of(new CreateGroupRequest { Name = "clients", Members = ["web"], Outgoing = rules })],
+            Sources = ["web"],
+            Shared = [(GroupFilter.Sources6, $"{Address(1)} : 1"), (GroupFilter.Sources6, $"{Address(2)} : 1")],
+        };
+        LocalNicIntent Both(string name, int host, string ns) =>
+            Nic(name, host, ns) with { Address6 = Address(host), Gateway6 = Ipv6.AddressOf(prefix, Intents.Prod.Gateway), Filter = groups.FilterOf(name, []) };
+        node.Start();
+        await node.ConvergeAsync(new DataplaneIntent(node.Self, [LabNode.Overlay(Both("web", 1, web), Both("db", 2, db)) with { Prefix6 = prefix }], []) { Groups = groups });
+
+        (await webGuest.ConnectAsync(Address(2), Ssh)).Dispose();
+        await webGuest.AsksAsync(Address(2), "question"u8.ToArray());
+        await webGuest.AsksAsync(Address(2), new byte[4000]);
+
+        // The protocol counts, too.
+        webGuest.Open(ProtocolType.Udp, AddressFamily.InterNetworkV6).SendTo(new byte[4000], new IPEndPoint(Address(2), Ssh));
+        await KernelLab.UntilAsync(() => KernelLab.In(node.Namespace, "nft list set bridge kcore stopped6").Contains($"udp . {Ssh} ", StringComparison.Ordinal), "the packet to be refused", seconds: 60);
+    }
+
     [SkippableFact]
     public async Task A_NIC_that_is_attached_again_and_again_is_never_reachable_on_a_closed_port()
     {

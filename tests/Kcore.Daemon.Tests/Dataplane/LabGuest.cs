@@ -24,9 +24,12 @@ internal sealed class LabGuest : IDisposable
             _ = AcceptAsync(listener);
         }
 
-        Socket service = Open(ProtocolType.Udp);
-        service.Bind(new IPEndPoint(IPAddress.Any, Dns));
-        _ = AnswerAsync(service);
+        foreach (IPAddress any in (IPAddress[])[IPAddress.Any, IPAddress.IPv6Any])
+        {
+            Socket service = Open(ProtocolType.Udp, any.AddressFamily);
+            service.Bind(new IPEndPoint(any, Dns));
+            _ = AnswerAsync(service);
+        }
     }
 
     public IPAddress Address => IPAddress.Parse(KernelLab.Ip(_ns, "-4 -o addr show dev eth0").Split("inet ")[1].Split('/')[0]);
@@ -59,7 +62,7 @@ internal sealed class LabGuest : IDisposable
     /// <inheritdoc cref="AsksAsync(int, byte[])"/>
     public async Task AsksAsync(IPAddress address, byte[] question)
     {
-        Socket socket = Open(ProtocolType.Udp);
+        Socket socket = Open(ProtocolType.Udp, address.AddressFamily);
         await KernelLab.UntilAsync(
             () =>
             {
@@ -121,7 +124,7 @@ internal sealed class LabGuest : IDisposable
         {
             while (true)
             {
-                SocketReceiveFromResult question = await service.ReceiveFromAsync(buffer, new IPEndPoint(IPAddress.Any, 0));
+                SocketReceiveFromResult question = await service.ReceiveFromAsync(buffer, service.LocalEndPoint!);
                 await service.SendToAsync(buffer.AsMemory(0, question.ReceivedBytes), question.RemoteEndPoint);
             }
         }
