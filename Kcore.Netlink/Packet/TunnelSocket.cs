@@ -6,10 +6,9 @@ using Kcore.Netlink.Interop;
 namespace Kcore.Netlink.Packet;
 
 /// <summary>
-/// Sends IPv4 UDP packets to the tunnel port of other hosts, and receives tunnel packets that arrive on this host. It is a raw socket (raw(7)), because the
-/// kernel's own tunnel socket already occupies the port. To receive a packet, a firewall rule of the host changes the packet's IP protocol to the one of this
-/// socket. A raw socket for UDP would need no such rule. But the kernel would then copy the header of every tunnel packet for it, before it applies the
-/// socket's filter.
+/// Sends IPv4 UDP packets to the tunnel port of other hosts, and receives some of the tunnel packets that arrive on this host. It uses raw sockets (raw(7)), because the
+/// kernel's own tunnel socket already occupies the port. A firewall rule of the host selects a packet by giving it another destination. A raw socket for all
+/// destinations would need no such rule. But the kernel would then copy the header of every tunnel packet for it, before it applies the socket's filter.
 /// </summary>
 public sealed class TunnelSocket : IDisposable
 {
@@ -18,36 +17,29 @@ public sealed class TunnelSocket : IDisposable
     private const byte TimeToLive = 64;
     private const byte Udp = 17;
 
-    private readonly Socket _socket;
+    /// <summary>IPPROTO_RAW: the caller writes the IP header. A packet is then limited only by the MTU of the device, and not by a path MTU that the kernel has learned.</summary>
+    private const byte WithHeader = 255;
 
-    private TunnelSocket(Socket socket) => _socket = socket;
+    private readonly Socket _sender;
+    private readonly Socket _receiver;
 
-    /// <summary>Opens a socket in the network namespace of the calling thread. Requires CAP_NET_RAW.</summary>
-    /// <param name="local">Local address. Packets are sent from this address, and only packets to it are received.</param>
-    /// <param name="protocol">IP protocol number that the firewall rule gives to the packets for this socket.</param>
+    private TunnelSocket(Socket sender, Socket receiver) => (_sender, _receiver) = (sender, receiver);
+
+    /// <summary>Opens the sockets in the network namespace of the calling thread. Requires CAP_NET_RAW.</summary>
+    /// <param name="local">Packets are sent from this address.</param>
+    /// <param name="selected">The destination that the firewall rule gives to packets. It must be a multicast address, because no device has it.</param>
     /// <exception cref="NetlinkException">The process lacks the permission.</exception>
-    /// <exception cref="SocketException">The address does not belong to this host.</exception>
-    public static TunnelSocket Open(IPAddress local, byte protocol)
+    /// <exception cref="SocketException">The local address does not belong to this host.</exception>
+    public static TunnelSocket Open(IPAddress local, IPAddress selected)
     {
-        // Create the socket with a system call, because the constructor of Socket accepts only protocols that have a name.
-        int descriptor = LibC.Socket((int)AddressFamily.InterNetwork, LibC.SOCK_RAW | LibC.SOCK_CLOEXEC, protocol);
-        if (descriptor < 0)
-        {
-            throw NetlinkException.FromLastError("open a raw socket");
-        }
-
-        var socket = new Socket(new SafeSocketHandle(descriptor, ownsHandle: true));
+        Socket sender = Bind(WithHeader, local);
         try
         {
-            // With its own IP header, a packet is limited only by the MTU of the device. The kernel ignores the path MTU that it learned for the route.
-            socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.HeaderIncluded, true);
-            socket.Blocking = false;
-            socket.Bind(new IPEndPoint(local, 0));
-            return new TunnelSocket(socket);
+            return new TunnelSocket(sender, Bind(Udp, selected));
         }
         catch
         {
-            socket.Dispose();
+            sender.Dispose();
             throw;
         }
     }
@@ -67,13 +59,40 @@ public sealed class TunnelSocket : IDisposable
         packet[9] = Udp;
         to.TryWriteBytes(packet.AsSpan(16), out _);
         datagram.CopyTo(packet.AsSpan(IpHeader));
-        _socket.SendTo(packet, SocketFlags.None, new IPEndPoint(to, 0));
+        _sender.SendTo(packet, SocketFlags.None, new IPEndPoint(to, 0));
     }
 
     /// <summary>Waits for the next packet. Returns its length including the IPv4 header.</summary>
     /// <exception cref="SocketException">The packet exceeds the buffer, or the network of the host is shutting down.</exception>
     public async ValueTask<int> ReceiveAsync(Memory<byte> packet, CancellationToken token) =>
-        (await _socket.ReceiveFromAsync(packet, SocketFlags.None, new IPEndPoint(IPAddress.Any, 0), token)).ReceivedBytes;
+        (await _receiver.ReceiveFromAsync(packet, SocketFlags.None, new IPEndPoint(IPAddress.Any, 0), token)).ReceivedBytes;
 
-    public void Dispose() => _socket.Dispose();
+    public void Dispose()
+    {
+        _sender.Dispose();
+        _receiver.Dispose();
+    }
+
+    private static Socket Bind(byte protocol, IPAddress address)
+    {
+        // Create the socket with a system call, because the constructor of Socket does not accept all protocols for raw sockets.
+        int descriptor = LibC.Socket((int)AddressFamily.InterNetwork, LibC.SOCK_RAW | LibC.SOCK_CLOEXEC, protocol);
+        if (descriptor < 0)
+        {
+            throw NetlinkException.FromLastError("open a raw socket");
+        }
+
+        var socket = new Socket(new SafeSocketHandle(descriptor, ownsHandle: true));
+        try
+        {
+            socket.Blocking = false;
+            socket.Bind(new IPEndPoint(address, 0));
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
 }

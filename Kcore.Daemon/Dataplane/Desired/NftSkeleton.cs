@@ -129,7 +129,7 @@ internal static class NftSkeleton
     private const string FromGuests = "iifname @bridges accept";
 
     /// <summary>Hands a path probe over to the daemon. The kernel's VXLAN code would drop it, because no device has that VNI.</summary>
-    internal static readonly string HandOver = $"udp dport 4789 ip saddr @vteps4 {Vni} {PathPacket.Vni} ip protocol set {PathPacket.HandedOverAs} accept";
+    internal static readonly string HandOver = $"udp dport 4789 ip saddr @vteps4 {Vni} {PathPacket.Vni} ip daddr set {PathPacket.HandedOverTo} accept";
 
     /// <summary>
     /// Matches frames that are neither ARP nor concerned by <see cref="GatewayMacs"/>. The first three bytes of their source MAC (offset 6 in the Ethernet

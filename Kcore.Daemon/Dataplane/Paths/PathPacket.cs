@@ -16,10 +16,10 @@ internal static class PathPacket
     public const ushort Port = 4789;
 
     /// <summary>
-    /// The IP protocol number that the receiver's firewall writes into a probe after all filters have accepted it (<see cref="Desired.NftSkeleton"/>). The
-    /// daemon receives probes under this number. It is reserved for experiments (RFC 3692 §2.1).
+    /// The destination that the receiver's firewall writes into a probe after all filters have accepted it (<see cref="Desired.NftSkeleton"/>). The daemon receives
+    /// packets to this address, which is reserved for experiments (RFC 4727). Another IP protocol cannot serve as this mark, because Linux 7.3 does not let rules change it.
     /// </summary>
-    public const byte HandedOverAs = 253;
+    public static readonly IPAddress HandedOverTo = IPAddress.Parse("224.0.0.254");
 
     /// <summary>The size of the smallest probe in bytes, including the IPv4 header.</summary>
     public const int BytesMin = IpHeader + Headers + PathMessage.Size;
@@ -69,7 +69,7 @@ internal static class PathPacket
         message = default;
         from = IPAddress.None;
         int header = packet.Length < BytesMin ? 0 : (packet[0] & 0x0f) * 4;
-        if (header < IpHeader || packet[0] >> 4 != 4 || packet[9] != HandedOverAs || packet.Length - header < Headers + PathMessage.Size)
+        if (header < IpHeader || packet[0] >> 4 != 4 || packet[9] != UdpProtocol || packet.Length - header < Headers + PathMessage.Size)
         {
             return false;
         }

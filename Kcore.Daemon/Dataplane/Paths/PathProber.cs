@@ -68,7 +68,7 @@ internal sealed partial class PathProber(
             string? refusal;
             try
             {
-                using var socket = TunnelSocket.Open(local.Address, PathPacket.HandedOverAs);
+                using var socket = TunnelSocket.Open(local.Address, PathPacket.HandedOverTo);
                 Sights.Replace(Sights.Current with { Obstacle = null });
                 told = null;
                 await ProbeAsync(socket, local, stoppingToken);

@@ -85,7 +85,7 @@ public sealed partial class SecretTrafficKernelTests
         await a.ConvergeAsync(Intent(a, encrypted: true));
         KernelLab.In(a.Namespace, "nft add table inet watch");
         KernelLab.In(a.Namespace, "nft add chain inet watch seen { type filter hook input priority 400 ; }");
-        KernelLab.In(a.Namespace, $"nft add rule inet watch seen ip protocol {PathPacket.HandedOverAs} counter");
+        KernelLab.In(a.Namespace, $"nft add rule inet watch seen ip daddr {PathPacket.HandedOverTo} counter");
 
         byte[] probe = Frame();
         probe.AsSpan(4, 3).Fill(0xff);

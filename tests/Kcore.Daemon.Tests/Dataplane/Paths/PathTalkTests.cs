@@ -164,7 +164,7 @@ public sealed class PathTalkTests : IDisposable
     {
         byte[] packet = [.. new byte[20], .. datagram];
         packet[0] = 0x45;
-        packet[9] = PathPacket.HandedOverAs;
+        packet[9] = (byte)System.Net.Sockets.ProtocolType.Udp;
         from.GetAddressBytes().CopyTo(packet, 12);
         to.GetAddressBytes().CopyTo(packet, 16);
         return packet;

@@ -113,7 +113,7 @@ public sealed class TunnelSocketKernelTests
         private static TunnelSocket Open(string name, int node)
         {
             using NetworkNamespace ns = NetworkNamespace.Named(name);
-            return ns.Run(() => TunnelSocket.Open(Intents.Vtep(node), PathPacket.HandedOverAs));
+            return ns.Run(() => TunnelSocket.Open(Intents.Vtep(node), PathPacket.HandedOverTo));
         }
     }
 }
