@@ -6,15 +6,15 @@ namespace Kcore.Daemon.Dataplane;
 
 /// <summary>The events since the loop last took its inputs. Events of the same kind are merged, so the size is bounded.</summary>
 /// <param name="Intent">The newest intent, if it changed.</param>
-/// <param name="FirstNotification">The timestamp of the first kernel notification, if there was one.</param>
-/// <param name="NicsChanged">True if the kernel reported a change of the NICs that Kcore changed last.</param>
+/// <param name="FirstNotification">The timestamp of the first kernel notification that needs a complete pass, if there was one.</param>
+/// <param name="Nics">The devices of NICs that the kernel has reported, each with the timestamp of its first notification.</param>
 /// <param name="Changer">The program that last changed the nftables tables of Kcore. Null if no other program did.</param>
 /// <param name="ForeignChanged">True if nftables tables of other programs changed.</param>
 /// <param name="Everything">True if notifications were lost or a full pass was requested.</param>
 internal sealed record InputSnapshot(
     DataplaneIntent? Intent,
     long? FirstNotification,
-    bool NicsChanged,
+    IReadOnlyDictionary<string, long> Nics,
     string? Changer,
     bool ForeignChanged,
     bool Everything,
@@ -31,6 +31,9 @@ internal sealed class DataplaneInputs
 {
     private const int PlanRequestsMax = 64;
 
+    /// <summary>If the kernel reports more NICs at once, a complete pass reads them faster.</summary>
+    private const int NicsMax = 256;
+
     private readonly Lock _lock = new();
 
     // One pending wake-up is enough, so further ones are dropped.
@@ -39,7 +42,7 @@ internal sealed class DataplaneInputs
 
     private DataplaneIntent? _intent;
     private long? _firstNotification;
-    private bool _nicsChanged;
+    private Dictionary<string, long> _nics = [];
     private string? _changer;
     private bool _foreignChanged;
     private bool _everything;
@@ -49,15 +52,28 @@ internal sealed class DataplaneInputs
 
     public void Notify(long timestamp) => Put(() => _firstNotification ??= timestamp);
 
-    /// <summary>Notes a change of the NICs that Kcore changed last.</summary>
-    public void NotifyNics() => Put(() => _nicsChanged = true);
+    /// <summary>Notes a change that concerns only the device of one NIC.</summary>
+    public void NotifyNic(long timestamp, string device) => Put(() =>
+    {
+        if (_nics.Count < NicsMax)
+        {
+            _nics.TryAdd(device, timestamp);
+        }
+        else
+        {
+            _firstNotification ??= timestamp;
+        }
+    });
 
-    /// <summary>Discards the pending notifications of <see cref="NotifyNics"/>, because the caller is about to read these NICs.</summary>
-    public void LooksAtNics()
+    /// <summary>Discards the pending notifications of some NICs, because the caller is about to read their devices.</summary>
+    public void LooksAt(IEnumerable<string> devices)
     {
         lock (_lock)
         {
-            _nicsChanged = false;
+            foreach (string device in devices)
+            {
+                _nics.Remove(device);
+            }
         }
     }
 
@@ -74,8 +90,8 @@ internal sealed class DataplaneInputs
                 return null;
             }
 
-            long? first = _firstNotification;
-            (_firstNotification, _nicsChanged) = (null, false);
+            long? first = _firstNotification ?? _nics.Values.Min(at => (long?)at);
+            (_firstNotification, _nics) = (null, []);
             return first;
         }
     }
@@ -115,8 +131,8 @@ internal sealed class DataplaneInputs
     {
         lock (_lock)
         {
-            InputSnapshot snapshot = new(_intent, _firstNotification, _nicsChanged, _changer, _foreignChanged, _everything, _planRequests);
-            (_intent, _firstNotification, _nicsChanged, _changer, _foreignChanged, _everything, _planRequests) = (null, null, false, null, false, false, []);
+            InputSnapshot snapshot = new(_intent, _firstNotification, _nics, _changer, _foreignChanged, _everything, _planRequests);
+            (_intent, _firstNotification, _nics, _changer, _foreignChanged, _everything, _planRequests) = (null, null, [], null, false, false, []);
             return snapshot;
         }
     }

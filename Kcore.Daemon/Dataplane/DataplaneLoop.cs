@@ -149,6 +149,11 @@ internal sealed partial class DataplaneLoop(
                 rulesets.InvalidateForeign();
             }
 
+            if (inputs is { FirstNotification: null, Nics.Count: > 0 } && !pass.HasNics(inputs.Nics.Keys))
+            {
+                inputs = inputs with { FirstNotification = inputs.Nics.Values.Min() };
+            }
+
             intent = inputs.Intent ?? intent;
             try
             {
@@ -161,7 +166,7 @@ internal sealed partial class DataplaneLoop(
                     guestsAt = now + _guestLook;
                 }
 
-                if (intent is not null && (passAt <= now || foreignAt <= now || inputs.CallsForPass || (inputs.NicsChanged && !pass.HasLastNics())))
+                if (intent is not null && (passAt <= now || foreignAt <= now || inputs.CallsForPass))
                 {
                     DesiredState desired = Desired(intent);
                     bool full = inputs.Everything || fullAt <= now;
@@ -258,10 +263,9 @@ internal sealed partial class DataplaneLoop(
             bool drift = inputs.Intent is null && !first;
             List<(StepResult Step, int Count)> made = [];
             long? notified = inputs.FirstNotification;
-            if (!drift && !foreign && notified is null && (!inputs.NicsChanged || pass.HasLastNics())
-                && pass.NicsUntil(desired) is { } nics && await ChangeNicsAsync(pass, nics, desired, made, cancellationToken))
+            if (!drift && !foreign && notified is null && pass.NicsUntil(desired) is { } nics && await ChangeNicsAsync(pass, nics, desired, made, cancellationToken))
             {
-                _announcements.Add(Announcements.After(made.Select(m => m.Step.Step), intent), now);
+                _announcements.Add(Announcements.After(made.Select(m => m.Step.Step), nics.Narrow(intent)), now);
                 _status = _status.With(nics, time.GetUtcNow(), time.GetElapsedTime(started));
                 observer.Reconciled(_status);
                 return RetryIn([], isNew: true);
@@ -298,7 +302,7 @@ internal sealed partial class DataplaneLoop(
             }
 
             _unsettled = result.Unsettled;
-            _status = result.ToStatus(intent, time.GetUtcNow(), time.GetElapsedTime(started));
+            _status = result.ToStatus(intent, _status, time.GetUtcNow(), time.GetElapsedTime(started));
             _missingGuests = [.. MissingGuests(_status)];
             observer.Reconciled(_status);
             TimeSpan next = RetryIn(
@@ -333,16 +337,16 @@ internal sealed partial class DataplaneLoop(
             seen = await pass.ChangeNicsAsync(
                 nics,
                 desired,
-                found => _filter = before with { Own = OwnChange.Of(nics, found) },
+                found => _filter = before.With(nics, found),
                 step => made.Add((step, 0)),
                 // Do not wait for the notifications that the steps caused, because a guest waits for its NIC. They lead to another look at it.
-                _inputs.LooksAtNics,
+                () => _inputs.LooksAt(nics.Devices),
                 cancellationToken);
             return seen is not null;
         }
         finally
         {
-            _filter = seen is null ? before : before.With(nics, seen);
+            _filter = seen is null ? before : _filter.With(nics, seen);
         }
     }
 

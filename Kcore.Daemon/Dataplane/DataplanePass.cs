@@ -1,11 +1,9 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
-using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
-using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Netlink;
 
 namespace Kcore.Daemon.Dataplane;
@@ -32,9 +30,6 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
     // The wanted state that the kernel matched after the last pass. Null if something was left to do.
     private DesiredState? _reached;
 
-    // The last change since the last complete read, and the wanted state of its NICs.
-    private (NicChange Change, DesiredState Nics)? _last;
-
     /// <summary>
     /// If only NICs have changed since the kernel matched the wanted state, returns them, so that <see cref="ChangeNicsAsync"/> can be used. Otherwise null.
     /// </summary>
@@ -51,7 +46,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
     public async Task<ObservedState?> ChangeNicsAsync(
         NicChange change, DesiredState desired, Action<ObservedState> changing, Action<StepResult> made, Action changed, CancellationToken cancellationToken)
     {
-        (_reached, _last) = (null, null);
+        _reached = null;
         try
         {
             if (await rulesets.ChangeAsync(change.NftElements.Gone, change.NftElements.New, cancellationToken) is not { } tables)
@@ -89,19 +84,23 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
             return null;
         }
 
-        (_reached, _last) = (desired, (change, nics));
+        _reached = desired;
         return after;
     }
 
-    /// <summary>
-    /// Reads the NICs of the last <see cref="ChangeNicsAsync"/> again. Returns whether they are still as wanted. Returns false if a complete pass came after this
-    /// change, because the notification may concern something that happened after its last read.
-    /// </summary>
-    public bool HasLastNics()
+    /// <summary>Reads only some devices of present or removed NICs. Returns whether the kernel still matches the wanted state, provided that nothing else has changed.</summary>
+    public bool HasNics(IEnumerable<string> devices)
     {
+        if (_reached is not { } reached)
+        {
+            return false;
+        }
+
+        var present = new NicChange([.. devices.Select(reached.NicOf).OfType<WantedNetwork>()], []);
         try
         {
-            return _last is var (change, nics) && IsReached(nics, Read(nics, change, change.Added));
+            DesiredState nics = present.Wanted(reached);
+            return present.Added.All(n => n.IsSeparable) && IsReached(nics, reader.ReadNics(nics, devices, [.. NicChange.Neighbours(present.Added)]));
         }
         catch (Exception e) when (e is NetlinkException or DataplaneException or IOException)
         {
@@ -131,7 +130,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         CancellationToken cancellationToken,
         Func<bool, Task>? looking = null)
     {
-        (_reached, _last) = (null, null);
+        _reached = null;
         string? nftError = await RefreshNftAsync(readNft, cancellationToken);
         if (readForeign)
         {
@@ -302,105 +301,10 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
             .ToHashSet(StringComparer.Ordinal),
         plan.Refusals.Any(r => !r.IsGuestGone))
     {
+        Nics = ImmutableDictionary.CreateRange(ChangeFilter.IndexesOf(desired.Networks.SelectMany(n => n.Nics).Where(n => n.IsSeparable).Select(n => n.Nic!.Device), observed)),
         Subnets = [.. desired.Addresses.Where(a => !a.Value.Local.IsIPv6LinkLocal).Select(a => Subnets.Of(a.Value.Local, a.Value.PrefixLength))],
         Networks = AddressRoutes.Destinations(observed.Owned.Addresses).ToHashSet(),
         Silent = observed.GuestPorts.Where(p => p.Heard.IsEmpty).Select(p => observed.Indexes[p.Device]).ToHashSet(),
         Learning = desired.Ports.Where(p => p.Value.Learning && observed.Indexes.ContainsKey(p.Value.Device)).Select(p => observed.Indexes[p.Value.Device]).ToHashSet(),
     };
-}
-
-/// <summary>The result of a pass.</summary>
-/// <param name="Plan">The steps that are still needed. Empty if everything is as wanted.</param>
-/// <param name="Failures">The failed steps of the last round.</param>
-/// <param name="NftError">Why the nftables tables of Kcore could not be read.</param>
-/// <param name="NextAllowed">The earliest time at which a postponed step is allowed.</param>
-/// <param name="Nft">The nftables tables of Kcore as last read. Null if they cannot be read.</param>
-internal sealed record PassResult(
-    DataplanePlan Plan,
-    ImmutableArray<StepResult> Failures,
-    string? NftError,
-    TimeSpan? NextAllowed,
-    ChangeFilter Filter,
-    NftTables? Nft)
-{
-    /// <summary>Foreign firewall rules that drop packets that Kcore needs, as of the last time they were read.</summary>
-    public ImmutableArray<FirewallBlock> Blocks { get; init; } = [];
-
-    /// <inheritdoc cref="ReconcileStatus.NeededTraffic"/>
-    public FrozenSet<string>? NeededTraffic { get; init; }
-
-    public string? ForeignError { get; init; }
-
-    /// <inheritdoc cref="ObservedState.GuestPorts"/>
-    public ImmutableArray<GuestPort> GuestPorts { get; init; } = [];
-
-    /// <summary>Networks and NICs for which a step failed or was refused.</summary>
-    public FrozenSet<(string Overlay, string? Nic)> Unsettled =>
-    [
-        .. Plan.Refusals.Select(r => (r.Overlay, r.Nic)),
-        .. Failures.Select(f => (f.Step.Origin.Overlay, f.Step.Origin.Nic)),
-    ];
-
-    public ReconcileStatus ToStatus(DataplaneIntent intent, DateTimeOffset at, TimeSpan took) => new(
-        at,
-        took,
-        (intent.Self.VxlanDisabled ? [] : intent.Overlays.Select(o => (o.Name, o.LocalNics)))
-            .Concat(intent.Locals.Select(n => (n.Name, n.LocalNics)))
-            .Concat(intent.Routed.Select(r => (r.Name, LocalNics: ImmutableArray<LocalNicIntent>.Empty)))
-            .DistinctBy(n => n.Name, StringComparer.Ordinal)
-            .ToImmutableSortedDictionary(n => n.Name, n => Health(n.Name, n.LocalNics), StringComparer.Ordinal),
-        null,
-        Plan.HeldBack.Length,
-        Plan.HeldBackReason,
-        ForeignError is null ? Plan.Advisories : [.. Plan.Advisories, ForeignError])
-    {
-        Blocks = Blocks,
-        NeededTraffic = NeededTraffic,
-        Unrouted = Plan.Refusals.FirstOrDefault(r => r.Overlay == TransitIntent.Name)?.Reason
-            ?? Failures.FirstOrDefault(f => f.Step.Origin.Overlay == TransitIntent.Name)?.Error,
-        Drops = Drops(intent, Nft),
-        Heard6 = GuestGuard.Heard6(Nft),
-        Groups = GroupTraffic.Of(intent, Nft, at),
-        GuestPorts = GuestPorts,
-    };
-
-    /// <summary>Returns the frames dropped at the ports of this node's guests.</summary>
-    public static ImmutableArray<GuestDrop> Drops(DataplaneIntent intent, NftTables? tables)
-    {
-        Dictionary<string, (string Network, string Nic)> ports = intent.NicsHere
-            .DistinctBy(n => n.Nic.Device, StringComparer.Ordinal)
-            .ToDictionary(n => n.Nic.Device, n => (n.Network, n.Nic.Name), StringComparer.Ordinal);
-        return
-        [
-            .. GuestGuard.Drops(tables)
-                .Where(d => ports.ContainsKey(d.Device))
-                .Select(d => new GuestDrop(ports[d.Device].Network, ports[d.Device].Nic, d.Device, d.Reason, d.Count)),
-        ];
-    }
-
-    private NetworkHealth Health(string network, ImmutableArray<LocalNicIntent> nics)
-    {
-        string? failure = NftError
-            ?? Plan.Refusals.FirstOrDefault(r => r.Overlay == network && r is { Nic: null, Blocks: true })?.Reason
-            ?? Failures.FirstOrDefault(f => f.Step.Origin is { Nic: null } origin && (origin.Overlay == network || origin.Overlay.Length == 0))?.Error;
-        return new NetworkHealth(
-            failure,
-            nics.DistinctBy(n => n.Name, StringComparer.Ordinal).ToImmutableSortedDictionary(
-                n => n.Name,
-                n => new NicHealth(
-                    n.AttachmentId,
-                    failure
-                        ?? Plan.Refusals.FirstOrDefault(r => r.Overlay == network && r.Nic == n.Name)?.Reason
-                        ?? Failures.FirstOrDefault(f => f.Step.Origin.Overlay == network && f.Step.Origin.Nic == n.Name)?.Error)
-                {
-                    Attachment = n.Attachment,
-                    IsClosed = n.Arriving,
-                    LacksIpv6 = n.LacksIpv6,
-                    IsGuestGone = Plan.Refusals.Any(r => r.Overlay == network && r.Nic == n.Name && r.IsGuestGone),
-                },
-                StringComparer.Ordinal))
-        {
-            Shortfalls = [.. Plan.Refusals.Where(r => r.Overlay == network && r.IsShortfall).Select(r => r.Reason)],
-        };
-    }
 }

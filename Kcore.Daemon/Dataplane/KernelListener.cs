@@ -56,9 +56,9 @@ internal sealed partial class KernelListener(
 
                         ours = null;
                     }
-                    else if (filter().IsOwn(change))
+                    else if (filter().NicOf(change) is { } device)
                     {
-                        inputs.NotifyNics();
+                        inputs.NotifyNic(time.GetTimestamp(), device);
                     }
                     else if (filter().Concerns(change))
                     {

@@ -58,7 +58,7 @@ internal sealed record ReconcileStatus(
 
         foreach ((string network, LocalNicIntent nic) in change.Added.Select(NicOf))
         {
-            networks[network] = networks[network] with { Nics = networks[network].Nics.SetItem(nic.Name, new NicHealth(nic.AttachmentId, null) { Attachment = nic.Attachment, IsClosed = nic.Arriving, LacksIpv6 = nic.LacksIpv6 }) };
+            networks[network] = networks[network] with { Nics = networks[network].Nics.SetItem(nic.Name, NicHealth.Of(nic, null)) };
         }
 
         return this with { At = at, Took = took, Networks = networks.ToImmutable() };
@@ -99,6 +99,8 @@ internal sealed record NicHealth(string AttachmentId, string? Failure)
 
     /// <inheritdoc cref="LocalNicIntent.LacksIpv6"/>
     public bool LacksIpv6 { get; init; }
+
+    public static NicHealth Of(LocalNicIntent nic, string? failure) => new(nic.AttachmentId, failure) { Attachment = nic.Attachment, IsClosed = nic.Arriving, LacksIpv6 = nic.LacksIpv6 };
 
     /// <summary>
     /// True if this result is about the present attachment of the NIC. A NIC whose guest ended may have been connected to another namespace since.

@@ -21,7 +21,9 @@ internal sealed class NamespaceResolvers(string directory)
 
     private Dictionary<string, string>? _written;
     private DataplaneIntent? _keptFor;
-    private ImmutableArray<LocalNicIntent> _nics = [];
+
+    // The NICs of each network.
+    private ImmutableArray<LocalNicIntent>[] _nics = [];
 
     /// <param name="look">Also check files that this object has not changed.</param>
     /// <exception cref="IOException">A file cannot be written.</exception>
@@ -33,9 +35,8 @@ internal sealed class NamespaceResolvers(string directory)
         }
 
         // Most changes concern NICs without a namespace, of which there can be thousands.
-        ImmutableArray<LocalNicIntent> nics = [.. Networks(intent).SelectMany(n => n.Nics)];
-        var change = new ListChange<LocalNicIntent>(_nics, nics);
-        if (!look && _written is not null && ((LocalNicIntent[])[.. change.Old, .. change.New]).All(n => NameOf(n) is null))
+        ImmutableArray<LocalNicIntent>[] nics = [.. Networks(intent).Select(n => n.Nics)];
+        if (!look && _written is not null && _nics.Length == nics.Length && !_nics.Zip(nics, ChangesNamespaces).Contains(true))
         {
             (_keptFor, _nics) = (intent, nics);
             return;
@@ -68,6 +69,12 @@ internal sealed class NamespaceResolvers(string directory)
         }
 
         (_written, _keptFor, _nics) = (wanted, intent, nics);
+    }
+
+    private static bool ChangesNamespaces(ImmutableArray<LocalNicIntent> before, ImmutableArray<LocalNicIntent> now)
+    {
+        var change = new ListChange<LocalNicIntent>(before, now);
+        return Array.Exists<LocalNicIntent>([.. change.Old, .. change.New], n => NameOf(n) is not null);
     }
 
     private static void Remove(string folder, string mark)

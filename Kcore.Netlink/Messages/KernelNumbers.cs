@@ -57,8 +57,12 @@ internal static class Ifla
     internal const ushort Group = 27;
     internal const ushort NamespaceDescriptor = 28;
     internal const ushort LinkNamespaceId = 37;
+    internal const ushort Event = 44;
     internal const ushort PropertyList = 52;
     internal const ushort AlternativeName = 53;
+
+    /// <summary>A value of <see cref="Event"/>: the offload features of the device were computed again.</summary>
+    internal const int EventFeatures = 2;
 
     internal const ushort InfoKind = 1;
     internal const ushort InfoData = 2;

@@ -38,6 +38,9 @@ internal static class ChangeDecoder
     {
         switch (message.Type)
         {
+            // New kernels send this for a bridge whenever it gains or loses a port. It changes nothing in a LinkInfo.
+            case Nlm.NewLink when NumberIn(message, Ifla.BodyBytes, Ifla.Event) == Ifla.EventFeatures:
+                return null;
             case Nlm.NewLink or Nlm.DelLink:
                 bool linkRemoved = message.Type == Nlm.DelLink;
                 LinkInfo link = LinkDecoder.Decode(message);
@@ -57,7 +60,8 @@ internal static class ChangeDecoder
                     ? new KernelChange.Neighbour(neighbour, message.Type == Nlm.DelNeighbour)
                     : null;
             case NewNetworkSetting:
-                return DecodeSetting(message);
+                // Attribute 1 is NETCONFA_IFINDEX.
+                return NumberIn(message, SettingBodyBytes, 1) is { } index ? new KernelChange.Setting(index) : null;
             case Nlm.Overrun:
                 return new KernelChange.Resync("the kernel reports an overrun");
             default:
@@ -65,15 +69,15 @@ internal static class ChangeDecoder
         }
     }
 
-    /// <summary>Reads the link index from the attribute NETCONFA_IFINDEX (1).</summary>
-    private static KernelChange.Setting? DecodeSetting(scoped in NetlinkMessage message)
+    /// <summary>Returns the value of an attribute with 32 bits, or null if the message lacks it.</summary>
+    private static int? NumberIn(scoped in NetlinkMessage message, int bodyBytes, ushort type)
     {
-        AttributeReader attributes = message.Attributes(SettingBodyBytes);
+        AttributeReader attributes = message.Attributes(bodyBytes);
         while (attributes.TryRead(out NetlinkAttribute attribute))
         {
-            if (attribute.Type == 1)
+            if (attribute.Type == type)
             {
-                return new KernelChange.Setting(attribute.AsInt32());
+                return attribute.AsInt32();
             }
         }
 

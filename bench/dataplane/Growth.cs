@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Kcore.Contracts;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Dataplane;
@@ -8,6 +8,9 @@ namespace Kcore.Bench.Dataplane;
 internal static class Growth
 {
     private const int Measured = 20;
+
+    /// <summary>The result is the median of the rounds, because the complete pass every 30 s can fall into one of them.</summary>
+    private const int Rounds = 5;
     private const int AtOnce = 32;
 
     /// <summary>The kernel allows 1,023 ports for each bridge.</summary>
@@ -38,11 +41,23 @@ internal static class Growth
             await Parallel.ForEachAsync(
                 Enumerable.Range(count, size - Measured - count), new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (i, _) => await AttachAsync(api, i));
             count = size - Measured;
-            await RestAsync(node);
-            (double nic, double ready) = await MeasureAsync(node, () => AttachAsync(api, count++));
+            Samples nic = new(), ready = new();
+            for (int round = 0; round < Rounds; round++)
+            {
+                for (; count > size - Measured; count--)
+                {
+                    await DetachAsync(api, count - 1);
+                }
+
+                await RestAsync(node);
+                (double used, double took) = await MeasureAsync(node, () => AttachAsync(api, count++));
+                nic.Add(used);
+                ready.Add(took);
+            }
+
             await RestAsync(node);
             (double network, _) = await MeasureAsync(node, () => CreateAsync(node, $"more-{networks}", networks++));
-            Console.WriteLine($"  with {size} NICs on the host: {nic:0} ms of processor time for one more NIC, which is ready after {ready:0} ms; {network:0} ms for one more network");
+            Console.WriteLine($"  with {size} NICs on the host: {nic.Text("0.0")} ms of processor time for one more NIC, which is ready after {ready.Text("0")} ms; {network:0} ms for one more network");
         }
     }
 
@@ -74,9 +89,13 @@ internal static class Growth
     private static async Task CreateAsync(LanNode node, string name, int number) =>
         (await node.KctlAsync("create", "network", name, "--type", "vxlan", "--gateway-ip", $"10.{number / 16}.{number % 16 * 16}.1/20", "--wait")).OrThrow();
 
-    private static async Task AttachAsync(NodeApi api, int number)
+    private static async Task AttachAsync(NodeApi api, int number) => Check(await api.AttachAsync($"full-{number / NicsPerNetwork}", $"guest-{number}"));
+
+    private static async Task DetachAsync(NodeApi api, int number) => Check(await api.DetachAsync($"full-{number / NicsPerNetwork}", $"guest-{number}"));
+
+    private static void Check<T>(ApiAnswer<T> answer)
+        where T : class
     {
-        ApiAnswer<NicInfo> answer = await api.AttachAsync($"full-{number / NicsPerNetwork}", $"guest-{number}");
         if (answer.Value is null)
         {
             throw new InvalidOperationException(answer.TestFacts);

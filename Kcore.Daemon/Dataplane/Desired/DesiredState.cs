@@ -56,6 +56,12 @@ internal sealed record WantedNetwork
     /// <summary>The NIC that needs this part. Null for a whole network.</summary>
     public LocalNicIntent? Nic { get; init; }
 
+    /// <summary>Returns the place of a device in <see cref="Nics"/>, which are in the order of their devices. As for a binary search, a missing one has a negative result.</summary>
+    public int PlaceOf(string device) => Nics.AsSpan().BinarySearch(new WithDevice(device));
+
+    /// <summary>Whether this NIC can be compared with the kernel alone. Another program creates an adopted device, so its NIC depends on more than the wanted state.</summary>
+    public bool IsSeparable => Links is [{ Value: not Link.Adopted }, ..];
+
     public ImmutableArray<Wanted<Link>> Links { get; init; } = [];
 
     /// <inheritdoc cref="NetworkState.Entries"/>
@@ -120,6 +126,11 @@ internal sealed record WantedNetwork
         && Refusals.SequenceEqual(other.Refusals)
         && SparedDevices.SequenceEqual(other.SparedDevices)
         && (Nft is null || other.Nft is null ? Nft == other.Nft : Nft.Overlay == other.Nft.Overlay && Nft.Elements.SequenceEqual(other.Nft.Elements));
+
+    private readonly record struct WithDevice(string Device) : IComparable<WantedNetwork>
+    {
+        public int CompareTo(WantedNetwork? other) => string.CompareOrdinal(Device, other?.Nic?.Device);
+    }
 }
 
 /// <summary>The wanted state of this node's kernel, by network. The order depends only on the names, not on the order in the intent.</summary>
@@ -194,6 +205,9 @@ internal sealed class DesiredState
 
     /// <summary>Returns the network or the NIC that needs the device. Null if none does.</summary>
     public WantedNetwork? NetworkOf(string device) => ByDevice.GetValueOrDefault(device);
+
+    /// <summary>Returns the NIC of an overlay that has this device, or null. Unlike <see cref="NetworkOf"/>, this does not go through all NICs.</summary>
+    public WantedNetwork? NicOf(string device) => Networks.Select(n => n.PlaceOf(device) is >= 0 and var at ? n.Nics[at] : null).FirstOrDefault(nic => nic is not null);
 
     /// <summary>
     /// Returns the nftables tables without the networks that are left alone. Null if no network remains. The ports of such a network stay, so the rules of their

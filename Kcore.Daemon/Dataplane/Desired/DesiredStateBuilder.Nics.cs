@@ -10,8 +10,6 @@ namespace Kcore.Daemon.Dataplane.Desired;
 /// <summary>Builds what the NICs on this node need.</summary>
 internal sealed partial class DesiredStateBuilder
 {
-    private static readonly Comparer<WantedNetwork> ByDevice = Comparer<WantedNetwork>.Create((a, b) => string.CompareOrdinal(a.Nic!.Device, b.Nic!.Device));
-
     /// <summary>
     /// Returns the last result with other NICs on this node, so that the effort for one NIC does not depend on the number of the others. Returns null if anything
     /// else differs, or if two NICs or networks contradict each other. Their order then decides, so everything has to be built.
@@ -76,11 +74,10 @@ internal sealed partial class DesiredStateBuilder
             return false;
         }
 
-        ImmutableArray<WantedNetwork> nics = network.Nics;
         foreach (LocalNicIntent nic in gone)
         {
             taken.ExceptWith(DesiredState.KeysOf(overlay.Name, nic));
-            nics = nics.RemoveAt(nics.BinarySearch(new WantedNetwork { Nic = nic }, ByDevice));
+            network = network with { Nics = network.Nics.RemoveAt(network.PlaceOf(nic.Device)) };
         }
 
         foreach (LocalNicIntent nic in added)
@@ -96,10 +93,10 @@ internal sealed partial class DesiredStateBuilder
                 return false;
             }
 
-            nics = nics.Insert(~nics.BinarySearch(made, ByDevice), made);
+            network = network with { Nics = network.Nics.Insert(~network.PlaceOf(nic.Device), made) };
         }
 
-        networks[index] = network with { Of = overlay, Nics = nics };
+        networks[index] = network with { Of = overlay };
         return true;
     }
 

@@ -35,7 +35,8 @@ internal sealed class OwnNicFacts(TimeProvider? time = null)
     private ImmutableArray<LeaseFact> _leases = [];
     private ImmutableSortedDictionary<string, NetworkHealth> _kernel = ReconcileStatus.None.Networks;
     private readonly Dictionary<string, ImmutableArray<NicHealth>> _states = new(StringComparer.Ordinal);
-    private (FrozenDictionary<NetworkUid, Network>, ImmutableArray<MoveFact>, ImmutableDictionary<AttachmentId, LeaseRefusal>)? _shared;
+    private FrozenDictionary<NetworkUid, Network> _networks = FrozenDictionary<NetworkUid, Network>.Empty;
+    private (ImmutableArray<MoveFact>, ImmutableDictionary<AttachmentId, LeaseRefusal>)? _shared;
 
     /// <summary>Whether NICs are left out because their address may arrive soon. Then <see cref="Difference"/> must be called again.</summary>
     public bool IsWaiting => _waiting.Count > 0;
@@ -82,11 +83,18 @@ internal sealed class OwnNicFacts(TimeProvider? time = null)
         ImmutableArray<AttachmentRecord> nics, CatalogView view, ImmutableSortedDictionary<string, NetworkHealth> kernel, ImmutableDictionary<AttachmentId, LeaseRefusal> refusals)
     {
         HashSet<AttachmentId> affected = [];
-        if (_shared != (view.NetworksByUid, view.Moves, refusals))
+        if (_shared != (view.Moves, refusals))
         {
             // These seldom change, and all NICs may depend on them.
-            _shared = (view.NetworksByUid, view.Moves, refusals);
+            _shared = (view.Moves, refusals);
             affected.UnionWith(_nics.Concat(nics).Select(n => n.Id));
+        }
+
+        if (_networks != view.NetworksByUid)
+        {
+            HashSet<NetworkUid> changed = [.. _networks.Keys.Union(view.NetworksByUid.Keys).Where(n => _networks.GetValueOrDefault(n) != view.NetworksByUid.GetValueOrDefault(n))];
+            affected.UnionWith(nics.Where(n => changed.Contains(n.Network)).Select(n => n.Id));
+            _networks = view.NetworksByUid;
         }
 
         Add(new ListChange<AttachmentRecord>(_nics, nics), n => n.Id);

@@ -46,9 +46,8 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
             }
         }
 
-        // Another program creates an adopted device, so its NIC depends on more than the wanted state. The port of a guest with rules must be deleted before its
-        // elements, and the first and the last one of them also change chains.
-        return added.Count + removed.Count == 0 || added.Concat(removed).Any(n => n.Links.IsEmpty || n.Links[0].Value is Link.Adopted || n.Nic?.Filter is not null)
+        // The port of a guest with rules must be deleted before its elements, and the first and the last one of them also change chains.
+        return added.Count + removed.Count == 0 || added.Concat(removed).Any(n => !n.IsSeparable || n.Nic?.Filter is not null)
             ? null
             : new NicChange([.. added], [.. removed]);
     }
@@ -61,6 +60,13 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
     /// (<see cref="NftElements"/>).
     /// </summary>
     public DesiredState Wanted(DesiredState whole) => new() { Node = whole.Node, Networks = [.. Added.Select(n => n with { Nft = null })] };
+
+    /// <summary>Returns an intent whose overlays have only the added NICs.</summary>
+    public DataplaneIntent Narrow(DataplaneIntent whole)
+    {
+        ILookup<string, LocalNicIntent> added = Added.ToLookup(n => n.Links[0].Origin.Overlay, n => n.Nic!, StringComparer.Ordinal);
+        return whole with { Overlays = [.. whole.Overlays.Where(o => added.Contains(o.Name)).Select(o => o with { LocalNics = [.. added[o.Name]] })] };
+    }
 
     /// <summary>The nftables elements to remove and to add.</summary>
     public (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) NftElements

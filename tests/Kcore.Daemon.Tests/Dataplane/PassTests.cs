@@ -83,17 +83,33 @@ public sealed class PassTests
             last = desired;
         }
 
-        // A late notification needs no complete pass, unless the NIC has changed again.
-        DesiredState more = With([4, 3, 2, 5]);
-        NicChange added = pass.NicsUntil(more)!;
-        Assert.NotNull(await pass.ChangeNicsAsync(added, more, _ => { }, _ => { }, () => { }, CancellationToken.None));
-        Assert.True(pass.HasLastNics());
-        KernelLab.Ip(node.Namespace, $"link delete {added.Devices.First()}");
-        Assert.False(pass.HasLastNics());
+        // No notification that a change of NICs causes needs a complete pass. The bridge of another program marks their end.
+        ChangeFilter filter = (await pass.RunAsync(last!, readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None)).Filter;
+        using KernelMonitor monitor = home.OpenMonitor();
+        DesiredState more = With([4, 2, 5, 6]);
+        NicChange changed = pass.NicsUntil(more)!;
+        filter = filter.With(changed, (await pass.ChangeNicsAsync(changed, more, _ => { }, _ => { }, () => { }, CancellationToken.None))!);
+        KernelLab.Ip(node.Namespace, "link add end type bridge");
+        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        List<KernelChange> echoes = await monitor.ReadAsync(patience.Token).TakeWhile(c => c is not KernelChange.Link { Info.Name: "end" }).ToListAsync(patience.Token);
+        Assert.Contains(echoes, c => filter.NicOf(c) == Nic(6).Device);
+        Assert.All(echoes, c => Assert.True(filter.NicOf(c) is not null || !filter.Concerns(c), c.ToString()));
 
-        // A notification that arrives during a complete pass may concern a change after its last read.
-        await pass.RunAsync(more, readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None);
-        Assert.False(pass.HasLastNics());
+        // Such notifications lead to a read of these NICs.
+        string[] devices = [.. ((int[])[2, 3, 4, 5, 6]).Select(host => Nic(host).Device)];
+        Assert.True(pass.HasNics(devices));
+
+        // This holds for all NICs, also for a removed one, and after a complete pass. Otherwise each complete pass would cause the next one.
+        string tap = Nic(2).Device;
+        string[] blows = [$"link delete {Nic(5).Device}", $"link set {tap} down", $"link set {tap} nomaster", $"link set {tap} type bridge_slave learning on"];
+        foreach (string blow in blows)
+        {
+            KernelLab.Ip(node.Namespace, blow);
+            Assert.True(pass.HasNics([Nic(4).Device]), blow);
+            Assert.False(pass.HasNics(devices), blow);
+            await pass.RunAsync(more, readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None);
+            Assert.True(pass.HasNics(devices), blow);
+        }
 
         DesiredState With(int[] hosts) => DesiredStateBuilder.From(
             new DataplaneIntent(node.Self, [LabNode.Overlay() with { LocalNics = [.. hosts.Select(Nic)] }], [Intents.Vtep(2)]), last);

@@ -1,0 +1,101 @@
+using System.Collections.Frozen;
+using System.Collections.Immutable;
+using Kcore.Daemon.Attachments;
+using Kcore.Daemon.Dataplane.Apply;
+using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Observed;
+using Kcore.Daemon.Dataplane.Plan;
+using Kcore.Daemon.Dataplane.Routing;
+
+namespace Kcore.Daemon.Dataplane;
+
+/// <summary>The result of a pass.</summary>
+/// <param name="Plan">The steps that are still needed. Empty if everything is as wanted.</param>
+/// <param name="Failures">The failed steps of the last round.</param>
+/// <param name="NftError">Why the nftables tables of Kcore could not be read.</param>
+/// <param name="NextAllowed">The earliest time at which a postponed step is allowed.</param>
+/// <param name="Nft">The nftables tables of Kcore as last read. Null if they cannot be read.</param>
+internal sealed record PassResult(
+    DataplanePlan Plan,
+    ImmutableArray<StepResult> Failures,
+    string? NftError,
+    TimeSpan? NextAllowed,
+    ChangeFilter Filter,
+    NftTables? Nft)
+{
+    /// <summary>Foreign firewall rules that drop packets that Kcore needs, as of the last time they were read.</summary>
+    public ImmutableArray<FirewallBlock> Blocks { get; init; } = [];
+
+    /// <inheritdoc cref="ReconcileStatus.NeededTraffic"/>
+    public FrozenSet<string>? NeededTraffic { get; init; }
+
+    public string? ForeignError { get; init; }
+
+    /// <inheritdoc cref="ObservedState.GuestPorts"/>
+    public ImmutableArray<GuestPort> GuestPorts { get; init; } = [];
+
+    /// <summary>Networks and NICs for which a step failed or was refused.</summary>
+    public FrozenSet<(string Overlay, string? Nic)> Unsettled =>
+    [
+        .. Plan.Refusals.Select(r => (r.Overlay, r.Nic)),
+        .. Failures.Select(f => (f.Step.Origin.Overlay, f.Step.Origin.Nic)),
+    ];
+
+    /// <param name="last">The status before. Unchanged NICs keep their objects, so that readers find the changed ones by reference.</param>
+    public ReconcileStatus ToStatus(DataplaneIntent intent, ReconcileStatus last, DateTimeOffset at, TimeSpan took) => new(
+        at,
+        took,
+        (intent.Self.VxlanDisabled ? [] : intent.Overlays.Select(o => (o.Name, o.LocalNics)))
+            .Concat(intent.Locals.Select(n => (n.Name, n.LocalNics)))
+            .Concat(intent.Routed.Select(r => (r.Name, LocalNics: ImmutableArray<LocalNicIntent>.Empty)))
+            .DistinctBy(n => n.Name, StringComparer.Ordinal)
+            .ToImmutableSortedDictionary(n => n.Name, n => Health(n.Name, n.LocalNics, last.Networks.GetValueOrDefault(n.Name)), StringComparer.Ordinal),
+        null,
+        Plan.HeldBack.Length,
+        Plan.HeldBackReason,
+        ForeignError is null ? Plan.Advisories : [.. Plan.Advisories, ForeignError])
+    {
+        Blocks = Blocks,
+        NeededTraffic = NeededTraffic,
+        Unrouted = Plan.Refusals.FirstOrDefault(r => r.Overlay == TransitIntent.Name)?.Reason
+            ?? Failures.FirstOrDefault(f => f.Step.Origin.Overlay == TransitIntent.Name)?.Error,
+        Drops = Drops(intent, Nft),
+        Heard6 = GuestGuard.Heard6(Nft),
+        Groups = GroupTraffic.Of(intent, Nft, at),
+        GuestPorts = GuestPorts,
+    };
+
+    /// <summary>Returns the frames dropped at the ports of this node's guests.</summary>
+    public static ImmutableArray<GuestDrop> Drops(DataplaneIntent intent, NftTables? tables)
+    {
+        Dictionary<string, (string Network, string Nic)> ports = intent.NicsHere
+            .DistinctBy(n => n.Nic.Device, StringComparer.Ordinal)
+            .ToDictionary(n => n.Nic.Device, n => (n.Network, n.Nic.Name), StringComparer.Ordinal);
+        return
+        [
+            .. GuestGuard.Drops(tables)
+                .Where(d => ports.ContainsKey(d.Device))
+                .Select(d => new GuestDrop(ports[d.Device].Network, ports[d.Device].Nic, d.Device, d.Reason, d.Count)),
+        ];
+    }
+
+    private NetworkHealth Health(string network, ImmutableArray<LocalNicIntent> nics, NetworkHealth? last)
+    {
+        string? failure = NftError
+            ?? Plan.Refusals.FirstOrDefault(r => r.Overlay == network && r is { Nic: null, Blocks: true })?.Reason
+            ?? Failures.FirstOrDefault(f => f.Step.Origin is { Nic: null } origin && (origin.Overlay == network || origin.Overlay.Length == 0))?.Error;
+        return new NetworkHealth(failure, nics.DistinctBy(n => n.Name, StringComparer.Ordinal).ToImmutableSortedDictionary(n => n.Name, Of, StringComparer.Ordinal))
+        {
+            Shortfalls = [.. Plan.Refusals.Where(r => r.Overlay == network && r.IsShortfall).Select(r => r.Reason)],
+        };
+
+        NicHealth Of(LocalNicIntent nic)
+        {
+            string? cause = failure
+                ?? Plan.Refusals.FirstOrDefault(r => r.Overlay == network && r.Nic == nic.Name)?.Reason
+                ?? Failures.FirstOrDefault(f => f.Step.Origin.Overlay == network && f.Step.Origin.Nic == nic.Name)?.Error;
+            NicHealth now = NicHealth.Of(nic, cause) with { IsGuestGone = Plan.Refusals.Any(r => r.Overlay == network && r.Nic == nic.Name && r.IsGuestGone) };
+            return last?.Nics.GetValueOrDefault(nic.Name) is { } before && before == now ? before : now;
+        }
+    }
+}
