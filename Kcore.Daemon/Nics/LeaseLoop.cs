@@ -29,11 +29,14 @@ internal sealed partial class LeaseLoop(
     private static readonly TimeSpan ReserveLook = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan PoolPause = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>The number of addresses whose rest ends early if a network is full, so that not each of the next guests has to wait.</summary>
+    /// <summary>The largest number of addresses whose rest ends early if a network is full, so that not each of the next guests has to wait.</summary>
     private const int RestsAtOnce = 8;
 
     private readonly LostLeases _lost = new();
     private int _pools;
+
+    // The NICs of short-lived guests that have ended but still have their addresses, in the order of their end.
+    private volatile AttachmentId[] _ended = [];
 
     protected override int AtOnce => 32;
 
@@ -52,6 +55,8 @@ internal sealed partial class LeaseLoop(
 
         HashSet<AttachmentId> refused = [.. read.Read(faults.Refusals).Keys];
         AttachmentSet set = read.Read(table.Current);
+        AttachmentId[] ended = [.. set.Watched.Where(r => r is { State: NicState.Releasing, Rest: not null, Keep: false }).Select(r => r.Id)];
+        _ended = [.. _ended.Intersect(ended).Union(ended)];
         IReadOnlySet<AttachmentId> lost = _lost.Find(set, view.Leases.ContainsKey, epoch, Now);
         if (_lost.IsWaiting)
         {
@@ -106,7 +111,7 @@ internal sealed partial class LeaseLoop(
                 return await HasPoolAsync(nic.Network, token) ? await DoAsync(step, token) : new StepFailure(refused.Text);
 
             // A full network cannot let the addresses of ended guests rest.
-            case (NicStep.Acquire, LedgerResult.Refused { Code: ErrorCode.ResourceExhausted } refused) when EndedOn(nic.Network).Any():
+            case (NicStep.Acquire, LedgerResult.Refused { Code: ErrorCode.ResourceExhausted } refused) when EndedOn(nic.Network).Length > 0:
                 return await HasReleasedAsync(nic.Network, token) ? await DoAsync(step, token) : new StepFailure(refused.Text);
 
             // The request expired before the log processed it. Try again later.
@@ -195,15 +200,14 @@ internal sealed partial class LeaseLoop(
         return (await catalog.Current.WhenAsync(s => s.View.Pools.ContainsKey(network), RetryPause, Time, token)).View.Pools.ContainsKey(network);
     }
 
-    /// <summary>The NICs of short-lived guests that have ended, but still have their addresses. The oldest first.</summary>
-    private IEnumerable<AttachmentRecord> EndedOn(NetworkUid network) => table.Current.Current.Watched
-        .Where(r => r is { State: NicState.Releasing, Rest: not null, Keep: false } && r.Network == network)
-        .OrderBy(r => catalog.Current.Current.View.Leases.GetValueOrDefault(r.Id)?.Index);
+    private AttachmentId[] EndedOn(NetworkUid network) =>
+        Array.FindAll(_ended, id => table.Current.Current.Records.GetValueOrDefault(id) is { Releasing: true } nic && nic.Network == network);
 
     /// <summary>Ends the rest of some addresses, and waits at most one second until the first one is released.</summary>
     private async Task<bool> HasReleasedAsync(NetworkUid network, CancellationToken token)
     {
-        AttachmentId[] ended = [.. EndedOn(network).Take(RestsAtOnce).Select(r => r.Id)];
+        // The guests that ended last keep their addresses, because they may be restarting.
+        AttachmentId[] all = EndedOn(network), ended = [.. all.Take(Math.Clamp(all.Length / 2, 1, RestsAtOnce))];
         foreach (AttachmentId id in ended)
         {
             table.Change(id, r => r.IsResting ? r with { HasRested = true } : null);

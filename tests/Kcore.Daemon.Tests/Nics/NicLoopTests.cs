@@ -106,6 +106,29 @@ public sealed class NicLoopTests
         }
     }
 
+    [Fact]
+    public async Task On_a_full_network_the_guest_that_ended_last_keeps_its_address_although_it_started_first()
+    {
+        await using var lab = new Lab();
+        await lab.StartAsync();
+        await lab.Node.Proposals.ProposeAsync(Commands.Pool(network: 1, gateway: "10.88.0.1", subnet: "10.88.0.0/29"), Patience, default);
+        _ = lab.Run();
+        async Task<IPAddress> StartAsync(uint id)
+        {
+            lab.Table.Change(_ => AttachmentTableTests.Record(id) with { Network = new NetworkUid(Commands.Id(1)), Mac = Commands.Mac(id), Rest = TimeSpan.FromHours(1) });
+            return (await lab.Table.Current.WhenAsync(s => s.Records[new AttachmentId(id)].Address is not null, default).WaitAsync(Patience)).Records[new AttachmentId(id)].Address!;
+        }
+
+        IPAddress[] addresses = [await StartAsync(1), await StartAsync(2), await StartAsync(3)];
+        lab.Table.Change(new AttachmentId(3), r => r with { Releasing = true });
+        await StartAsync(4);
+        lab.Table.Change(new AttachmentId(1), r => r with { Releasing = true });
+        await StartAsync(5);
+
+        Assert.Equal(addresses[2], await StartAsync(6));
+        Assert.True(lab.Table.Current.Current.Records[new AttachmentId(1)].IsResting);
+    }
+
     private sealed class Lab : IAsyncDisposable
     {
         private readonly TestDatabase _test = new();
