@@ -178,8 +178,9 @@ internal sealed class VmDeparture(
         }
         catch (Exception e) when (IsTemporary(e, token))
         {
+            string cause = e is OperationCanceledException ? $"node {NameOf(move)} or the hypervisor did not answer in time" : e.Message;
             Problem problem = (e as RefusedException)?.Problem
-                ?? new Problem(ErrorCode.Unavailable, $"VM '{vm.Name}' could not be copied to node {NameOf(move)}", [e.Message], $"kctl move vm {vm.Name} --to {NameOf(move)}");
+                ?? new Problem(ErrorCode.Unavailable, $"VM '{vm.Name}' could not be copied to node {NameOf(move)}", [cause], $"kctl move vm {vm.Name} --to {NameOf(move)}");
             local.Report(s => s with { Progress = null, MoveProblem = problem });
             Advance(vm, MoveNews.Failed);
         }
