@@ -85,10 +85,9 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     /// <summary>Asks the guest to shut down, without waiting for it. Callers must repeat this, because a guest ignores the request while it boots.</summary>
     public async Task StopAsync(VmRecord vm, VmFiles files, CancellationToken token)
     {
-        if (Restarts)
+        // If the unit cannot get a longer time for the stop, systemd would cut the power too early.
+        if (Restarts && (await RememberAsync(vm, token) is null || vm.StopLimit <= VmRecord.UsualStop))
         {
-            await RememberAsync(vm, token);
-
             // Stopping the unit runs vm-shutdown, which presses the power button repeatedly.
             await supervisor.StopAsync(units.Vm(vm), TimeSpan.Zero, token);
             return;
@@ -132,7 +131,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
         if ((await LookAsync(vm, files, token)).Process is { } process)
         {
             // Stop the unit first, so that systemd does not restart the hypervisor.
-            await StopAsync(vm, files, token);
+            await StopAsync(vm with { StopSeconds = null }, files, token);
             process.EndAtOnce();
             await process.EndedAsync().WaitAsync(VmMonitors.Patience, time, token);
         }
@@ -147,7 +146,8 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     }
 
     /// <summary>Configures whether the host starts the VM at boot, which it should do only if the VM is supposed to run.</summary>
-    public Task RememberAsync(VmRecord vm, CancellationToken token) => Restarts ? supervisor.InstallAsync([units.Vm(vm)], token) : Task.CompletedTask;
+    /// <returns>Why the unit was not written, or null.</returns>
+    public async Task<string?> RememberAsync(VmRecord vm, CancellationToken token) => Restarts ? await supervisor.InstallAsync([units.Vm(vm)], token) : null;
 
     /// <summary>Removes the units of a VM, and the units of networks that no other VM uses.</summary>
     public async Task RemoveAsync(VmRecord vm, IEnumerable<VmRecord> others, CancellationToken token)
