@@ -28,7 +28,7 @@ internal sealed class BackupChain : IDisposable
         (_session, _directory, _vm) = (session, directory, vm);
         _own = Directory.CreateDirectory(Path.Combine(directory, vm)).FullName;
         _lock = Lock(Path.Combine(_own, "lock"));
-        foreach (string left in Folders.SelectMany(f => Directory.GetFiles(f, "*" + BackupFolder.Unfinished)))
+        foreach (string left in Folders.SelectMany(f => Directory.GetFiles(f, "*" + BackupFolder.Unfinished)).Where(f => BackupFolder.TimeOf(f) is not null))
         {
             File.Delete(left);
         }

@@ -32,8 +32,12 @@ public sealed class DiskBackupTests(VmNodes nodes, ITestOutputHelper output) : V
         TestVm vm = await TestVm.CreateAsync(a, "saved-01", VmNodes.Network, Nodes.Image);
         await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
 
+        // A backup deletes only its own unfinished files.
+        string download = Path.Combine(Directory.CreateDirectory(Path.Combine(folder, vm.Name)).FullName, "old.qcow2.part");
+        await File.WriteAllTextAsync(download, "of a user");
         long whole = (await BackUpAsync(b, vm, folder)).Read;
         Assert.InRange((await BackUpAsync(b, vm, folder)).Read, 0, whole / 4);
+        Assert.True(File.Exists(download));
 
         // The hypervisor continues to record the changes, so a restart of the daemon does not matter.
         await a.KillAsync();
