@@ -32,13 +32,13 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         return [.. BackupSchedule.All(now.View).Select(s => ScheduleState.Of(s, now.View, live, time.GetUtcNow(), time.LocalTimeZone))];
     }
 
-    /// <param name="updates">Whether a schedule with this name is changed. Otherwise it is an error, unless it is the same.</param>
+    /// <param name="updates">Whether a schedule with this name is changed. Otherwise it is an error, unless it is the same. VMs may be missing, because a printed schedule still names deleted ones.</param>
     /// <param name="isDry">Changes nothing. VMs may be missing, because they can be created before the schedule.</param>
     /// <exception cref="RefusedException">InvalidArgument, NotFound or AlreadyExists.</exception>
     public async Task<ChangeReceipt> CreateAsync(CreateBackupRequest request, bool updates, bool isDry, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        var wanted = new BackupSchedule(Check(request, now, isDry), time.GetUtcNow());
+        var wanted = new BackupSchedule(Check(request, now, mayMiss: isDry || updates), time.GetUtcNow());
         BackupSchedule? present = BackupSchedule.Find(now.View, wanted.Name);
         if (present is not null && (wanted with { Since = present.Since }).Text == present.Text)
         {
@@ -57,7 +57,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             events.Add(present is null ? "BackupCreated" : "BackupChanged", $"backup '{wanted.Name}': daily at {wanted.Spec.At} to {wanted.Spec.To}", self.Id.ToString(), wanted.Name);
         }
 
-        return Receipt((isDry, present) switch { (true, null) => "would create", (true, _) => "would update", (_, null) => "created", _ => "updated" }, wanted.Name);
+        ImmutableArray<string> missing = isDry ? [] : [.. (wanted.Spec.Vms ?? []).Except(now.View.Vms.Select(v => v.Fact.Name)).Select(vm => $"backup '{wanted.Name}' names VM '{vm}', which does not exist")];
+        string verb = (isDry, present) switch { (true, null) => "would create", (true, _) => "would update", (_, null) => "created", _ => "updated" };
+        return Receipt(verb, wanted.Name) with { Warnings = missing.IsEmpty ? null : missing };
     }
 
     /// <summary>Deletes a schedule. All backups stay.</summary>
@@ -106,7 +108,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     private ChangeReceipt Receipt(string verb, string name) => new(verb, "Backup", name, self.Name);
 
     /// <summary>Checks a request and adds the values that it left out.</summary>
-    private CreateBackupRequest Check(CreateBackupRequest request, CatalogSnapshot now, bool isDry)
+    private CreateBackupRequest Check(CreateBackupRequest request, CatalogSnapshot now, bool mayMiss)
     {
         string name = ObjectName.CheckNew(request.Name, "backup"), at = request.At is { Length: > 0 } given ? given.Trim() : "01:00";
         if (request.To?.Trim() is not ['/', ..] to)
@@ -131,7 +133,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             To = to,
             At = time.ToString(BackupSchedule.TimeFormat, CultureInfo.InvariantCulture),
             Nodes = request.Nodes is { IsDefaultOrEmpty: false } nodes ? [.. nodes.Select(n => NodeOf(n, now)).Distinct(StringComparer.Ordinal)] : [self.Name],
-            Vms = request.Vms is { IsDefaultOrEmpty: false } vms ? [.. vms.Select(vm => CheckVm(vm, now, isDry)).Distinct(StringComparer.Ordinal)] : null,
+            Vms = request.Vms is { IsDefaultOrEmpty: false } vms ? [.. vms.Select(vm => CheckVm(vm, now, mayMiss)).Distinct(StringComparer.Ordinal)] : null,
             KeepDaily = request.KeepDaily is 0 ? null : request.KeepDaily,
             KeepWeekly = request.KeepWeekly is 0 ? null : request.KeepWeekly,
             KeepMonthly = request.KeepMonthly is 0 ? null : request.KeepMonthly,

@@ -42,8 +42,12 @@ public sealed class BackupScheduleTests(VmNodes nodes, ITestOutputHelper output)
         await File.WriteAllTextAsync(manifest, (await a.KctlAsync("get", "backups", "nightly", "-o", "yaml")).OrThrow().Stdout);
         (await a.KctlAsync("delete", "backup", "nightly")).OrThrow();
         Assert.StartsWith("created", (await a.KctlAsync("apply", "-f", manifest)).OrThrow().Stdout, StringComparison.Ordinal);
-        (await a.KctlAsync("delete", "-f", manifest)).OrThrow();
+
+        // The schedule still names a VM that was deleted, and what kctl prints is accepted.
         await vm.DeleteAsync();
+        (await a.KctlAsync("delete", "-f", manifest)).OrThrow();
+        Assert.StartsWith("created", (await a.KctlAsync("apply", "-f", manifest)).OrThrow().Stdout, StringComparison.Ordinal);
+        (await a.KctlAsync("delete", "-f", manifest)).OrThrow();
     }
 
     /// <summary>Requests a backup on one node, and waits until another one has made it.</summary>
