@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Daemon.Dataplane.Desired;
 
 namespace Kcore.Daemon.Vms.Seed;
 
@@ -26,24 +27,29 @@ internal static class VendorData
           gateway=${3:-$(ip -4 route show default dev "$1" | sed -n 's/.*via \([0-9.]*\).*/\1/p;q')}
           gateway=${gateway:-$(sed -n 's/^ROUTER=\([0-9.]*\).*/\1/p' "/run/systemd/netif/leases/$link" 2> /dev/null)}
           [ -n "$address" ] && [ -n "$subnet" ] && [ -n "$gateway" ] || return 0
-          ip rule add from "$address" table "$2" priority "32$2"
-          ip route replace "$subnet" dev "$1" table "$2"
-          ip route replace default via "$gateway" dev "$1" table "$2"
+          route_from "$1" "$2" 4 "$address" "$subnet" "$gateway"
+        }
 
-          file=$(sed -n 's/^NETWORK_FILE=.*\///p' "/run/systemd/netif/links/$link" 2> /dev/null)
+        # Arguments: NIC, routing table, version of IP, address, subnet, gateway.
+        route_from() {
+          ip "-$3" rule add from "$4" table "$2" priority "32$2"
+          ip "-$3" route replace "$5" dev "$1" table "$2"
+          ip "-$3" route replace default via "$6" dev "$1" table "$2"
+
+          file=$(sed -n 's/^NETWORK_FILE=.*\///p' "/run/systemd/netif/links/$(cat "/sys/class/net/$1/ifindex")" 2> /dev/null)
           [ -n "$file" ] || return 0
           mkdir -p "/run/systemd/network/$file.d"
-          cat > "/run/systemd/network/$file.d/answers.conf" <<END
+          cat > "/run/systemd/network/$file.d/answers$3.conf" <<END
         [RoutingPolicyRule]
-        From=$address
+        From=$4
         Table=$2
         Priority=32$2
         [Route]
-        Destination=$subnet
+        Destination=$5
         Scope=link
         Table=$2
         [Route]
-        Gateway=$gateway
+        Gateway=$6
         Table=$2
         END
         }
@@ -57,9 +63,15 @@ internal static class VendorData
             return Updates;
         }
 
-        IEnumerable<string> calls = nics.Skip(1).Select((nic, i) => $"answer eth{i + 1} {101 + i} {nic.Address?.Gateway}".TrimEnd() + "\n");
+        IEnumerable<string> calls = nics.Skip(1).SelectMany((nic, i) => Calls($"eth{i + 1} {101 + i}", nic.Address));
         return "#cloud-config-archive\n" + Part("text/cloud-config", Updates) + Part("text/cloud-boothook", Script + string.Concat(calls));
     }
+
+    private static IEnumerable<string> Calls(string nicAndTable, SeedAddress? address) =>
+    [
+        $"answer {nicAndTable} {address?.Gateway}".TrimEnd() + "\n",
+        .. address?.Ipv6 is { } six ? (string[])[$"route_from {nicAndTable} 6 {six.Local} {Subnets.Of(six.Local, six.PrefixLength)} {six.Gateway}\n"] : [],
+    ];
 
     private static string Part(string type, string content) =>
         $"- type: {type}\n  content: |\n" + string.Concat(content.TrimEnd().Split('\n').Select(line => line.Length == 0 ? "\n" : $"    {line}\n"));

@@ -1,5 +1,7 @@
+using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
+using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
@@ -16,8 +18,11 @@ public sealed class CloudInitTests(VmNodes nodes, ITestOutputHelper output) : Vm
     {
         string image = await RequiresVms.DebianAsync();
         await ReadyAsync();
-        await using TestNetwork back = await TestNetwork.CreateAsync(Nodes.Lan, Nodes.Nodes, "back", "10.98.0");
-        TestVm vm = await TestVm.CreateAsync(Nodes.C, "debian", VmNodes.Network, image, "--network", back.Name, "--memory", "512M", "--disk", "2G", "--cpus", "2");
+        await using TestNetwork back = await TestNetwork.CreateAsync(Nodes.Lan, Nodes.Nodes, "back", "10.98.0", "--ipv6");
+        await using TestNetwork front = await TestNetwork.CreateAsync(Nodes.Lan, Nodes.Nodes, "front", "10.98.1", "--ipv6");
+        await using TestNetwork far = await TestNetwork.CreateAsync(Nodes.Lan, Nodes.Nodes, "far", "10.98.2", "--ipv6");
+        Guest visitor = await far.AttachAsync(Nodes.A, "far-visitor");
+        TestVm vm = await TestVm.CreateAsync(Nodes.C, "debian", front.Name, image, "--network", back.Name, "--memory", "512M", "--disk", "2G", "--cpus", "2");
         TimeSpan boot = await Until.SeenAsync(_boots, $"{vm.Address} answers a ping", async () =>
             (await Nodes.Guest.ExecAsync("ping", "-n", "-c", "1", "-W", "1", vm.Address)) is { ExitCode: not 0 } ping ? ping.Stdout : null);
         Output.WriteLine($"answers {boot.TotalSeconds:0.0} s after its start");
@@ -31,10 +36,13 @@ public sealed class CloudInitTests(VmNodes nodes, ITestOutputHelper output) : Vm
                 : console[Math.Max(0, console.Length - 2000)..];
         });
 
-        // The visitor is in the first network. Without its own route, the answer of the second NIC would leave by the first one and be dropped.
-        string second = (await vm.DetailAsync()).Nics[1].Address!.Split('/')[0];
-        await Until.SeenAsync(_boots, $"{second} answers a guest of the first network", async () =>
-            (await Nodes.Guest.ExecAsync("ping", "-n", "-c", "1", "-W", "1", second)) is { ExitCode: not 0 } ping ? ping.Stdout : null);
+        // The visitor is in another network. So the answer by IPv6 needs the default route. Without a route of its own, that of the second NIC would leave by the first one and be dropped.
+        VmDetail detail = await vm.DetailAsync();
+        foreach (string address in new[] { detail.Nics[0].Ipv6Address, detail.Nics[1].Address, detail.Nics[1].Ipv6Address }.Select(a => a!.Split('/')[0]))
+        {
+            await Until.SeenAsync(_boots, $"{address} answers a guest of another network", async () =>
+                (await visitor.ExecAsync("ping", "-n", "-c", "1", "-W", "1", address)) is { ExitCode: not 0 } ping ? ping.Stdout : null);
+        }
 
         // The agent starts late during the boot.
         string folder = Directory.CreateDirectory(Path.Combine(Nodes.C.Directory, "backup-debian")).FullName;
