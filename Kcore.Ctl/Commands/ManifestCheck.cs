@@ -22,16 +22,38 @@ internal sealed class ManifestCheck(Session session, bool updates)
         ImmutableArray<Manifest> networks = [.. manifests.Where(m => m is Manifest.Network)];
         byte[][] planned = networks.IsEmpty ? [] : Plan(networks);
         HashSet<string> missing = [.. planned.Select(p => Replies.Read(p, Replies.Json.ChangeReceipt)).Where(r => r.Verb == "would create").Select(r => r.Name)];
-        HashSet<(string, string?)> seen = [];
+        CheckDistinct(manifests.OfType<Manifest.Vm>());
         return
         [
             .. planned,
             .. manifests.OfType<Manifest.Group>().Select(g => Check(g, Routes.Groups, g.Request, Replies.Json.CreateGroupRequest)),
-            .. manifests.OfType<Manifest.Vm>().Select(vm => seen.Add((vm.Name, vm.Request.TargetNode))
-                ? Check(vm, missing)
-                : throw CommandFailure.Invalid($"{vm.Place}: VM '{vm.Name}' is described twice")),
+            .. manifests.OfType<Manifest.Vm>().Select(vm => Check(vm, missing)),
             .. manifests.OfType<Manifest.Backup>().Select(b => Check(b, Routes.Backups, b.Request, Replies.Json.CreateBackupRequest)),
         ];
+    }
+
+    /// <summary>Refuses VMs that exclude each other. The daemon checks each one without the others.</summary>
+    private static void CheckDistinct(IEnumerable<Manifest.Vm> vms)
+    {
+        HashSet<(string, string?)> names = [];
+        Dictionary<(string? Node, string? Network, string Address), string> holders = [];
+        foreach (Manifest.Vm vm in vms)
+        {
+            if (!names.Add((vm.Name.ToUpperInvariant(), vm.Request.TargetNode)))
+            {
+                throw CommandFailure.Invalid($"{vm.Place}: VM '{vm.Name}' is described twice");
+            }
+
+            // Networks of different nodes can have the same name and the same addresses.
+            foreach (VmNicRequest nic in (vm.Request.Nics ?? []).Where(n => !string.IsNullOrWhiteSpace(n.Ip)))
+            {
+                (string?, string?, string Address) key = (vm.Request.TargetNode, nic.Network, nic.Ip!.Split('/')[0].Trim());
+                if (!holders.TryAdd(key, vm.Name))
+                {
+                    throw CommandFailure.Invalid($"{vm.Place}: VM '{vm.Name}' has the same address as VM '{holders[key]}': {key.Address}");
+                }
+            }
+        }
     }
 
     /// <summary>Checks all networks in one request, because two of them can exclude each other.</summary>

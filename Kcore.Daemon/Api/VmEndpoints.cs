@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
@@ -5,7 +6,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Networking;
 using Kcore.Gossip;
@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of VMs. Forwards requests for VMs of other nodes.</summary>
 internal sealed class VmEndpoints(
-    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, VmMoves moves, VmDirectories directories, ImageStore images, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader, DiskWriter writer, NodeProxy proxy) : IApiEndpoints
+    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, VmMoves moves, VmDirectories directories, VmPrechecks prechecks, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader, DiskWriter writer, NodeProxy proxy) : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -114,8 +114,17 @@ internal sealed class VmEndpoints(
         bool dryRun = IsSet(context, "dryRun");
         var request = VmRequest.Check(body, ApiCaller.Of(context)?.ForPaths);
         bool isMoving = present == self.Id && wanted is not null && wanted != self.Id;
+
+        // These networks will be created before the VM, so its NICs on them cannot be checked.
+        string?[] planned = dryRun ? [.. context.Request.Query["plannedNetwork"]] : [];
+        ImmutableArray<VmNic> checkable = [.. request.Nics.Where(n => !planned.Contains(n.Network))];
         if (IsSet(context, "update") && await vms.UpdateAsync(body, request, dryRun || isMoving, context.RequestAborted) is { } compared)
         {
+            if (dryRun && !isMoving)
+            {
+                await prechecks.CheckChangeAsync(vms.Find(request.Name), request, body.Nics is { IsDefaultOrEmpty: false } ? checkable : [], context.RequestAborted);
+            }
+
             VmReceipt receipt = await disks.AddMissingAsync(request, compared, dryRun || isMoving, context.RequestAborted);
             receipt = await nics.ApplyAsync(body, request, receipt, dryRun || isMoving, context.RequestAborted);
             await ProgressLines.ServeAsync(context, async lines => await lines.WriteAsync(new VmProgress
@@ -127,25 +136,13 @@ internal sealed class VmEndpoints(
 
         if (dryRun)
         {
-            // These networks will be created before the VM, so its NICs on them cannot be checked.
-            string?[] planned = [.. context.Request.Query["plannedNetwork"]];
-            request = request with { Nics = [.. request.Nics.Where(n => !planned.Contains(n.Network))] };
+            request = request with { Nics = checkable };
             disks.CheckSpace(request, Query(context, "plannedBytes").Split(',').Select(NumberIn));
         }
 
         await ProgressLines.ServeAsync(context, async lines =>
         {
-            foreach (VmImage iso in dryRun ? request.Isos : [])
-            {
-                await images.CheckAsync(iso.ToRequest(), diskBytes: null, context.RequestAborted);
-            }
-
-            // A VM with an existing disk needs no image.
-            if (dryRun && !request.Image.IsNone && !IsSet(context, "plannedDisk") && !File.Exists(directories.Of(request.Name).Disk))
-            {
-                await images.CheckAsync(request.Image.ToRequest(), request.DiskBytes, context.RequestAborted);
-            }
-
+            await prechecks.CheckNewAsync(request, dryRun, dryRun && IsSet(context, "plannedDisk"), context.RequestAborted);
             await vms.CreateAsync(request, dryRun, lines.WriteAsync, context.RequestAborted);
         });
     }

@@ -186,7 +186,15 @@ internal sealed partial class NicService(
             throw MoveCheck.Precondition($"network '{network.Name}' is not on node {self.Name}", KctlCommand.Of(network.Name, network.Spec, self.Name));
         }
 
-        if (request.Address is { } wanted && (!network.Spec.Subnet.Contains(wanted) || wanted.Equals(network.Spec.Gateway)))
+        CheckAddress(request.Address, network);
+        return network;
+    }
+
+    /// <param name="address">The address that a guest requests, or null.</param>
+    /// <exception cref="RefusedException">InvalidArgument: no guest of the network can have it.</exception>
+    public static void CheckAddress(IPAddress? address, Network network)
+    {
+        if (address is { } wanted && (!network.Spec.Subnet.Contains(wanted) || wanted.Equals(network.Spec.Gateway)))
         {
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
@@ -195,13 +203,11 @@ internal sealed partial class NicService(
                 $"kctl describe network {network.Name}");
         }
 
-        if (network.Spec.IsTranslated && request.Address is { } inRange && GuestRange.Of(network.Spec) is var range && !range.Contains(inRange))
+        if (network.Spec.IsTranslated && address is { } inRange && GuestRange.Of(network.Spec) is var range && !range.Contains(inRange))
         {
             throw new RefusedException(
                 ErrorCode.InvalidArgument, $"ip {inRange} is outside the range of network '{network.Name}'", [$"range: {range.First} to {range.Last}"], $"kctl describe network {network.Name}");
         }
-
-        return network;
     }
 
     /// <summary>Returns the identity of the network namespace. Checked before an address is allocated, so that a wrong path allocates nothing.</summary>

@@ -57,6 +57,7 @@ internal static class VmRoom
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<VmHealth>())
             .AddSingleton<IFindingSource, LostVms>()
             .AddSingleton<VmAdmission>()
+            .AddSingleton<VmPrechecks>()
             .AddSingleton<DiskReader>()
             .AddSingleton(services =>
             {

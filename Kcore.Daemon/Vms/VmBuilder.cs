@@ -216,13 +216,18 @@ internal sealed class VmBuilder(
     /// <exception cref="RefusedException">The new size is smaller than the current one.</exception>
     public void GrowDisk(VmRecord vm, long bytes)
     {
+        CheckGrowth(vm, bytes);
+        DiskFiles.Grow(directories.Of(vm.Name).Disk, bytes);
+    }
+
+    /// <exception cref="RefusedException">The new size is smaller than the current one.</exception>
+    public static void CheckGrowth(VmRecord vm, long? bytes)
+    {
         if (bytes < vm.DiskBytes)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes)}", next: $"kctl describe vm {vm.Name}");
+                ErrorCode.InvalidArgument, $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes.Value)}", next: $"kctl describe vm {vm.Name}");
         }
-
-        DiskFiles.Grow(directories.Of(vm.Name).Disk, bytes);
     }
 
     /// <summary>Pulls the image, creates the disk and attaches the NICs. The NICs are last, because a failed download must not use up an address.</summary>
@@ -246,19 +251,19 @@ internal sealed class VmBuilder(
         vm = await WithHardwareAsync(vm, files, await hypervisors.CapabilitiesAsync(token), token);
         local.Report(s => s with { State = VmState.Creating, Progress = null });
         await nics.AttachAsync(vm, token);
-
-        // A VM that continues with an older disk owns it only now, because a refused creation must not delete it.
-        disks.Claim(vm);
         if (vm.DiskBytes > new FileInfo(files.Disk).Length)
         {
             GrowDisk(vm, vm.DiskBytes.Value);
         }
 
-        // These are last, because a refused creation keeps them.
+        // These come after all other parts, because a refused creation keeps them.
         foreach (VmDisk disk in vm.Disks)
         {
             _further.Create(vm.Name, disk);
         }
+
+        // A VM that continues with an older disk owns it only when nothing can be refused any more, because a refused creation deletes what the VM owns.
+        disks.Claim(vm);
     }
 
     private async Task MakeDiskAsync(VmRecord vm, VmFiles files, Action<VmState, TransferProgress?> report, CancellationToken token)

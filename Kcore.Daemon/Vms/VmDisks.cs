@@ -75,10 +75,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         var disk = new FileInfo(files.Disk);
         DiskLabel? known = DiskLabel.Read(files.Label);
         DiskLabel label = known ?? Unlabelled(disk);
-
-        // Older versions wrote no labels. They left only the disk if the user kept it, and a backup names the exact size of the disk.
-        bool continues = disk.Exists && (known is not null ? known.Image == vm.Image.Asked || (known.Sha256 is { } sha && sha == vm.Image.Sha256) : File.Exists(files.Start) && disk.Length == vm.DiskBytes);
-        if (!continues)
+        if (!Continues(vm.Name, vm.Image, vm.DiskBytes))
         {
             string kept = KeptPath(vm.Name, label), snapshots = SnapshotFiles.Of(files).IsEmpty ? "" : ", and its snapshots are beside it";
             if (!dryRun)
@@ -116,6 +113,18 @@ internal sealed partial class VmDisks(VmDirectories directories)
         ImmutableArray<string> warnings = label.IsRestored == true ? [] : [$"VM '{vm.Name}' continues with its disk of {created} UTC, which was still on this node; kctl delete vm {vm.Name} deletes it"];
         return (continued, [.. warnings, .. keepsFurther ? Kept() : []]);
     });
+
+    /// <summary>Whether a new VM continues with the disk that is in its directory.</summary>
+    /// <param name="bytes">The size that the user asks for.</param>
+    public bool Continues(string name, VmImage image, long? bytes)
+    {
+        VmFiles files = directories.Of(name);
+        var disk = new FileInfo(files.Disk);
+
+        // Older versions wrote no labels. They left only the disk if the user kept it, and a backup names the exact size of the disk.
+        return disk.Exists
+            && (DiskLabel.Read(files.Label) is { } known ? known.Image == image.Asked || (known.Sha256 is { } sha && sha == image.Sha256) : File.Exists(files.Start) && disk.Length == bytes);
+    }
 
     /// <summary>Moves a disk without a VM to the kept disks, because a VM of the same name arrives with a disk of its own.</summary>
     /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
@@ -201,12 +210,18 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <returns>The new paths.</returns>
     public ImmutableArray<string> KeepSnapshots(VmRecord vm) => Owns(vm) ? KeepSnapshots(directories.Of(vm.Name), KeptPathOf(vm)) : [];
 
-    /// <summary>Moves a disk and its snapshots to the directory of kept disks, which Kcore never deletes.</summary>
+    /// <summary>Moves a disk with its snapshots and its TPM to the directory of kept disks, which Kcore never deletes.</summary>
     private void Keep(string name, VmFiles files, DiskLabel label)
     {
         string kept = KeptPath(name, label);
         Directory.CreateDirectory(directories.Kept, Owner);
         KeepSnapshots(files, kept);
+        if (File.Exists(files.Tpm))
+        {
+            // The TPM can have the key of the disk.
+            File.Move(files.Tpm, Path.ChangeExtension(kept, ".tpm"), overwrite: true);
+        }
+
         if (File.Exists(files.Disk))
         {
             File.Move(files.Disk, kept);

@@ -137,8 +137,8 @@ internal sealed record VmRequest
         Os = vm.Os?.ToString().ToLowerInvariant(),
         Boot = vm.BootsFromIso ? "iso" : null,
 
-        // The VM of a cloud image has Secure Boot only if the user asked for it. Its other firmware may follow from the image.
-        Firmware = vm.Firmware is { } firmware && (vm.Os is not null || firmware == VmFirmware.SecureUefi) ? HardwareChoice.WordFor(firmware) : null,
+        // The firmware of a cloud image follows from the image, unless the user has asked for one.
+        Firmware = vm.Firmware is { } firmware && (vm.Os is not null || vm.IsFirmwareRequested || firmware == VmFirmware.SecureUefi) ? HardwareChoice.WordFor(firmware) : null,
         SshKeys = vm.SshKeys.IsEmpty ? null : vm.SshKeys,
         UserData = vm.UserData,
         DesiredState = vm.IsWanted ? "running" : "stopped",

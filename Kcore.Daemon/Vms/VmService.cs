@@ -45,27 +45,26 @@ internal sealed class VmService(
         }
 
         await runner.CheckUnusedAsync(asked, directories.Of(asked.Name), token);
-        ImmutableArray<string> warnings;
+        ImmutableArray<string> kept = [];
         if (dryRun)
         {
-            (VmRecord planned, warnings) = disks.Settle(asked, dryRun);
-            await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], [.. warnings, .. WarningsOf(planned, choice)]) });
+            (VmRecord planned, kept) = disks.Settle(asked, dryRun);
+            await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], [.. kept, .. WarningsOf(planned, choice)]) });
             return;
         }
 
-        warnings = [];
         VmRecord vm = table.Change(now =>
         {
-            (VmRecord settled, warnings) = now.Find(request.Name) is null ? disks.Settle(asked) : throw VmAdmission.Exists(request.Name, self.Name);
+            (VmRecord settled, kept) = now.Find(request.Name) is null ? disks.Settle(asked) : throw VmAdmission.Exists(request.Name, self.Name);
             return VmNicRules.WithPorts(settled);
         })!;
-        warnings = [.. warnings, .. WarningsOf(vm, choice)];
+        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(vm, choice)];
         LocalVm local = loop.Of(vm);
         VmStatus status = await local.FollowAsync(IsSettled, report, token);
         if (status.Refusal is { } refusal)
         {
             await GoneAsync(vm, token);
-            throw new RefusedException(refusal.Code, refusal.Message, refusal.Details, refusal.Next);
+            throw new RefusedException(refusal.Code, refusal.Message, [.. refusal.Details, .. disks.Continues(vm.Name, vm.Image, vm.DiskBytes) ? [] : kept], refusal.Next);
         }
 
         VmRecord made = table.Current.Current.Find(vm.Name) ?? throw Gone(vm.Name);
@@ -101,7 +100,7 @@ internal sealed class VmService(
             difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) });
         }
 
-        ImmutableArray<string> protect = dryRun ? [] : await ProtectAsync(vm, request.Protect, request.CopyOn, token);
+        ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun, token);
         return difference.Changed.IsEmpty || dryRun
             ? Receipt(difference.Changed.IsEmpty && protect.IsEmpty ? "unchanged" : "updated", vm, [.. protect, .. difference.Changed])
             : WithFields(protect, await ChangeAsync(Find(vm.Name), difference, token));
@@ -125,7 +124,7 @@ internal sealed class VmService(
             difference = Compare();
         }
 
-        ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, token);
+        ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun: false, token);
         return difference.Changed.IsEmpty
             ? Receipt(protect.IsEmpty ? "unchanged" : "updated", vm, protect)
             : WithFields(protect, await ChangeAsync(Find(name), difference, token));
@@ -283,14 +282,14 @@ internal sealed class VmService(
 
     private static VmReceipt WithFields(ImmutableArray<string> changed, VmReceipt receipt) => receipt with { Fields = [.. changed, .. receipt.Fields] };
 
-    private async Task<ImmutableArray<string>> ProtectAsync(VmRecord vm, bool? protect, string? copyOn, CancellationToken token)
+    private async Task<ImmutableArray<string>> ProtectAsync(VmRecord vm, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
     {
         if (protect == true || copyOn is not null)
         {
             CheckProtected(vm with { Protection = new VmProtection(null, 0) }, await hypervisors.CapabilitiesAsync(token));
         }
 
-        return await protection.ChangeAsync(vm, protect, copyOn, token);
+        return await protection.ChangeAsync(vm, protect, copyOn, token, dryRun);
     }
 
     private static void CheckProtected(VmRecord vm, HostCapabilities host)

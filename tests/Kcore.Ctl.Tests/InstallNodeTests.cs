@@ -24,6 +24,7 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Equal(2, _calls.Count);
         Assert.StartsWith("ssh -- root@node-b sh -c 'f=$(mktemp", _calls[0], StringComparison.Ordinal);
         Assert.EndsWith("<the package", _calls[0], StringComparison.Ordinal);
+        Assert.Contains("apt-get update", _calls[0], StringComparison.Ordinal);
         Assert.Contains("-o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold \"$f\")", _calls[0], StringComparison.Ordinal);
         Assert.Equal($"ssh -- root@node-b kctl node install --token - --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[1]);
     }

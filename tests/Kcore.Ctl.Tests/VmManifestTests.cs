@@ -177,6 +177,14 @@ public sealed class VmManifestTests
         using var twice = new Kctl { Input = $"{Printed}\n---\n{Printed}" };
         Assert.Equal(ExitCode.Usage, twice.Invoke(accepting.Path, "apply", "-f", "-"));
         Assert.Contains("VM 'web-01' is described twice", twice.Error, StringComparison.Ordinal);
+
+        string withAddress = Printed.Replace("network: private", "{network: private, ip: 10.250.0.7}", StringComparison.Ordinal);
+        foreach ((string name, string error) in ((string, string)[])[("WEB-01", "is described twice"), ("web-02", "has the same address as VM 'web-01': 10.250.0.7")])
+        {
+            using var kctl = new Kctl { Input = $"{withAddress}\n---\n{withAddress.Replace("web-01", name, StringComparison.Ordinal)}" };
+            Assert.Equal(ExitCode.Usage, kctl.Invoke(accepting.Path, "apply", "-f", "-"));
+            Assert.Contains(error, kctl.Error, StringComparison.Ordinal);
+        }
     }
 
     [Fact]

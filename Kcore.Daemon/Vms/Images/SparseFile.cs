@@ -83,17 +83,21 @@ internal sealed class SparseFile : IDisposable
         return ReadStatus(CurrentDirectory, path, 0, Blocks, result) == 0 ? BitConverter.ToUInt64(result, DeviceOffset) : 0;
     }
 
+    /// <exception cref="RefusedException">InvalidArgument: the disk would shrink. A user may also have replaced its file by a larger one.</exception>
+    public static void CheckGrowth(long length, long bytes)
+    {
+        if (bytes < length)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}", next: "kctl set vm --help");
+        }
+    }
+
     /// <summary>Enlarges a file. The new part is a hole.</summary>
     /// <exception cref="RefusedException">InvalidArgument: the file is longer, or the file system supports no file of this length.</exception>
     public static void SetLength(SafeFileHandle file, long bytes)
     {
-        if (RandomAccess.GetLength(file) is var length && bytes < length)
-        {
-            // A user may have replaced the disk of a VM by a larger one.
-            throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}", next: "kctl set vm --help");
-        }
-
+        CheckGrowth(RandomAccess.GetLength(file), bytes);
         try
         {
             RandomAccess.SetLength(file, bytes);

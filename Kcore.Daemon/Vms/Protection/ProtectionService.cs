@@ -67,7 +67,7 @@ internal sealed class ProtectionService(LocalNode self, VmTable table, Protected
     /// <summary>Protects a VM, chooses another node for its copy, or ends the protection.</summary>
     /// <returns>The names of the changed fields.</returns>
     /// <exception cref="RefusedException">The VM cannot be protected, or the log does not answer.</exception>
-    public async Task<ImmutableArray<string>> ChangeAsync(VmRecord vm, bool? protect, string? copyOn, CancellationToken token)
+    public async Task<ImmutableArray<string>> ChangeAsync(VmRecord vm, bool? protect, string? copyOn, CancellationToken token, bool dryRun = false)
     {
         VmProtection? wanted = protect == false ? null : Begin(vm.Name, vm.Nics.Select(n => n.Network), protect ?? (vm.Protection is null ? null : true), copyOn, hasFurtherDisks: !vm.Disks.IsEmpty);
         bool isSame = (wanted is null) == (vm.Protection is null) && (copyOn is null || vm.Protection is { IsChosen: true } p && p.Peer == wanted?.Peer);
@@ -76,14 +76,11 @@ internal sealed class ProtectionService(LocalNode self, VmTable table, Protected
             return [];
         }
 
-        await WithoutCopyAsync(
-            vm,
-            () =>
-            {
-                table.Change(vm, v => v with { Protection = wanted });
-                return Task.CompletedTask;
-            },
-            token);
+        if (!dryRun)
+        {
+            await WithoutCopyAsync(vm, () => Task.FromResult(table.Change(vm, v => v with { Protection = wanted })), token);
+        }
+
         return copyOn is null ? ["protect"] : ["copyOn"];
     }
 

@@ -86,6 +86,18 @@ public sealed class VmDisksTests : IDisposable
         Assert.Equal(Old, Content(path));
     }
 
+    [Fact]
+    public void A_kept_disk_has_its_TPM_beside_it()
+    {
+        Make(_db);
+        File.WriteAllText(Files.Tpm, "the key of the disk");
+        string path = _disks.KeptPathOf(_db);
+
+        _disks.Remove(_db with { KeepDisk = true });
+
+        Assert.Equal("the key of the disk", File.ReadAllText(Path.ChangeExtension(path, ".tpm")));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -289,7 +301,7 @@ public sealed class VmDisksTests : IDisposable
         from path in Repository.Sources("Kcore.Daemon/Vms")
         where Path.GetFileName(path) != "OwnFiles.cs"
         let text = Repository.Read(path)
-        where text.Contains(" File.Delete(", StringComparison.Ordinal) || text.Contains("Directory.Delete(", StringComparison.Ordinal)
+        where ((string[])[" File.Delete", "(File.Delete", "Directory.Delete"]).Any(call => text.Contains(call, StringComparison.Ordinal))
         select path);
 
     [Fact]

@@ -83,6 +83,7 @@ public sealed class VmRequestTests
     public void A_manifest_keeps_Secure_Boot()
     {
         Assert.Equal("secure-boot", VmRequest.Of(VmSample.Record with { Firmware = VmFirmware.SecureUefi }, "node-a").Firmware);
+        Assert.Equal("bios", VmRequest.Of(VmSample.Record with { Firmware = VmFirmware.Bios, IsFirmwareRequested = true }, "node-a").Firmware);
         Assert.Null(VmRequest.Of(VmSample.Record with { Firmware = VmFirmware.Uefi }, "node-a").Firmware);
     }
 

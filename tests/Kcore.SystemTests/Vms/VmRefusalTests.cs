@@ -1,5 +1,6 @@
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
@@ -65,6 +66,63 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
         {
             // Start the daemons again for the next test.
             await ReadyAsync();
+        }
+    }
+
+    [SkippableFact]
+    public async Task A_refused_VM_leaves_the_disk_of_an_earlier_one_in_its_place()
+    {
+        await ReadyAsync();
+        LanNode node = Nodes.C;
+        await Nodes.WebAsync();
+        TestVm earlier = await TestVm.CreateAsync(node, "survivor", VmNodes.Network, Nodes.Image, "--stopped");
+        string files = Path.Combine(node.VmDirectory, "vms", earlier.Name), saved = Path.Combine(node.Directory, "survivor"), disk = Path.Combine(files, "disk0.raw");
+
+        // Only the files are left, as after a new installation of the host.
+        await Command.OutputAsync("cp", "--archive", "--sparse=always", files, saved);
+        await earlier.DeleteAsync();
+        Directory.CreateDirectory(Path.GetDirectoryName(files)!);
+        Directory.Move(saved, files);
+        await Command.OutputAsync("dd", "if=/dev/urandom", $"of={disk}", "bs=1k", "count=1", "seek=1000000", "conv=notrunc");
+        DateTime written = File.GetLastWriteTimeUtc(disk);
+
+        string[] mistyped = TestVm.CreateWords(earlier.Name, VmNodes.Network, "debain-12"), huge = TestVm.CreateWords(earlier.Name, VmNodes.Network, Nodes.Image, "--disk", "20000");
+        foreach (string[] words in (string[][])[[.. mistyped, "--dry-run"], mistyped, huge])
+        {
+            KctlResult result = await node.KctlAsync(words);
+
+            // Some file systems support the size.
+            Assert.True((result.ExitCode != 0 || words == huge) && File.GetLastWriteTimeUtc(disk) >= written, result.ToString());
+        }
+
+        await node.KctlAsync(TestVm.CreateWords(earlier.Name, VmNodes.Network, Nodes.Image, "--stopped"));
+        await earlier.DeleteAsync();
+    }
+
+    [SkippableFact]
+    public async Task A_dry_run_refuses_what_the_real_run_refuses()
+    {
+        await ReadyAsync();
+        TestVm web = await Nodes.WebAsync();
+        string file = Path.Combine(web.Node.Directory, "changed.yaml");
+        string yaml = (await web.Node.KctlAsync("get", "vm", web.Name, "-o", "yaml")).OrThrow().Stdout;
+        await SameAsync(TestVm.CreateWords("outside", VmNodes.Network, Nodes.Image, "--ip", "192.0.2.7"));
+        await SameAsync(TestVm.CreateWords("second", VmNodes.Network, Nodes.Image, "--ip", web.Address));
+        await SameAsync(TestVm.CreateWords(web.Name.ToUpperInvariant(), VmNodes.Network, Nodes.Image));
+        foreach (string changed in (string[])[
+            yaml.Replace($"network: {VmNodes.Network}", "network: nowhere", StringComparison.Ordinal),
+            yaml.Replace("  disks:\n", "  isos:\n    - image: /no/such.iso\n  disks:\n", StringComparison.Ordinal),
+            yaml.Replace("  disks:\n", "  protect: true\n  copyOn: nobody\n  disks:\n", StringComparison.Ordinal)])
+        {
+            await File.WriteAllTextAsync(file, changed);
+            await SameAsync("apply", "-f", file);
+        }
+
+        async Task SameAsync(params string[] words)
+        {
+            KctlResult dry = await web.Node.KctlAsync([.. words, "--dry-run"]), real = await web.Node.KctlAsync(words);
+            Output.WriteLine(dry.Stderr);
+            Assert.True(dry.ExitCode != 0 && dry.ExitCode == real.ExitCode, $"{dry}\n{real}");
         }
     }
 

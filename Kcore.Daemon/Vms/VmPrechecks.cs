@@ -1,0 +1,87 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Nics;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Images;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>Finds in advance what only the steps of a creation or a change would refuse. A dry run performs no such steps, and must give the same answer.</summary>
+internal sealed class VmPrechecks(LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, ImageStore images, VmAdmission admission)
+{
+    private readonly DiskFiles _further = new(directories);
+
+    /// <summary>Checks a new VM. A real run needs this only if an earlier VM has left a disk, which a mistyped image must not set aside.</summary>
+    /// <param name="isDiskPlanned">Whether the caller copies the disks. It then needs no image, and takes other addresses if these are in use.</param>
+    /// <exception cref="RefusedException">The VM cannot be created.</exception>
+    public async Task CheckNewAsync(VmRequest request, bool dryRun, bool isDiskPlanned, CancellationToken token)
+    {
+        if (!dryRun && !OwnFiles.HasData(directories.Of(request.Name)))
+        {
+            return;
+        }
+
+        await CheckIsosAsync(request.Isos, token);
+        if (!isDiskPlanned && !request.Image.IsNone && !disks.Continues(request.Name, request.Image, request.DiskBytes))
+        {
+            await images.CheckAsync(request.Image.ToRequest(), request.DiskBytes, token);
+        }
+
+        foreach (VmNic nic in dryRun && !isDiskPlanned ? request.Nics : [])
+        {
+            CheckAddresses(request.Name, nic);
+        }
+    }
+
+    /// <summary>Checks the changes that a manifest makes to a VM of this node.</summary>
+    /// <param name="nics">The NICs of the manifest, as far as their networks exist already.</param>
+    /// <exception cref="RefusedException">A change is impossible.</exception>
+    public Task CheckChangeAsync(VmRecord vm, VmRequest request, IEnumerable<VmNic> nics, CancellationToken token)
+    {
+        VmBuilder.CheckGrowth(vm, request.DiskBytes);
+        foreach (VmDisk disk in request.Disks)
+        {
+            if (vm.Disks.FirstOrDefault(d => d.Name == disk.Name) is { } present)
+            {
+                SparseFile.CheckGrowth(present.Bytes, disk.Bytes);
+            }
+            else
+            {
+                VmDisk.CheckPossible(vm);
+                _further.CheckStorage(disk.Storage, table.Current.Current);
+            }
+        }
+
+        foreach (VmNic nic in nics.ExceptBy(vm.Nics.Select(n => n.Network), n => n.Network))
+        {
+            admission.CheckNic(vm, nic.Network);
+            CheckAddresses(vm.Name, nic);
+        }
+
+        return CheckIsosAsync(request.Isos.ExceptBy(vm.Isos.Select(i => i.Asked), i => i.Asked), token);
+    }
+
+    private async Task CheckIsosAsync(IEnumerable<VmImage> isos, CancellationToken token)
+    {
+        foreach (VmImage iso in isos)
+        {
+            await images.CheckAsync(iso.ToRequest(), diskBytes: null, token);
+        }
+    }
+
+    private void CheckAddresses(string vm, VmNic nic)
+    {
+        CatalogView view = catalog.Current.Current.View;
+        Network network = view.Find(nic.Network, self.Id);
+        NicService.CheckAddress(nic.Address, network);
+        if (view.NicsOf(network.Uid).Select(n => n.Fact).FirstOrDefault(n => n.Name != vm && (n.Mac.Equals(nic.Mac) || nic.Address?.Equals(n.Address) == true)) is { } holder)
+        {
+            throw new RefusedException(
+                ErrorCode.AlreadyExists,
+                $"{(holder.Mac.Equals(nic.Mac) ? $"MAC {DerivedNames.MacText(holder.Mac)}" : $"address {nic.Address}")} of network '{network.Name}' belongs to NIC '{holder.Name}'",
+                next: $"kctl get nics --network {network.Name}");
+        }
+    }
+}
