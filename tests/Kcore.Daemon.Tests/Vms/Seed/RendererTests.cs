@@ -3,14 +3,15 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Text.Json;
 using Kcore.Daemon.Vms.Seed;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Seed;
 
 /// <summary>
-/// Translates the network configuration with cloud-init itself, for all distributions of the image catalogue. <c>./dev setup</c> does not install cloud-init,
-/// because it would configure the host at the next boot. In continuous integration, a Debian guest tests one of the translations.
+/// Translates the network configuration with cloud-init itself, for all distributions of the image catalogue. The test unpacks Debian's package, because an installed
+/// cloud-init would configure the host at its next boot.
 /// </summary>
-public sealed class RendererTests
+public sealed class RendererTests : IDisposable
 {
     /// <summary>For each program, the default route of IPv6, and what makes a guest get an IPv6 address by DHCP.</summary>
     private static readonly (string Name, string Route6, string Dhcp6)[] _programs =
@@ -26,6 +27,7 @@ public sealed class RendererTests
     private const string Translate =
         """
         import io, json, logging, os, sys, tempfile, yaml
+        sys.path.insert(0, sys.argv[1] + "/usr/lib/python3/dist-packages")
         from cloudinit import version
         from cloudinit.distros.rhel import Distro
         from cloudinit.net import eni, netplan, network_manager, network_state, networkd, sysconfig
@@ -36,17 +38,22 @@ public sealed class RendererTests
             netplan.Renderer({"netplan_path": "netplan.yaml", "postcmds": False}), networkd.Renderer(), network_manager.Renderer(), eni.Renderer({"eni_path": "interfaces"}),
             sysconfig.Renderer(Distro.renderer_configs["sysconfig"]),
         ):
-            root = tempfile.mkdtemp()
+            root = tempfile.mkdtemp(dir=sys.argv[1])
             renderer.render_network_state(network_state.parse_net_config_data(config, renderer=renderer), target=root)
             paths = sorted(os.path.join(folder, name) for folder, _, names in os.walk(root) for name in names)
             files[type(renderer).__module__.split(".")[-1]] = "".join(open(path).read() for path in paths)
         json.dump({**files, "warnings": log.getvalue(), "version": version.version_string()}, sys.stdout)
         """;
 
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-cloud-init-");
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
     [SkippableFact]
-    public void Every_distribution_gets_all_addresses_one_default_route_and_one_name_server()
+    public async Task Every_distribution_gets_all_addresses_one_default_route_and_one_name_server()
     {
-        Skip.IfNot(Directory.Exists("/usr/lib/python3/dist-packages/cloudinit"), "cloud-init is not installed");
+        CommandResult unpacked = await Command.RunAsync("sh", ["-euc", "cd $0; apt-get -qq -o APT::Sandbox::User=root download cloud-init; dpkg-deb -x *.deb .", _directory.FullName]);
+        Skip.If(unpacked.ExitCode != 0, $"cloud-init cannot be downloaded: {unpacked.Stderr}");
         SeedNic[] nics = [Nic(0), Nic(1), new SeedNic(PhysicalAddress.Parse("52:54:00:00:00:02"), 1500, null)];
         nics[0] = nics[0] with { Address = nics[0].Address! with { Ipv6 = new SeedAddress(IPAddress.Parse("fd00::afa:3"), 64, IPAddress.Parse("fd00::afa:1")) } };
 
@@ -79,9 +86,9 @@ public sealed class RendererTests
             Domain = $"net{number}.kcore.internal",
         };
 
-    private static Dictionary<string, string> Run(string networkConfig)
+    private Dictionary<string, string> Run(string networkConfig)
     {
-        using Process python = Process.Start(new ProcessStartInfo("/usr/bin/python3", ["-c", Translate]) { RedirectStandardInput = true, RedirectStandardOutput = true, UseShellExecute = false })!;
+        using Process python = Process.Start(new ProcessStartInfo("/usr/bin/python3", ["-c", Translate, _directory.FullName]) { RedirectStandardInput = true, RedirectStandardOutput = true, UseShellExecute = false })!;
         python.StandardInput.Write(networkConfig);
         python.StandardInput.Close();
         return JsonSerializer.Deserialize<Dictionary<string, string>>(python.StandardOutput.BaseStream)!;
