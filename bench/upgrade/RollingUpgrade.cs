@@ -68,7 +68,7 @@ internal static class RollingUpgrade
             }
 
             await using var course = new FaultCourse(lan, [], new Random(1), Console.Error.WriteLine);
-            PhaseReport phase = await course.RunWhileAsync(() => UpgradeAsync(lan, isLeaderFirst, found), Pace, Clients, Operations);
+            PhaseReport phase = await course.RunWhileAsync(() => UpgradeAsync(lan, isLeaderFirst, vms, found), Pace, Clients, Operations);
             Judge(phase, course.Restarts, found);
             foreach ((string way, ContinuousPing ping) in pings)
             {
@@ -101,7 +101,7 @@ internal static class RollingUpgrade
         found.Expect(restarts == 0, $"{restarts} daemons ended by themselves");
     }
 
-    private static async Task UpgradeAsync(NodeLan lan, bool isLeaderFirst, Findings found)
+    private static async Task UpgradeAsync(NodeLan lan, bool isLeaderFirst, RunningVms vms, Findings found)
     {
         string? leader = (await lan.Nodes[0].ClusterAsync()).Leader;
         LanNode[] order = [.. lan.Nodes.OrderBy(n => n.Name == leader != isLeaderFirst).ThenBy(n => n.Name, StringComparer.Ordinal)];
@@ -127,6 +127,29 @@ internal static class RollingUpgrade
                 string[] named = [.. (report.OlderNodes ?? []).Select(o => o.Split(' ')[0])];
                 return named.SequenceEqual(older) ? null : $"it names {string.Join(", ", named)}; its log ends with:\n{node.LogTail(12)}";
             });
+            if (older is [var last])
+            {
+                await CheckOlderAsync(node, last, vms, found);
+            }
+        }
+    }
+
+    /// <summary>Each command that needs a newer version must name the one node that does not have it, as a warning or as an error.</summary>
+    private static async Task CheckOlderAsync(LanNode node, string older, RunningVms vms, Findings found)
+    {
+        string[] commands =
+        [
+            "create group db --member db-* --allow any:22",
+            "create network six --type vxlan --gateway-ip 10.249.0.1 --ipv6",
+            $"publish 8443:guest-{node.Name}:443",
+            .. vms.All.Where(v => v.Node == node).Select(v => $"move vm {v.Name} --to {older}"),
+        ];
+        foreach (string command in commands)
+        {
+            KctlResult result = await node.KctlAsync(command.Split(' '));
+            string? named = result.Stderr.Split('\n').FirstOrDefault(l => l.Contains(older, StringComparison.Ordinal) && l.Contains("version", StringComparison.Ordinal));
+            found.Expect(named is not null, $"kctl {command} does not name {older}: {result}");
+            found.Seen.Add($"kctl {command}: {named}");
         }
     }
 

@@ -14,14 +14,15 @@ internal sealed class RunningVms
 
     public IEnumerable<TestVm> All => _vms.Select(v => v.Vm);
 
-    /// <summary>Starts the VMs, and waits until their guests answer. Starts none if the version has no VMs, or if this machine cannot build the guest.</summary>
+    /// <summary>Starts the VMs, and waits until their guests answer. Starts none if the version has no VMs.</summary>
     public static async Task<RunningVms> StartAsync(NodeLan lan, string network, Guest from, Findings found)
     {
         RunningVms running = new();
         GuestImage image = await GuestImages.TinyAsync();
         if (image.Path is null || (await lan.Nodes[0].KctlAsync("get", "vms")).ExitCode != 0)
         {
-            found.Seen.Add($"no VMs: {image.MissingBecause ?? "the older version has none"}");
+            found.Expect(image.Path is not null, $"no VMs: {image.MissingBecause}");
+            found.Seen.Add("the older version has no VMs");
             return running;
         }
 
@@ -35,7 +36,7 @@ internal sealed class RunningVms
         return running;
     }
 
-    /// <summary>Checks that the VMs noticed nothing of the upgrade, and that the current version can stop, start and delete them.</summary>
+    /// <summary>Checks that the VMs noticed nothing of the upgrade, and that the current version can move, stop, start and delete them.</summary>
     public async Task CheckAsync(Guest from, Findings found)
     {
         foreach ((TestVm vm, string process) in _vms)
@@ -44,18 +45,33 @@ internal sealed class RunningVms
             found.Expect(now is { Summary.State: "Running", Restarts: 0 }, $"{vm.Name} is {now.Summary.State} after {now.Restarts} restarts: {now.Summary.Reason}");
             found.Expect(now.Summary.Address == vm.Address, $"{vm.Name} had {vm.Address} and has {now.Summary.Address}");
             found.Expect(await ProcessAsync(vm) == process, $"{vm.Name} has another process");
+            await MoveAsync(vm, from, found);
             (await vm.Node.KctlAsync("stop", "vm", vm.Name)).OrThrow();
             found.Expect((await vm.SummaryAsync()).State == "Stopped", $"{vm.Name} was not stopped");
             (await vm.Node.KctlAsync("start", "vm", vm.Name)).OrThrow();
             await vm.ServesAsync(from, Boot);
+            await MoveAsync(vm, from, found);
             await vm.DeleteAsync();
             found.Expect((await ProcessAsync(vm)).Length == 0, $"the process of {vm.Name} is still there after it was deleted");
         }
 
         if (_vms.Count > 0)
         {
-            found.Seen.Add($"{_vms.Count} VMs kept their process and address, and were stopped, started and deleted by the current version");
+            found.Seen.Add($"{_vms.Count} VMs kept their process and address, and were moved, stopped, started, moved and deleted by the current version");
         }
+    }
+
+    /// <summary>Moves a running VM to another node and back.</summary>
+    private async Task MoveAsync(TestVm vm, Guest from, Findings found)
+    {
+        using GuestWatch watch = await GuestWatch.StartAsync(from.Namespace, vm.Address);
+        string boot = (await watch.AskAsync()).BootId;
+        foreach (LanNode to in (LanNode[])[All.First(v => v.Node != vm.Node).Node, vm.Node])
+        {
+            (await vm.Node.KctlAsync(["move", "vm", vm.Name, "--to", to.Name], Boot)).OrThrow();
+        }
+
+        found.Expect((await watch.AskAsync()).BootId == boot && watch is { EndedConnections: 0, FailedWrites: 0 }, $"{vm.Name} noticed its moves");
     }
 
     /// <summary>Returns the id of the hypervisor's process. Its command line contains the name of the VM and the directory of the node.</summary>

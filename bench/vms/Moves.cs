@@ -20,7 +20,8 @@ internal static class Moves
         public Samples Duration { get; } = new();
     }
 
-    public static async Task RunAsync(VmLab lab, int rounds)
+    /// <returns>The number of connections, writes and packets that went wrong in the moves of Kcore.</returns>
+    public static async Task<int> RunAsync(VmLab lab, int rounds)
     {
         TestVm vm = await TestVm.CreateAsync(lab.Node, "moving", VmLab.Network, lab.Image);
         await vm.ServesAsync(lab.Guest, _limit);
@@ -53,6 +54,8 @@ internal static class Moves
                 $"  {way.Name,-14} silence {way.Silence.Text("0")} ms, duration {way.Duration.Text("0.0")} s, ended connections {way.Watch.EndedConnections}, failed writes {way.Watch.FailedWrites}, packets received twice {way.Watch.RepeatedBeats}");
         }
 
+        int wrong = kcore.EndedConnections + kcore.FailedWrites + kcore.RepeatedBeats;
         await vm.DeleteAsync();
+        return wrong;
     }
 }

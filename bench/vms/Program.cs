@@ -50,12 +50,8 @@ if (words.Count == 0 || words.Contains("traffic"))
     await Throughput.RunAsync(lab, numbers["--rounds"]);
 }
 
-if (words.Count == 0 || words.Contains("moves"))
-{
-    await Moves.RunAsync(lab, numbers["--rounds"]);
-}
-
-int wrong = words.Count == 0 || words.Contains("backups") ? await Backups.RunAsync(lab, numbers["--backups"]) : 0;
+int wrong = words.Count == 0 || words.Contains("moves") ? await Moves.RunAsync(lab, numbers["--rounds"]) : 0;
+wrong += words.Count == 0 || words.Contains("backups") ? await Backups.RunAsync(lab, numbers["--backups"]) : 0;
 if (words.Count == 0 || words.Contains("memory"))
 {
     await Memory.RunAsync(lab, numbers["--vms"]);
