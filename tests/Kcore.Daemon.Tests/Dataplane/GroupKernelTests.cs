@@ -100,8 +100,9 @@ public sealed class GroupKernelTests
         };
         LocalNicIntent Both(string name, int host, string ns) =>
             Nic(name, host, ns) with { Address6 = Address(host), Gateway6 = Ipv6.AddressOf(prefix, Intents.Prod.Gateway), Filter = groups.FilterOf(name, []) };
+        DataplaneIntent Six() => new(node.Self, [LabNode.Overlay(Both("web", 1, web), Both("db", 2, db)) with { Prefix6 = prefix }], []) { Groups = groups };
         node.Start();
-        await node.ConvergeAsync(new DataplaneIntent(node.Self, [LabNode.Overlay(Both("web", 1, web), Both("db", 2, db)) with { Prefix6 = prefix }], []) { Groups = groups });
+        await node.ConvergeAsync(Six());
 
         (await webGuest.ConnectAsync(Address(2), Ssh)).Dispose();
         await webGuest.AsksAsync(Address(2), "question"u8.ToArray());
@@ -110,6 +111,12 @@ public sealed class GroupKernelTests
         // The protocol counts, too.
         webGuest.Open(ProtocolType.Udp, AddressFamily.InterNetworkV6).SendTo(new byte[4000], new IPEndPoint(Address(2), Ssh));
         await KernelLab.UntilAsync(() => KernelLab.In(node.Namespace, "nft list set bridge kcore stopped6").Contains($"udp . {Ssh} ", StringComparison.Ordinal), "the packet to be refused", seconds: 60);
+
+        // Without outgoing rules, the receiver refuses it.
+        groups = groups with { Limited = [] };
+        await node.ConvergeAsync(Six());
+        webGuest.Open(ProtocolType.Udp, AddressFamily.InterNetworkV6).SendTo(new byte[4000], new IPEndPoint(Address(2), Ssh));
+        await KernelLab.UntilAsync(() => KernelLab.In(node.Namespace, "nft list set bridge kcore refused6").Contains($"udp . {Ssh} ", StringComparison.Ordinal), "the packet to be refused", seconds: 60);
     }
 
     [SkippableFact]

@@ -71,6 +71,15 @@ public sealed class Ipv6KernelTests
         Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {other} ping -c 2 -i 0.1 -W 1 -I fd00:1:2:3::77 {Web}").Code);
         Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {other} ping -c 2 -i 0.1 -W 1 -I {Db} {Web}").Code);
 
+        // It also claims to be that neighbour (RFC 4861, section 4.4, with the flag Override), and a router.
+        using Socket rogue = SpoofingKernelTests.Icmp(other);
+        var everybody = new IPEndPoint(SpoofingKernelTests.AllNodes(other), 0);
+        rogue.SendTo((byte[])[SpoofingKernelTests.NeighbourAdvertisement, 0, 0, 0, 0x20, 0, 0, 0, .. IPAddress.Parse(Db).GetAddressBytes(), 2, 1, .. Intents.Mac(3).GetAddressBytes()], everybody);
+        rogue.SendTo(advertisement, everybody);
+        await CountedAsync(a, "not_nd");
+        await CountedAsync(a, "not_router");
+        Assert.DoesNotContain("proto ra", KernelLab.Ip(web, "-6 route"), StringComparison.Ordinal);
+
         // The kernel still asks for the neighbour under the address of the first ping.
         KernelLab.In(other, $"ping -c 10 -i 0.5 -W 2 -I {Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Guest(3))} {Web}");
         KernelLab.In(web, $"ping -c 1 -W 2 {Db}");
@@ -91,6 +100,9 @@ public sealed class Ipv6KernelTests
         Assert.Equal("0", KernelLab.In(a.Namespace, "cat /proc/sys/net/ipv6/conf/all/forwarding").Trim());
         Assert.True(HasRouter(a));
     }
+
+    private static Task CountedAsync(LabNode node, string set) => KernelLab.UntilAsync(
+        () => KernelLab.In(node.Namespace, $"nft list set bridge kcore {set}").Split("\"kv-other\" counter packets ") is [_, [not '0', ..]], $"a frame to be counted in {set}");
 
     private static bool HasRouter(LabNode node) => KernelLab.Ip(node.Namespace, "-6 route show default").Contains("via fe80::99 dev eth0 proto ra", StringComparison.Ordinal);
 

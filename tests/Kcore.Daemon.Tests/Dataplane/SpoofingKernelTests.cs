@@ -11,7 +11,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 public sealed class SpoofingKernelTests
 {
     internal const byte RouterAdvertisement = 134;
-    private const byte NeighbourAdvertisement = 136;
+    internal const byte NeighbourAdvertisement = 136;
 
     [SkippableFact]
     public async Task A_guest_can_send_only_with_its_own_addresses_and_the_drops_say_why()
@@ -110,24 +110,20 @@ public sealed class SpoofingKernelTests
         await a.ConvergeAsync(onA with { LocalNics = [Intents.Netns("first", 1, $"/run/netns/{first}") with { AllowSpoofing = true }, .. onA.LocalNics] });
 
         // Without an announcement, the client's ARP entry stays valid for longer than this test runs.
-        KernelLab.In(client, "sysctl -qw net.ipv4.neigh.eth0.base_reachable_time_ms=3600000");
-        await TakeAsync(first, 1);
-        await TakeAsync(second, 2);
-        await TakeAsync(first, 1);
+        KernelLab.In(client, "sysctl -qw net.ipv4.neigh.eth0.base_reachable_time_ms=3600000 net.ipv4.neigh.eth0.locktime=0");
+        Take(first, 1);
+        Take(second, 2);
+        Take(first, 1);
 
-        async Task TakeAsync(string guest, int host)
+        void Take(string guest, int host)
         {
             KernelLab.TryRun("ip", $"-n {(guest == first ? second : first)} addr del 10.88.0.200/32 dev eth0");
             KernelLab.Ip(guest, "addr add 10.88.0.200/32 dev eth0");
-            await KernelLab.UntilAsync(
-                () =>
-                {
-                    KernelLab.TryRun("ip", $"netns exec {guest} arping -c 1 -w 1 -U -I eth0 -s 10.88.0.200 10.88.0.200");
-                    return KernelLab.TryRun("ip", $"netns exec {client} ping -c 1 -W 1 10.88.0.200").Code == 0
-                        && KernelLab.Ip(client, "neigh show 10.88.0.200").Contains(DerivedNames.MacText(Intents.Mac(host)), StringComparison.Ordinal);
-                },
-                $"the client to use the MAC of guest {host}",
-                seconds: 60);
+
+            // One announcement is enough, so the first packet after it reaches the new owner.
+            KernelLab.TryRun("ip", $"netns exec {guest} arping -c 1 -w 1 -U -I eth0 -s 10.88.0.200 10.88.0.200");
+            KernelLab.In(client, "ping -c 1 -W 10 10.88.0.200");
+            Assert.Contains(DerivedNames.MacText(Intents.Mac(host)), KernelLab.Ip(client, "neigh show 10.88.0.200"), StringComparison.Ordinal);
         }
     }
 

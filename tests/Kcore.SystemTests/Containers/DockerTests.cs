@@ -25,7 +25,7 @@ public sealed class DockerTests(InstalledCluster cluster) : IClassFixture<Instal
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     [SkippableFact]
-    public async Task Containers_of_two_hosts_and_a_guest_find_each_other_and_come_back_after_a_power_failure()
+    public async Task Containers_of_two_hosts_and_a_VM_find_each_other_and_come_back_after_a_power_failure()
     {
         SystemdHost a = cluster.Hosts[0], b = cluster.Hosts[1], c = cluster.Hosts[2];
         await cluster.AgreeAsync(Patience);
@@ -34,7 +34,9 @@ public sealed class DockerTests(InstalledCluster cluster) : IClassFixture<Instal
         // "ip netns exec" replaces this file with that of the namespace, if it exists.
         await c.RunAsync("touch", "/etc/resolv.conf");
         await c.RunAsync("ip", "netns", "add", "guest");
-        await c.RunAsync("kctl", "attach", "nic", "vm-1", "--network", "private", "--netns", "guest");
+        await c.RunAsync("kctl", "attach", "nic", "visitor", "--network", "private", "--netns", "guest");
+        await HypervisorFiles.InstallAsync(c);
+        await VmOnHost.CreateAsync(c, "private");
         await Task.WhenAll(new[] { a, b }.Select(ConfigureAsync));
 
         await ServeAsync(a, "web", "--ip", Fixed, "--publish", "8080:80", "--restart", "always");
@@ -43,7 +45,9 @@ public sealed class DockerTests(InstalledCluster cluster) : IClassFixture<Instal
         await FetchedAsync(a, [.. In("web"), .. Curl, "http://db/"]);
         await FetchedAsync(c, ["ip", "netns", "exec", "guest", .. Curl, "http://db/"]);
         await FetchedAsync(c, [.. Curl, $"http://{a.Address}:8080/"]);
-        await SucceedsAsync(a, [.. In("web"), "ping", "-c", "1", "-W", "1", "vm-1"]);
+        await VmOnHost.FetchesAsync(c, "http://db/", "container");
+        await SucceedsAsync(a, [.. In("web"), .. Curl, $"http://{VmOnHost.Name}/"], $"{VmOnHost.Name}\n");
+        await c.RunAsync("kctl", "delete", "vm", VmOnHost.Name, "--force");
 
         string address = await AddressAsync(b, "db");
         for (int i = 0; i < 3; i++)
@@ -63,6 +67,7 @@ public sealed class DockerTests(InstalledCluster cluster) : IClassFixture<Instal
         await File.WriteAllTextAsync(b.PathOf($"{Hanging}/hang.conf"), "[Service]\nExecStart=\nExecStart=/bin/sleep infinity\n");
         await b.RunAsync("systemctl", "daemon-reload");
         await b.RunAsync("systemctl", "stop", "kcored.service");
+        await FetchedAsync(b, [.. In("db"), .. Curl, "http://web/"]);
         await b.RunAsync("systemctl", "start", "--no-block", "kcored.service");
         await b.RunAsync("systemctl", "restart", "docker.service");
         Assert.Equal("activating\n", (await b.TryAsync("systemctl", "is-active", "kcored.service")).Stdout);

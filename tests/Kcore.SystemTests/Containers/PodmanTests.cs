@@ -10,7 +10,9 @@ namespace Kcore.SystemTests.Containers;
 /// <summary>Debian's podman on booted hosts, configured as in docs/containers.md.</summary>
 public abstract class PodmanTests(InstalledCluster cluster)
 {
-    private const string Reserved = "10.250.0.50", Programs = "/usr:/usr:ro";
+    private protected const string Programs = "/usr:/usr:ro";
+
+    private const string Reserved = "10.250.0.50";
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
@@ -45,6 +47,7 @@ public abstract class PodmanTests(InstalledCluster cluster)
         }
 
         await FetchedAsync(b, InContainer("http://web/"));
+        await CheckMoreAsync(b, cluster.Hosts[2]);
 
         await Task.WhenAll(new[] { a, b }.Select(host => ManyAsync(host, ShortLived / 2)));
         await LeasedAsync(b, "web");
@@ -63,17 +66,22 @@ public abstract class PodmanTests(InstalledCluster cluster)
         await PodmanAsync(a, "podman", "rm", "--force", "--time", "0", "web");
     }
 
-    private static string[] InContainer(string url) => ["podman", "run", "--rm", "--network", "kcore", "--volume", Programs, "box", "curl", "--silent", "--max-time", "20", url];
+    /// <summary>Checks what only some versions can do, and leaves no guest. The container <c>web</c> runs on a further host.</summary>
+    private protected virtual Task CheckMoreAsync(SystemdHost withPodman, SystemdHost other) => Task.CompletedTask;
 
-    private static Task FetchedAsync(SystemdHost host, params IReadOnlyList<string> command) => Until.SeenAsync(Patience, "the page of h1", async () =>
-        await RunAsync(host, command) is var answer && answer is { ExitCode: 0, Stdout: "h1\n" } ? null : answer.ToString());
+    private protected static string[] InContainer(string url) => ["podman", "run", "--rm", "--network", "kcore", "--volume", Programs, "box", "curl", "--silent", "--max-time", "20", url];
+
+    private static Task FetchedAsync(SystemdHost host, params IReadOnlyList<string> command) => PrintsAsync(host, "h1", command);
+
+    private protected static Task PrintsAsync(SystemdHost host, string line, IReadOnlyList<string> command) => Until.SeenAsync(Patience, $"the page of {line}", async () =>
+        await RunAsync(host, command) is var answer && answer.ExitCode == 0 && answer.Stdout == line + "\n" ? null : answer.ToString());
 
     /// <summary>Runs containers that end at once, two at a time.</summary>
     private static async Task ManyAsync(SystemdHost host, int count) => (await host.TryAsync(
         ["env", "--chdir=/", "sh", "-c", $"seq {count} | xargs -P 2 -I N podman run --rm --network kcore --volume {Programs} box busybox true"],
         TimeSpan.FromSeconds(60 + (5 * count)))).OrThrow();
 
-    private static async Task<string> PodmanAsync(SystemdHost host, params IReadOnlyList<string> command) => (await RunAsync(host, command)).OrThrow().Stdout;
+    private protected static async Task<string> PodmanAsync(SystemdHost host, params IReadOnlyList<string> command) => (await RunAsync(host, command)).OrThrow().Stdout;
 
     // podman needs a working directory of the host itself.
     private static Task<CommandResult> RunAsync(SystemdHost host, IReadOnlyList<string> command) =>
@@ -116,5 +124,67 @@ public sealed class BookwormPodmanTests(InstalledCluster cluster) : PodmanTests(
 [Collection(SystemdCollection.Name)]
 public sealed class TrixiePodmanTests(TrixieTests.TrixieCluster cluster) : PodmanTests(cluster), IClassFixture<TrixieTests.TrixieCluster>
 {
+    /// <summary>Starts a container by a unit and one by a compose file. The hosts of the tests have no control groups for containers.</summary>
+    private const string Services = $$"""
+        mkdir -p /etc/containers/systemd /root/shop
+        cat > /etc/containers/systemd/units.network <<END
+        [Unit]
+        After=kcored.service
+
+        [Network]
+        NetworkName=units
+        Driver=kcore
+        Options=network=private
+        Options=reuseAfter=0s
+        END
+        cat > /etc/containers/systemd/unit.container <<END
+        [Container]
+        ContainerName=unit
+        Image=localhost/box
+        Network=units.network
+        Volume={{Programs}}
+        Exec=busybox httpd -f -h /www
+        CgroupsMode=disabled
+        END
+        systemctl daemon-reload
+        systemctl start unit.service
+        cd /root/shop
+        cat > compose.yaml <<END
+        x-podman:
+          in_pod: false
+        services:
+          shop:
+            image: localhost/box
+            command: busybox httpd -f -h /www
+            volumes: ["{{Programs}}"]
+            networks: [kcore]
+        networks:
+          kcore:
+            driver: kcore
+            driver_opts:
+              network: private
+              reuseAfter: 10s
+        END
+        podman-compose up --detach
+        """;
+
     private protected override string Network => "podman network create --driver kcore --opt network=private --opt reuseAfter=0s kcore";
+
+    private protected override async Task CheckMoreAsync(SystemdHost withPodman, SystemdHost other)
+    {
+        await VmOnHost.CreateAsync(other, "private");
+        await PodmanAsync(withPodman, "sh", "-euc", Services);
+        await PrintsAsync(withPodman, VmOnHost.Name, InContainer($"http://{VmOnHost.Name}/"));
+        await VmOnHost.FetchesAsync(other, "http://web/", "h1");
+        await VmOnHost.FetchesAsync(other, "http://unit/", withPodman.Name);
+        await VmOnHost.FetchesAsync(other, "http://shop/", withPodman.Name);
+        await other.RunAsync("kctl", "delete", "vm", VmOnHost.Name, "--force");
+
+        // This container has no reserved address.
+        string[] address = ["podman", "inspect", "--format", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", "shop_shop_1"];
+        string before = await PodmanAsync(withPodman, address);
+        await PodmanAsync(withPodman, "podman", "restart", "--time", "0", "shop_shop_1");
+        Assert.Equal((true, before), (before.StartsWith("10.250.0.", StringComparison.Ordinal), await PodmanAsync(withPodman, address)));
+        await PodmanAsync(withPodman, "podman", "rm", "--force", "--time", "0", "shop_shop_1", "unit");
+    }
 }

@@ -80,6 +80,12 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
             await cluster.AgreeAsync(Patience);
             await RunAsync(other, "kctl", "node", "drain", host.Name, "--undo", "--move");
 
+            // Each guest must have answered again, or its last silence would not count.
+            foreach (VmSummary vm in vms)
+            {
+                await other.RunAsync("ip", "netns", "exec", observer, "ping", "-c", "3", "-i", "0.05", "-w", "60", vm.Address!);
+            }
+
             // Send the signal inside the host, because nsenter does not forward it.
             await other.RunAsync("pkill", "-INT", "-x", "ping");
             foreach (BackgroundProcess ping in pings)

@@ -35,7 +35,7 @@ internal sealed class HostImage
             .. Common, "docker.io", "docker-compose", "crun", "jq", "iptables", "libvirt-daemon-system", "libvirt-clients", "wireguard-tools", "busybox-static",
             "ufw", "firewalld", "openssh-server", "curl", "podman", "containernetworking-plugins", "needrestart",
         ],
-        [DebianRelease.Trixie] = [.. Common, "wireguard-tools", "qemu-system-x86", "qemu-utils", "ovmf", "lintian", "podman", "containernetworking-plugins", "busybox-static", "curl"],
+        [DebianRelease.Trixie] = [.. Common, "wireguard-tools", "qemu-system-x86", "qemu-utils", "ovmf", "lintian", "podman", "podman-compose", "containernetworking-plugins", "busybox-static", "curl"],
     };
 
     // Timers, terminals and mounts that a short-lived host does not need.

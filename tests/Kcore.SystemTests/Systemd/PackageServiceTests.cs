@@ -34,6 +34,10 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     }
 
     [SkippableFact]
+    public async Task Kubernetes_finds_the_plugin_in_its_own_directory() =>
+        Assert.Equal(await cluster.Hosts[0].RunAsync("realpath", "-e", "/usr/lib/cni/kcore"), await cluster.Hosts[0].RunAsync("realpath", "-e", "/opt/cni/bin/kcore"));
+
+    [SkippableFact]
     public async Task The_socket_is_for_the_group_and_the_state_for_root()
     {
         SystemdHost host = cluster.Hosts[0];

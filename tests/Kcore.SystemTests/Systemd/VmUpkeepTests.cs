@@ -41,6 +41,7 @@ public sealed class VmUpkeepTests
         await host.PowerOffAsync();
         await host.PowerOnAsync(TimeSpan.FromSeconds(60));
         await SaysAsync(host, "probably not mounted");
+        Assert.Contains("web-01", (await host.TryAsync("kctl", "status")).Stdout, StringComparison.Ordinal);
         Assert.Equal("", await host.RunAsync("ls", "-A", Disks));
         await host.RunAsync("mount", "--bind", "/var/lib/late", Disks);
         await SaysAsync(host, "Running");

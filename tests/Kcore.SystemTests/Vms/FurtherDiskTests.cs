@@ -21,6 +21,7 @@ public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : 
         LanNode node = Nodes.B;
         TestVm vm = await TestVm.CreateAsync(node, "store", VmNodes.Network, Nodes.Image);
         await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
+        using GuestWatch load = await GuestWatch.StartAsync(Nodes.Guest.Namespace, vm.Address);
         Assert.Equal("Attached", await StateAsync(Nodes.A, "attach", "disk", vm.Name, "--size", "1G", "--name", "data"));
         await SeesAsync(vm, "data=written-before", "1024 MiB: written-before");
 
@@ -28,19 +29,19 @@ public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : 
         await SeesAsync(vm, "data", "2048 MiB: written-before");
 
         // The daemon ends while it detaches the disk. The next one completes this.
-        Task<KctlResult> detaching = node.KctlAsync("detach", "disk", vm.Name, "data");
-        await Task.WhenAny(detaching, SeesAsync(vm, "data", "no disk"));
-        await node.KillAsync();
-        await detaching;
-        node.Start(node.Settings);
-        await node.AnswersAsync();
+        await KillDuringAsync(node, () => SeesAsync(vm, "data", "no disk"), "detach", "disk", vm.Name, "data");
         DiskInfo? kept = null;
         await Until.SeenAsync(Patience, "the disk is kept", async () => (kept = (await DisksAsync(node)).SingleOrDefault(d => d is { State: "Kept", Name: "store-data" })) is null ? "it is not" : null);
         await SeesAsync(vm, "data", "no disk");
 
-        // The guest finds the disk after a restart, too.
-        Assert.Equal("Attached", await StateAsync(node, "attach", "disk", vm.Name, "--from", kept!.Name, "--name", "again"));
+        // The same while it attaches the disk. The guest finds the disk after a restart, too.
+        await KillDuringAsync(
+            node,
+            () => Until.SeenAsync(Patience, "the disk has moved", () => Task.FromResult(File.Exists(kept!.Path) ? kept.Path : null)),
+            "attach", "disk", vm.Name, "--from", kept!.Name, "--name", "again");
         await SeesAsync(vm, "again", "2048 MiB: written-before");
+        await load.ReportsAsync(Patience);
+        Assert.Equal((0, 0), (load.EndedConnections, load.FailedWrites));
         (await node.KctlAsync("restart", "vm", vm.Name, "--force")).OrThrow();
         await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
         await SeesAsync(vm, "again", "2048 MiB: written-before");
@@ -89,6 +90,7 @@ public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : 
             {
                 string boot = (await watch.AskAsync()).BootId;
                 Output.WriteLine((await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.B.Name], MovePatience)).OrThrow().ToString());
+                await DetachAndAttachAsync(vm, "late", "1024 MiB: five");
                 await watch.ReportsAsync(MovePatience);
                 Assert.Equal(boot, (await watch.AskAsync()).BootId);
                 Assert.Equal((0, 0), (watch.EndedConnections, watch.FailedWrites));
@@ -104,6 +106,7 @@ public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : 
             await SeesAsync(vm, "data", "1024 MiB: three");
             await SeesAsync(vm, "late", "1024 MiB: five");
             await SeesAsync(vm, "log", "2048 MiB: four");
+            await DetachAndAttachAsync(vm, "data", "1024 MiB: three");
 
             (await Nodes.A.KctlAsync("delete", "vm", vm.Name, "--force")).OrThrow();
             foreach (DiskInfo kept in (await DisksAsync(Nodes.A)).Where(d => d.Vm is null))
@@ -115,6 +118,27 @@ public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : 
         {
             await RestartAsync(Nodes.B, VmNodes.BiosSettings);
         }
+    }
+
+    /// <summary>Kills the daemon as soon as a command has had an effect, and starts it again.</summary>
+    private static async Task KillDuringAsync(LanNode node, Func<Task> hasEffect, params string[] command)
+    {
+        Task<KctlResult> running = node.KctlAsync(command);
+        await Task.WhenAny(running, hasEffect());
+        await node.KillAsync();
+        await running;
+        node.Start(node.Settings);
+        await node.AnswersAsync();
+    }
+
+    private async Task DetachAndAttachAsync(TestVm vm, string disk, string content)
+    {
+        string kept = $"{vm.Name}-{disk}";
+        await StateAsync(Nodes.A, "detach", "disk", vm.Name, disk);
+        await Until.SeenAsync(Patience, "the disk is kept", async () => (await DisksAsync(Nodes.A)).Any(d => d.State == "Kept" && d.Name == kept) ? null : "it is not");
+        await SeesAsync(vm, disk, "no disk");
+        Assert.Equal("Attached", await StateAsync(Nodes.A, "attach", "disk", vm.Name, "--from", kept, "--name", disk));
+        await SeesAsync(vm, disk, content);
     }
 
     private static void AssertNothingOf(TestVm vm, params string[] directories) =>

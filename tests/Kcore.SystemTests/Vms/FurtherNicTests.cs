@@ -22,6 +22,7 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
         TestVm vm = await TestVm.CreateAsync(Nodes.B, "twin", VmNodes.Network, Nodes.Image);
         await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
         string first = Assert.Single((await vm.DetailAsync()).Nics).Mac;
+        using GuestWatch load = await GuestWatch.StartAsync(Nodes.Guest.Namespace, vm.Address);
 
         // The daemon ends while it attaches the NIC. The next one completes this, and the repeated command returns the same NIC.
         Task<KctlResult> attaching = Nodes.B.KctlAsync("attach", "nic", "--vm", vm.Name, "--network", network.Name);
@@ -45,6 +46,8 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
         await detaching;
         await FreeAsync(network.Name, vm);
         await SeesAsync(vm, nic.Mac, isThere: false);
+        await load.ReportsAsync(Patience);
+        Assert.Equal((0, 0), (load.EndedConnections, load.FailedWrites));
         KctlResult last = await Nodes.A.KctlAsync("detach", "nic", "--vm", vm.Name, VmNodes.Network);
         Assert.Contains($"only the one on network '{VmNodes.Network}'", last.Stderr, StringComparison.Ordinal);
 

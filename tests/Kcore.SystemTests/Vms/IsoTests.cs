@@ -26,10 +26,10 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
             await Nodes.B.KctlAsync("console", "vm", "setup", "--log") is var log && log.Stdout.Contains(TestVm.ReadyLine, StringComparison.Ordinal) ? null : log.ToString());
         if (File.Exists("/usr/bin/swtpm"))
         {
-            await Until.SeenAsync(VmTimes.Boot, "the firmware tells the system of a TPM 2.0", async () =>
+            await Until.SeenAsync(VmTimes.Boot, "the kernel of the guest has found a TPM 2.0", async () =>
             {
                 CommandResult said = await Command.RunAsync(
-                    Binaries.Ctl, ["console", "vm", "setup"], new Dictionary<string, string>(StringComparer.Ordinal) { ["KCORE_SOCKET"] = Nodes.B.Socket }, "echo found=$(ls /sys/firmware/acpi/tables | grep TPM2)\n");
+                    Binaries.Ctl, ["console", "vm", "setup"], new Dictionary<string, string>(StringComparer.Ordinal) { ["KCORE_SOCKET"] = Nodes.B.Socket }, "echo found=TPM$(cat /sys/class/tpm/tpm0/tpm_version_major)\n");
                 return said.Stdout.Contains("found=TPM2", StringComparison.Ordinal) ? null : said.ToString();
             });
         }

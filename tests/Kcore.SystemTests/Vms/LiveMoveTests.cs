@@ -46,6 +46,8 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         HostSnapshot unused = await HostSnapshot.TakeAsync(Nodes.C);
         TestVm vm = await CreateAsync("twofold", "--network", second.Name);
         VmDetail before = await vm.DetailAsync();
+        (await Nodes.A.KctlAsync("create", "group", "visitors", "--member", visitor.Name)).OrThrow();
+        (await Nodes.A.KctlAsync("create", "group", "twofold", "--member", vm.Name, "--allow", "visitors:9", "--allow", $"{Nodes.Guest.Address}/32:80")).OrThrow();
         using GuestWatch watch = await GuestWatch.StartAsync(Nodes.Guest.Namespace, vm.Address);
         GuestState asked = await watch.AskAsync();
         using Socket open = await ConnectAsync(visitor, before.Nics[1].Ipv6Address!.Split('/')[0]);
@@ -60,6 +62,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
             Assert.Equal(before.Nics.Select(n => (n.Network, n.Mac, n.Address)), there.Nics.Select(n => (n.Network, n.Mac, n.Address)));
             Assert.Equal(before.StartedAt, there.StartedAt);
             await visitor.PingAsync(before.Nics[1].Address!.Split('/')[0]);
+            await IsClosedAsync(visitor, before.Nics[1].Address!.Split('/')[0], $"[{before.Nics[1].Ipv6Address!.Split('/')[0]}]");
             await open.SendAsync("still here\n"u8.ToArray());
             string log = (await Nodes.A.KctlAsync("console", "vm", vm.Name, "--log")).OrThrow().Stdout;
             Assert.Single(log.Split('\n'), l => l.StartsWith(TestVm.ReadyLine, StringComparison.Ordinal));
@@ -76,6 +79,8 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         HostSnapshot left = await HostSnapshot.TakeAsync(Nodes.C);
         Assert.DoesNotContain(unused.DifferencesTo(left), d => d.StartsWith("+ link", StringComparison.Ordinal) || d.StartsWith("+ process", StringComparison.Ordinal) || d.StartsWith("+ file", StringComparison.Ordinal));
         await vm.DeleteAsync();
+        (await Nodes.A.KctlAsync("delete", "group", "twofold")).OrThrow();
+        (await Nodes.A.KctlAsync("delete", "group", "visitors")).OrThrow();
     }
 
     [SkippableFact]
@@ -141,6 +146,13 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         Socket socket = Netns.Run(from.Namespace, () => new Socket(AddressFamily.InterNetworkV6, SocketType.Stream, ProtocolType.Tcp));
         await socket.ConnectAsync(IPAddress.Parse(address), 9).WaitAsync(Patience);
         return socket;
+    }
+
+    /// <summary>Checks that the web server of a guest, which answers pings, does not answer.</summary>
+    private static async Task IsClosedAsync(Guest from, params string[] hosts)
+    {
+        const int TimedOut = 28;
+        Assert.All(await Task.WhenAll(hosts.Select(h => from.ExecAsync("curl", "--silent", "--noproxy", "*", "--max-time", "2", $"http://{h}/"))), r => Assert.Equal(TimedOut, r.ExitCode));
     }
 
     private async Task MoveAsync(LanNode asked, TestVm vm, LanNode to, GuestWatch watch)
