@@ -150,6 +150,22 @@ internal sealed class TestNetwork : IAsyncDisposable
     /// <summary>Removes what is left. Ignores errors, because they would hide the failure that ended the test early.</summary>
     public async ValueTask DisposeAsync()
     {
+        // The first member may not know yet that another one has detached its guests. A network that stays would disturb later tests.
+        const int Attempts = 5, Refused = 4;
+        for (int attempt = 1; await RemoveAsync() is { ExitCode: Refused } refusal; attempt++)
+        {
+            await Console.Error.WriteLineAsync(refusal.ToString());
+            if (attempt == Attempts)
+            {
+                return;
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(200 * attempt));
+        }
+    }
+
+    private async Task<KctlResult> RemoveAsync()
+    {
         foreach (LanNode node in _members)
         {
             KctlResult nics = await node.KctlAsync("get", "nics", "-o", "json");
@@ -162,7 +178,7 @@ internal sealed class TestNetwork : IAsyncDisposable
             }
         }
 
-        await _members[0].KctlAsync("delete", "network", Name);
+        return await _members[0].KctlAsync("delete", "network", Name);
     }
 
     private static string Show(FdbEntry e) => $"{e.Mac} dst {e.Destination}";
