@@ -28,21 +28,23 @@ public static unsafe class TapDevice
     /// unchanged.
     /// </summary>
     /// <param name="name">Name of the device. See <see cref="LinkName"/> for valid names.</param>
-    /// <param name="owner">Id of the user that may attach to the device without CAP_NET_ADMIN. If null, only privileged processes may attach.</param>
     /// <param name="multiQueue">Whether the device supports several queues. A VM cannot change this later.</param>
     /// <exception cref="NetlinkException">
     /// EBUSY if a VM has the device open. EINVAL if a device with this name is not a TAP or has a different queue setting. ENOENT or ENXIO if the tun driver is
     /// missing.
     /// </exception>
-    public static void Create(string name, uint? owner = null, bool multiQueue = false)
+    public static void Create(string name, bool multiQueue = false)
     {
         using SafeFileHandle device = Attach(name, multiQueue);
-        if (owner is { } id)
-        {
-            Control(device, TUNSETOWNER, id, $"set the owner of the TAP {name}");
-        }
-
         Control(device, TUNSETPERSIST, 1, $"keep the TAP {name}");
+    }
+
+    /// <summary>Lets only this user attach to a TAP device without CAP_NET_ADMIN. Has no effect if the device does not exist.</summary>
+    /// <exception cref="NetlinkException">Same errors as for <see cref="Create"/>.</exception>
+    public static void SetOwner(string name, uint owner)
+    {
+        using SafeFileHandle device = Attach(name);
+        Control(device, TUNSETOWNER, owner, $"set the owner of the TAP {name}");
     }
 
     /// <summary>

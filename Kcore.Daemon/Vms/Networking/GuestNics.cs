@@ -8,6 +8,7 @@ using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Starting;
 
 namespace Kcore.Daemon.Vms.Networking;
 
@@ -156,6 +157,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmNics nics, VmRun
         {
             // An earlier attempt may have been interrupted.
             await CloseAsync(guest, nic.Id, token);
+            GuestTaps.Give(nic.Device);
             await guest.ExecuteAsync("netdev_add", HotPlug.Backend(nic, hasVhost), token);
             await guest.ExecuteAsync("device_add", HotPlug.Device(nic), token);
             return null;

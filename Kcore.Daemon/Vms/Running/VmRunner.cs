@@ -76,7 +76,9 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
         OwnFiles.Delete(files.StoppedByHost);
         if (!Restarts)
         {
+            // A unit does this itself, because it also starts without the daemon.
             Directory.CreateDirectory(files.Sockets);
+            GuestTaps.Give(start.Devices);
         }
 
         Check(await supervisor.StartAsync(ProgramOf(vm, start), token));

@@ -82,6 +82,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
             throw new VmStartException($"VM '{vm}' is not started: {obstacle}");
         }
 
+        GuestTaps.Give(start.Devices);
         OwnFiles.Delete(directories.Of(vm).StoppedByHost);
     }
 

@@ -10,8 +10,11 @@ public sealed class TapDeviceTests
     public void A_TAP_persists_until_deleted_and_both_may_be_repeated()
     {
         using KernelSandbox box = KernelSandbox.Open();
-        box.Namespace.Run(() => TapDevice.Create("tap-1", owner: 1000));
-        box.Namespace.Run(() => TapDevice.Create("tap-1", owner: 1000));
+        box.Namespace.Run(() => TapDevice.Create("tap-1"));
+        box.Namespace.Run(() => TapDevice.Create("tap-1"));
+        box.Namespace.Run(() => TapDevice.SetOwner("tap-1", 1000));
+        box.Namespace.Run(() => TapDevice.SetOwner("tap-2", 1000));
+        Assert.Null(box.Socket.FindLink("tap-2"));
         LinkInfo tap = box.Socket.FindLink("tap-1")!;
         Assert.Equal(("tun", 6), (tap.Kind, tap.Mac!.GetAddressBytes().Length));
 
