@@ -86,7 +86,7 @@ internal static class Installation
         catch
         {
             screen.Keep();
-            Console.WriteLine($"{screen.Text()}\n{node.LogTail(20)}");
+            Console.WriteLine($"{screen.Text()}\n{(await node.KctlAsync("events")).Stdout}");
             throw;
         }
 

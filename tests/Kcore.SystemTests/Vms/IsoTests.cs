@@ -46,6 +46,11 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
                 return canvas.width > 0 && canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data.some((value, i) => i % 4 < 3 && value > 0);
                 """) is true ? null : page.Text()));
             Assert.Empty(page.Errors());
+
+            // A system that switches itself off stays off, also while its screen is shown.
+            await Command.RunAsync(Binaries.Ctl, ["console", "vm", "setup"], new Dictionary<string, string>(StringComparer.Ordinal) { ["KCORE_SOCKET"] = Nodes.B.Socket }, "poweroff -f\n");
+            await Until.SeenAsync(VmTimes.Boot, "the VM is off", async () =>
+                (await Nodes.A.VmAsync("setup")).Summary.State == "Stopped" ? null : (await Nodes.A.KctlAsync("events")).Stdout);
         }
 
         (await Nodes.B.KctlAsync("set", "vm", "setup", "--eject")).OrThrow();

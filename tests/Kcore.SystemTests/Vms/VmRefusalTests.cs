@@ -74,7 +74,6 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
     {
         await ReadyAsync();
         LanNode node = Nodes.C;
-        await Nodes.WebAsync();
         TestVm earlier = await TestVm.CreateAsync(node, "survivor", VmNodes.Network, Nodes.Image, "--stopped");
         string files = Path.Combine(node.VmDirectory, "vms", earlier.Name), saved = Path.Combine(node.Directory, "survivor"), disk = Path.Combine(files, "disk0.raw");
 
@@ -83,18 +82,14 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
         await earlier.DeleteAsync();
         Directory.CreateDirectory(Path.GetDirectoryName(files)!);
         Directory.Move(saved, files);
-        await Command.OutputAsync("dd", "if=/dev/urandom", $"of={disk}", "bs=1k", "count=1", "seek=1000000", "conv=notrunc");
         DateTime written = File.GetLastWriteTimeUtc(disk);
 
-        string[] mistyped = TestVm.CreateWords(earlier.Name, VmNodes.Network, "debain-12"), huge = TestVm.CreateWords(earlier.Name, VmNodes.Network, Nodes.Image, "--disk", "20000");
-        foreach (string[] words in (string[][])[[.. mistyped, "--dry-run"], mistyped, huge])
-        {
-            KctlResult result = await node.KctlAsync(words);
+        await SameRefusalAsync(node, Manifest(earlier.Name, "debain-12"));
+        Assert.Equal(written, File.GetLastWriteTimeUtc(disk));
 
-            // Some file systems support the size.
-            Assert.True((result.ExitCode != 0 || words == huge) && File.GetLastWriteTimeUtc(disk) >= written, result.ToString());
-        }
-
+        // Some file systems support this size, and the VM then continues with the disk.
+        KctlResult huge = await node.KctlAsync(TestVm.CreateWords(earlier.Name, VmNodes.Network, Nodes.Image, "--disk", "20000", "--stopped"));
+        Assert.True(File.Exists(disk), huge.ToString());
         await node.KctlAsync(TestVm.CreateWords(earlier.Name, VmNodes.Network, Nodes.Image, "--stopped"));
         await earlier.DeleteAsync();
     }
@@ -104,26 +99,33 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
     {
         await ReadyAsync();
         TestVm web = await Nodes.WebAsync();
-        string file = Path.Combine(web.Node.Directory, "changed.yaml");
         string yaml = (await web.Node.KctlAsync("get", "vm", web.Name, "-o", "yaml")).OrThrow().Stdout;
-        await SameAsync(TestVm.CreateWords("outside", VmNodes.Network, Nodes.Image, "--ip", "192.0.2.7"));
-        await SameAsync(TestVm.CreateWords("second", VmNodes.Network, Nodes.Image, "--ip", web.Address));
-        await SameAsync(TestVm.CreateWords(web.Name.ToUpperInvariant(), VmNodes.Network, Nodes.Image));
-        foreach (string changed in (string[])[
+        string[] manifests =
+        [
+            Manifest("outside", Nodes.Image, "192.0.2.7"),
+            Manifest("second", Nodes.Image, web.Address),
+            Manifest(web.Name.ToUpperInvariant(), Nodes.Image),
             yaml.Replace($"network: {VmNodes.Network}", "network: nowhere", StringComparison.Ordinal),
             yaml.Replace("  disks:\n", "  isos:\n    - image: /no/such.iso\n  disks:\n", StringComparison.Ordinal),
-            yaml.Replace("  disks:\n", "  protect: true\n  copyOn: nobody\n  disks:\n", StringComparison.Ordinal)])
+            yaml.Replace("  disks:\n", "  protect: true\n  copyOn: nobody\n  disks:\n", StringComparison.Ordinal),
+        ];
+        foreach (string manifest in manifests)
         {
-            await File.WriteAllTextAsync(file, changed);
-            await SameAsync("apply", "-f", file);
+            await SameRefusalAsync(web.Node, manifest);
         }
+    }
 
-        async Task SameAsync(params string[] words)
-        {
-            KctlResult dry = await web.Node.KctlAsync([.. words, "--dry-run"]), real = await web.Node.KctlAsync(words);
-            Output.WriteLine(dry.Stderr);
-            Assert.True(dry.ExitCode != 0 && dry.ExitCode == real.ExitCode, $"{dry}\n{real}");
-        }
+    private static string Manifest(string name, string image, string ip = "null") =>
+        $"kind: VM\nmetadata: {{name: {name}}}\nspec: {{cpu: 1, memoryBytes: 192M, storageSizeBytes: 1G, nics: [{{network: {VmNodes.Network}, ip: {ip}}}], disks: [{{image: {image}}}]}}\n";
+
+    /// <summary>Checks that the daemon refuses a manifest in a dry run, and in the same way in a real one.</summary>
+    private async Task SameRefusalAsync(LanNode node, string manifest)
+    {
+        string file = Path.Combine(node.Directory, "refused.yaml");
+        await File.WriteAllTextAsync(file, manifest);
+        KctlResult dry = await node.KctlAsync("apply", "-f", file, "--dry-run"), real = await node.KctlAsync("apply", "-f", file);
+        Output.WriteLine(dry.Stderr);
+        Assert.True(dry.ExitCode != 0 && dry.ExitCode == real.ExitCode, $"{dry}\n{real}");
     }
 
     private static async Task RestartAsync(LanNode node, DaemonSettings settings)
