@@ -16,6 +16,7 @@ namespace Kcore.Bench.Dataplane;
 internal static partial class Traffic
 {
     private const int StreamSeconds = 3;
+    private const string Subnet = "10.91.0.0/24";
 
     /// <summary>The port of iperf3.</summary>
     private const int StreamPort = 5201;
@@ -132,8 +133,10 @@ internal static partial class Traffic
 
     private static async Task<Way> ByHandAsync(NodeLan lan, string name, string left, string right, int number, bool letsOut, bool isIpv6 = false)
     {
-        (string subnet, string prefix, string options) = isIpv6 ? ("fd00:91::/64", "fd00:91::", " nodad") : ("10.91.0.0/24", "10.91.0.", "");
-        HandMadeTunnel tunnel = await HandMadeTunnel.CreateAsync(lan, number, letsOut ? subnet : null);
+        (string subnet, string prefix, string options) = isIpv6 ? ("fd00:91::/64", "fd00:91::", " nodad") : (Subnet, "10.91.0.", "");
+
+        // An overlay with IPv6 has IPv4 as well, and lets both out.
+        HandMadeTunnel tunnel = await HandMadeTunnel.CreateAsync(lan, number, letsOut ? [.. ((string[])[Subnet, subnet]).Distinct(StringComparer.Ordinal)] : []);
         string[] guests = [left, right];
         for (int i = 0; i < 2; i++)
         {

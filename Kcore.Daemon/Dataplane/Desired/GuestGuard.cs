@@ -50,6 +50,9 @@ internal static class GuestGuard
     /// <summary>The target of a neighbour advertisement (RFC 4861, section 4.4). nft 1.0.6 has no name for this field.</summary>
     private const string Target = "@th,64,128";
 
+    /// <summary>Accepts TCP over IPv6 before the checks for other frames.</summary>
+    private const string Usual6 = "meta l4proto tcp iifname . ether saddr @guest_macs iifname . ip6 saddr @guest_ips6 accept";
+
     private const string Targets6 = "bridge targets6";
 
     /// <summary>Ports whose IPv6 source address is checked.</summary>
@@ -73,16 +76,22 @@ internal static class GuestGuard
     ];
 
     /// <summary>
+    /// These rules accept nearly all frames, so they come first. Frames from other nodes were checked there, and TCP needs no further checks. The name
+    /// prefix is safe, because no guest's port can have such a name (DesiredStateBuilder). Comparing it is much faster than a set lookup.
+    /// </summary>
+    private static readonly ImmutableArray<string> _usual =
+    [
+        $"iifname \"{DerivedNames.TunnelNames}*\" {NftSkeleton.NoGateway} accept",
+        "meta l4proto tcp iifname . ether saddr . ip saddr @guest_pairs accept",
+    ];
+
+    /// <summary>
     /// The rules for frames from guests, evaluated before the bridge forwards a frame. Frames from a port that is in no set are accepted. Frames to a DHCP
     /// client port are always from a server, whatever their source port is. A guest without an address uses 0.0.0.0 to request one. It also uses 0.0.0.0 as ARP
     /// sender to check whether its address is free (RFC 5227).
     /// </summary>
-    public static ImmutableArray<string> Rules { get; } =
+    private static readonly ImmutableArray<string> _checks =
     [
-        // These two rules accept nearly all frames, so they come first. Frames from other nodes were checked there, and TCP needs no further checks. The name
-        // prefix is safe, because no guest's port can have such a name (DesiredStateBuilder). Comparing it is much faster than a set lookup.
-        $"iifname \"{DerivedNames.TunnelNames}*\" {NftSkeleton.NoGateway} accept",
-        "meta l4proto tcp iifname . ether saddr . ip saddr @guest_pairs accept",
         "iifname @tunnels ether saddr @gateway_macs drop",
         "iifname . arp saddr ip @gateways4 drop",
         "iifname . arp daddr ip @gateways4 drop",
@@ -118,6 +127,14 @@ internal static class GuestGuard
         "ip6 saddr :: icmpv6 type { nd-neighbor-solicit, nd-router-solicit, mld-listener-report, mld-listener-done, mld2-listener-report } accept",
         "meta protocol ip6 iifname @not_ip6 drop",
     ];
+
+    public static IEnumerable<NftSkeleton.ChainDefinition> Chains =>
+    [
+        Chain([.. _usual, .. _checks]) with { NotFor = NftSkeleton.Uses.Ipv6 },
+        Chain([.. _usual, Usual6, .. _checks, .. Rules6]) with { For = NftSkeleton.Uses.Ipv6 },
+    ];
+
+    private static NftSkeleton.ChainDefinition Chain(ImmutableArray<string> rules) => new(NftSkeleton.Bridge, "guests", "filter", "prerouting", -250, rules);
 
     private static bool IsOfIpv6(DropReason reason) => reason is DropReason.Address6 or DropReason.Neighbour;
 

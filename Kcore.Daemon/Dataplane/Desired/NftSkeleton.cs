@@ -346,7 +346,7 @@ internal static class NftSkeleton
         // The gateway has the same MAC and address on every node, and each node answers only its own guests. So frames from the gateway and ARP requests for it
         // must neither enter nor leave through a tunnel. The bridge does not forward guests' ARP requests for the gateway to ports with neigh_suppress. Frames
         // that a guest sends with the gateway's addresses are dropped here.
-        new(Bridge, "guests", "filter", "prerouting", -250, GuestGuard.Rules) { Rules6 = GuestGuard.Rules6 },
+        .. GuestGuard.Chains,
         new(Bridge, "leave", "filter", "output", 300,
         [
             $"{NoGateway} accept",

@@ -20,8 +20,8 @@ public sealed class HandMadeTunnel
     public ImmutableArray<string> Hosts { get; }
 
     /// <param name="number">Number of the first host on the LAN, and of the tunnel. The second host has the next number.</param>
-    /// <param name="letsOut">Subnet with outbound NAT, as an overlay has it. Null for a network without access to other networks.</param>
-    public static async Task<HandMadeTunnel> CreateAsync(NodeLan lan, int number, string? letsOut)
+    /// <param name="letsOut">Subnets with outbound NAT, as an overlay has them. None for a network without access to other networks.</param>
+    public static async Task<HandMadeTunnel> CreateAsync(NodeLan lan, int number, params string[] letsOut)
     {
         HandMadeTunnel tunnel = new(number, [await lan.AddHostAsync($"hand-{number}", number), await lan.AddHostAsync($"hand-{number + 1}", number + 1)]);
         for (int i = 0; i < 2; i++)
@@ -32,12 +32,12 @@ public sealed class HandMadeTunnel
             await IpAsync(host, $"link set vx0 mtu {Mtu} master br0 up");
             await IpAsync(host, $"link set br0 mtu {Mtu} up");
             await Command.OutputAsync("bridge", "-n", host, "fdb", "append", "00:00:00:00:00:00", "dev", "vx0", "dst", tunnel.AddressOf(1 - i));
-            if (letsOut is not null)
+            foreach (string subnet in letsOut)
             {
-                string family = letsOut.Contains(':', StringComparison.Ordinal) ? "ip6" : "ip";
+                string family = subnet.Contains(':', StringComparison.Ordinal) ? "ip6" : "ip";
                 await NftAsync(host, $"add table {family} way_out");
                 await NftAsync(host, $"add chain {family} way_out post {{ type nat hook postrouting priority srcnat ; }}");
-                await NftAsync(host, $"add rule {family} way_out post {family} saddr {letsOut} {family} daddr != {letsOut} masquerade");
+                await NftAsync(host, $"add rule {family} way_out post {family} saddr {subnet} {family} daddr != {subnet} masquerade");
             }
         }
 
