@@ -233,7 +233,8 @@ internal sealed class MoveService(
             ErrorCode.NotFound, $"the move of NIC '{move.Nic.Name}' was aborted, and the NIC was detached", next: "kctl get nics");
     }
 
-    private async Task TryAbortAsync(MoveId move)
+    /// <summary>Aborts a move that nobody will continue, if the log answers.</summary>
+    public async Task TryAbortAsync(MoveId move)
     {
         try
         {

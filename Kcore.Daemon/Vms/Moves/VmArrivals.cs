@@ -268,9 +268,13 @@ internal sealed class VmArrivals(
                 await runner.RemoveAsync(vm, table.Current.Current.Records.Values, CancellationToken.None);
             }
 
+            ImmutableArray<MoveId> prepared = PreparedFor(vm);
             disks.RemoveCopy(vm);
             table.Remove(vm);
             _heardAt.TryRemove(id, out _);
+
+            // The other node cannot end the moves of the NICs while it is cut off from the log.
+            await Task.WhenAll(prepared.Select(nics.TryAbortAsync));
         }
     }
 
@@ -294,8 +298,7 @@ internal sealed class VmArrivals(
         switch (fate)
         {
             case ArrivalFate.Claim:
-                await nics.HandOverAsync(
-                    [.. attachments.Current.Current.All.Where(a => a.Name == vm.Name && vm.Nics.Any(n => n.Network == a.NetworkName)).Select(a => a.PreparedFor).OfType<MoveId>()], token);
+                await nics.HandOverAsync(PreparedFor(vm), token);
                 return TimeSpan.Zero;
             case ArrivalFate.Forget:
                 await DeleteAsync(vm.Id);
@@ -331,6 +334,10 @@ internal sealed class VmArrivals(
 
     /// <summary>This node's record of the first NIC, or null if there is none.</summary>
     private AttachmentRecord? NicOf(VmRecord vm) => attachments.Current.Current.All.FirstOrDefault(a => a.Name == vm.Name && a.NetworkName == vm.Nics[0].Network);
+
+    /// <summary>The moves for which this node has prepared the NICs of a VM.</summary>
+    private ImmutableArray<MoveId> PreparedFor(VmRecord vm) =>
+        [.. attachments.Current.Current.All.Where(a => a.Name == vm.Name && vm.Nics.Any(n => n.Network == a.NetworkName)).Select(a => a.PreparedFor).OfType<MoveId>()];
 
     private async Task<VmRecord> MakeReadyAsync(VmRecord vm, CancellationToken token)
     {

@@ -16,6 +16,7 @@ public sealed class MoveFaultTests(ITestOutputHelper output)
         (MovePhase.Disk, MoveFault.TargetHypervisor),
         (MovePhase.Memory, MoveFault.TargetCable),
         (MovePhase.Paused, MoveFault.SourceDaemon),
+        (MovePhase.Paused, MoveFault.SourceCable),
         (MovePhase.HandedOver, MoveFault.TargetDaemon),
         (MovePhase.HandedOver, MoveFault.TargetHypervisor),
     ];
