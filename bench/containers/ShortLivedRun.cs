@@ -22,7 +22,7 @@ internal sealed class ShortLivedRun(SystemdHost host, string runtime, string net
     private const string Traces = """
         ip -o link show | cut -d: -f2 | cut -d@ -f1 | sed 's/^ */device /'
         find /run/netns /run/docker/netns -mindepth 1 2>/dev/null | sed 's/^/namespace /'
-        find /run/kcore /run/kcore-docker /etc/netns /var/lib/kcore -path /var/lib/kcore/raft -prune -o ! -name '*-wal' ! -name '*-shm' -print 2>/dev/null | sed 's/^/file /'
+        find /run/kcore /run/kcore-docker /etc/netns/* /var/lib/kcore -path /var/lib/kcore/raft -prune -o ! -name '*-wal' ! -name '*-shm' -print 2>/dev/null | sed 's/^/file /'
         nft list ruleset 2>/dev/null | grep -oE 'kv-[0-9a-f]{8}|dnat to 10\.250\.[0-9.:]*' | sort -u | sed 's/^/rule /'
         kctl get nics | cut -d' ' -f1 | sed 's/^/NIC /'
         """;

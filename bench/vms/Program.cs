@@ -2,7 +2,7 @@ using System.Globalization;
 using Kcore.Bench.Vms;
 
 // Compares virtual machines with the same hypervisor started manually. Without a word, it runs all measurements. 'faults'
-// measures nothing: it checks moves of a running VM while something fails, for about half an hour. 'protect' cuts the power of
+// measures nothing: it checks moves of a running VM while something fails, for about ten minutes. 'protect' cuts the power of
 // the node of a protected VM again and again, for about a minute each time. 'install' installs Debian from an ISO file on the screen of a VM.
 if (args is ["faults"])
 {
