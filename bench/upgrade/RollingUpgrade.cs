@@ -147,7 +147,7 @@ internal static class RollingUpgrade
         foreach (string command in commands)
         {
             KctlResult result = await node.KctlAsync(command.Split(' '));
-            string? named = result.Stderr.Split('\n').FirstOrDefault(l => l.Contains(older, StringComparison.Ordinal) && l.Contains("version", StringComparison.Ordinal));
+            string? named = $"{result.Stderr}\n{result.Stdout}".Split('\n').FirstOrDefault(l => l.Contains(older, StringComparison.Ordinal) && l.Contains("version", StringComparison.Ordinal));
             found.Expect(named is not null, $"kctl {command} does not name {older}: {result}");
             found.Seen.Add($"kctl {command}: {named}");
         }

@@ -59,7 +59,7 @@ internal static partial class ShownOutput
     private static partial Regex Varying();
 
     /// <summary>Progress, and warnings about the processor of the test.</summary>
-    [GeneratedRegex("^(waiting for |(image [^ ]+|disk|memory): [0-9.]+ of |moving VM |Warning: no (KVM|UEFI firmware))", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    [GeneratedRegex("^((VM '[^']+': )?waiting for |(image [^ ]+|disk|memory): [0-9.]+ of |moving VM |Warning: no (KVM|UEFI firmware))", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex Optional();
 
     [GeneratedRegex(@"\s+", RegexOptions.None, matchTimeoutMilliseconds: 1000)]
