@@ -65,7 +65,9 @@ internal static class ArrivalRules
     public static ArrivalFate JudgeLive(VmRecord vm, CatalogView view, NodeId self, AttachmentRecord? nic, Received received, Func<NodeId, bool> isHeard, TimeSpan silence)
     {
         bool isNicHere = IsHere(nic, view, self);
-        if (isNicHere && nic!.IsArriving(view, self))
+
+        // With only a part of the VM on this node, nobody can have proposed the hand-over. The other node may have given up without reaching the log.
+        if (isNicHere && received != Received.Part && nic!.IsArriving(view, self))
         {
             return received == Received.Guest && silence >= Patience ? ArrivalFate.Claim : ArrivalFate.Wait;
         }

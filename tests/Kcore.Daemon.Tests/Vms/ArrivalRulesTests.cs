@@ -46,6 +46,17 @@ public sealed class ArrivalRulesTests
         Assert.Equal((ArrivalFate)fate, ArrivalRules.JudgeLive(Arriving, view, B, nic, (Received)received, isHeard: _ => true, TimeSpan.FromSeconds(seconds)));
     }
 
+    /// <summary>The other node was cut off from the log, so it could not end the move of the NIC.</summary>
+    [Theory]
+    [InlineData((int)Received.Part, (int)ArrivalFate.Forget)]
+    [InlineData((int)Received.Disk, (int)ArrivalFate.Wait)]
+    public void Parts_of_a_VM_that_runs_on_its_node_again_are_deleted_although_its_NIC_is_prepared(int received, int fate)
+    {
+        var nic = new AttachmentRecord { Id = new AttachmentId(1), Network = new NetworkUid(5), NetworkName = "prod", Name = "web-01", Mac = Mac(1), Device = "tap-1", PreparedFor = new MoveId(70) };
+        CatalogView view = CatalogViewBuilder.Build([Move(70, 5, begun: 10), Vm(A, VmFact(7, "web-01", VmState.Running))]);
+        Assert.Equal((ArrivalFate)fate, ArrivalRules.JudgeLive(Arriving, view, B, nic, (Received)received, isHeard: _ => true, ArrivalRules.Patience));
+    }
+
     [Theory]
     [InlineData(false, true, true)]
     [InlineData(true, true, false)]
