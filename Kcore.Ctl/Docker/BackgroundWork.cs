@@ -9,29 +9,51 @@ internal sealed class BackgroundWork(Func<bool> isNeeded, Action attempt, Cancel
     private static readonly TimeSpan First = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Longest = TimeSpan.FromSeconds(5);
 
-    private int _isRunning;
+    private readonly Lock _lock = new();
+
+    // Null while nothing is to do.
+    private Thread? _thread;
 
     /// <summary>Starts the thread, unless it runs or nothing is to do.</summary>
     public void Start()
     {
-        if (isNeeded() && Interlocked.Exchange(ref _isRunning, 1) == 0)
+        lock (_lock)
         {
-            new Thread(Run) { IsBackground = true }.Start();
+            if (_thread is null && isNeeded())
+            {
+                _thread = new Thread(Run) { IsBackground = true };
+                _thread.Start();
+            }
         }
+    }
+
+    /// <summary>Waits for the end of the attempt that was running when the program was stopped.</summary>
+    public void Join()
+    {
+        Thread? thread;
+        lock (_lock)
+        {
+            thread = _thread;
+        }
+
+        thread?.Join();
     }
 
     private void Run()
     {
-        for (TimeSpan pause = First; isNeeded() && !stopping.WaitHandle.WaitOne(pause); pause = TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, Longest.Ticks)))
+        for (TimeSpan pause = First; GoesOn() && !stopping.WaitHandle.WaitOne(pause); pause = TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, Longest.Ticks)))
         {
             attempt();
         }
+    }
 
-        Volatile.Write(ref _isRunning, 0);
-        if (!stopping.IsCancellationRequested)
+    /// <summary>Decides under the lock, so that <see cref="Start"/> never relies on a thread that is about to end.</summary>
+    private bool GoesOn()
+    {
+        lock (_lock)
         {
-            // More work may have come since the last check.
-            Start();
+            _thread = isNeeded() ? _thread : null;
+            return _thread is not null;
         }
     }
 }

@@ -28,6 +28,9 @@ internal sealed class ContainerNames
     /// <summary>Asks Docker soon, unless no endpoint needs a name.</summary>
     public void Look() => _work.Start();
 
+    /// <inheritdoc cref="BackgroundWork.Join"/>
+    public void Join() => _work.Join();
+
     private void NameAll()
     {
         foreach (JsonNode? container in _docker.Ask("/containers/json") as JsonArray ?? [])

@@ -63,6 +63,8 @@ internal sealed class DockerPlugin(
         var plugin = new DockerPlugin(client, api, endpoints, devices, new PublishedPorts(surroundings.Run), names, missed);
         names.Look();
         new DockerSocket((method, body) => plugin.Answer(method, body, surroundings.Error)).Serve(listener, surroundings.Interrupted);
+        names.Join();
+        missed.Join();
     }
 
     /// <returns>Null for an unknown method.</returns>

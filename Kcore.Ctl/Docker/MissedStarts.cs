@@ -35,6 +35,9 @@ internal sealed class MissedStarts
         _work.Start();
     }
 
+    /// <inheritdoc cref="BackgroundWork.Join"/>
+    public void Join() => _work.Join();
+
     private void StartAll()
     {
         try

@@ -8,7 +8,7 @@ internal sealed class FakeDaemon : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("kctl").FullName;
     private readonly Socket _listener = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-    private readonly Thread _thread;
+    private readonly Task _serving;
     private readonly Func<string, byte[]> _answer;
     private readonly ManualResetEventSlim _hold = new();
 
@@ -19,8 +19,9 @@ internal sealed class FakeDaemon : IDisposable
         Path = System.IO.Path.Combine(_directory, "s");
         _listener.Bind(new UnixDomainSocketEndPoint(Path));
         _listener.Listen();
-        _thread = new Thread(Serve);
-        _thread.Start();
+
+        // An exception of a plain thread would end all tests. That of a task fails the test that disposes this object.
+        _serving = Task.Factory.StartNew(Serve, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
     public string Path { get; }
@@ -43,7 +44,7 @@ internal sealed class FakeDaemon : IDisposable
     {
         _hold.Set();
         _listener.Dispose();
-        _thread.Join();
+        _serving.GetAwaiter().GetResult();
         Directory.Delete(_directory, recursive: true);
     }
 
