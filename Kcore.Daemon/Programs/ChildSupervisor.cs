@@ -101,7 +101,7 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
         return null;
     }
 
-    public Task<ImmutableDictionary<string, ProgramState>> ReadAsync(IReadOnlyCollection<ProgramDescription> programs, CancellationToken token)
+    public async Task<ImmutableDictionary<string, ProgramState>> ReadAsync(IReadOnlyCollection<ProgramDescription> programs, CancellationToken token)
     {
         // Search only for programs without an entry, because only this daemon starts them.
         foreach ((string unit, IReadOnlyList<RunningProcess> found) in Find([.. programs.Where(p => !_seen.ContainsKey(p.Unit))]))
@@ -109,7 +109,14 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
             _seen[unit] = (found.Count > 0 ? found[0] : new RunningProcess(0, 0), null);
         }
 
-        return Task.FromResult(programs.ToImmutableDictionary(p => p.Unit, p => StateOf(_seen[p.Unit]), StringComparer.Ordinal));
+        ImmutableDictionary<string, ProgramState>.Builder states = ImmutableDictionary.CreateBuilder<string, ProgramState>(StringComparer.Ordinal);
+        foreach (ProgramDescription program in programs)
+        {
+            (RunningProcess running, Process? started) = _seen[program.Unit];
+            states[program.Unit] = await StateOfAsync(running, started, token);
+        }
+
+        return states.ToImmutable();
     }
 
     /// <summary>Returns the command line, including the commands that change the user and redirect the output. Pure.</summary>
@@ -124,16 +131,15 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
         return program.Output is { } output ? ["/bin/sh", "-c", "exec setsid \"$@\" >>\"$0\" 2>&1", output, .. command] : command;
     }
 
-    private static ProgramState StateOf((RunningProcess Running, Process? Started) seen)
+    private async Task<ProgramState> StateOfAsync(RunningProcess running, Process? started, CancellationToken token)
     {
-        (RunningProcess running, Process? started) = seen;
         if (running.IsAlive)
         {
             return new ProgramState(ProgramActivity.Running, "", "success", 0, running.Pid, running.StartedAt(), null);
         }
 
-        // Like a shell, the runtime reports signal N as exit code 128 + N.
-        return started is not { HasExited: true } ? ProgramState.Unknown
+        // The exit code exists only when the last thread has ended. Like a shell, the runtime reports signal N as exit code 128 + N.
+        return started is null || !await TimeLimit.TryAsync(started.WaitForExitAsync, _patience, time, token) ? ProgramState.Unknown
             : started.ExitCode == 0 ? ProgramState.Unknown with { ExitStatus = 0 }
             : started.ExitCode > 128 ? new ProgramState(ProgramActivity.Failed, "", "signal", 0, 0, null, started.ExitCode - 128)
             : new ProgramState(ProgramActivity.Failed, "", "exit-code", 0, 0, null, started.ExitCode);

@@ -1,6 +1,7 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
@@ -142,7 +143,15 @@ internal sealed partial class VmSupervision(
         }
 
         VmRun? before = _run;
-        VmRun run = Judge(await runner.LookAsync(vm, _files, token));
+        VmRun run = await runner.LookAsync(vm, _files, token);
+        if (run.Process is null && before?.Process is { IsAlive: false } && local.Monitor is { } monitor)
+        {
+            // The last message of the hypervisor says why it has ended, and may not have been read yet.
+            await TimeLimit.TryAsync(monitor.Ended.WaitAsync, VmMonitors.Patience, time, token);
+            await CloseAsync();
+        }
+
+        run = Judge(run);
         (_run, _lookAt) = (run, Now + FullLook);
         if (run.Process is { } process && process != before?.Process)
         {
@@ -196,6 +205,7 @@ internal sealed partial class VmSupervision(
 
         _budget.Note(Now);
         await runner.StartAsync(vm, _files, start, token);
+        _lastEnd = GuestEnd.Unknown;
         local.Report(s => s with { State = VmState.Starting, Reason = null, Progress = null });
     }
 

@@ -5,6 +5,9 @@ namespace Kcore.Daemon.Tests.Programs;
 /// <summary>Programs that run as children of the daemon. The tests start real processes and end them.</summary>
 public sealed class ChildSupervisorTests : IDisposable
 {
+    /// <summary>The kernel lists such a process as ended before it has an exit code. The same happens to a hypervisor whose threads end one after the other.</summary>
+    private const string MainThreadEndsFirst = "exec /usr/bin/python3 -c 'import ctypes, os, threading; threading.Timer(1, os._exit, [0]).start(); ctypes.CDLL(None).pthread_exit(0)'";
+
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
     private readonly string _folder = Directory.CreateTempSubdirectory("kcore-children-").FullName;
     private readonly ChildSupervisor _supervisor = new(HomeNamespace.OfProcess, TimeProvider.System);
@@ -31,6 +34,7 @@ public sealed class ChildSupervisorTests : IDisposable
     [InlineData("exit 0", nameof(ProgramActivity.Stopped), "success", 0)]
     [InlineData("exit 3", nameof(ProgramActivity.Failed), "exit-code", 3)]
     [InlineData("kill -9 $$", nameof(ProgramActivity.Failed), "signal", 9)]
+    [InlineData(MainThreadEndsFirst, nameof(ProgramActivity.Stopped), "success", 0)]
     public async Task How_a_program_ended_is_known_to_the_daemon_that_started_it(string end, string activity, string result, int status)
     {
         string gate = Path.Combine(_folder, "gate");
@@ -41,7 +45,7 @@ public sealed class ChildSupervisorTests : IDisposable
         await File.WriteAllTextAsync(gate, "");
         ProgramState state;
         using CancellationTokenSource late = new(Limit);
-        while ((state = await ReadAsync(program)).Activity == ProgramActivity.Running || state.ExitStatus is null)
+        while ((state = await ReadAsync(program)).Activity == ProgramActivity.Running)
         {
             await Task.Delay(10, late.Token);
         }
