@@ -96,8 +96,8 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     }
 
     /// <summary>
-    /// Keeps the default route and the DNS servers of the first NIC. NetworkManager and ifupdown know only the metric. They add a default route that is used if
-    /// there is no other one.
+    /// Keeps the default route and the DNS servers of the first NIC. NetworkManager and ifupdown get only the metric, so <see cref="Seed.VendorData"/> does the
+    /// rest for them.
     /// </summary>
     private static string[] Dhcp(int nic, bool hasIpv6) =>
     [

@@ -14,7 +14,7 @@ internal static class VendorData
     /// <summary>
     /// Answers from the address of another NIC than the first would leave by the default route, and the first network would drop them because of their source
     /// address. No common form of network-config has routing rules for all distributions, so this script adds them at every boot. When systemd-networkd starts
-    /// again, it removes all that its files do not mention. The gateway of a DHCP network is in the main table, or in the lease of systemd-networkd.
+    /// again, it removes all that its files do not mention. The gateway of a DHCP network is in the main table, or in the lease of systemd-networkd or dhcpcd.
     /// </summary>
     private const string Script =
         """
@@ -22,12 +22,32 @@ internal static class VendorData
         # Answers leave by the NIC that was asked. Arguments: NIC, routing table, and the gateway unless DHCP provides it.
         answer() {
           link=$(cat "/sys/class/net/$1/ifindex")
-          address=$(ip -4 -o address show dev "$1" scope global | sed -n 's/.* inet \([0-9.]*\).*/\1/p' | head -n 1)
-          subnet=$(ip -4 route show dev "$1" proto kernel | sed 's/ .*//;q')
           gateway=${3:-$(ip -4 route show default dev "$1" | sed -n 's/.*via \([0-9.]*\).*/\1/p;q')}
           gateway=${gateway:-$(sed -n 's/^ROUTER=\([0-9.]*\).*/\1/p' "/run/systemd/netif/leases/$link" 2> /dev/null)}
+          gateway=${gateway:-$(dhcpcd_lease "$1" | sed -n 's/^routers=\([0-9.]*\).*/\1/p')}
+          [ -n "$3" ] || address_only "$1"
+          address=$(ip -4 -o address show dev "$1" scope global | sed -n 's/.* inet \([0-9.]*\).*/\1/p' | head -n 1)
+          subnet=$(ip -4 route show dev "$1" scope link | sed -n 's/^\([0-9.]*\/[0-9]*\).*/\1/p' | head -n 1)
           [ -n "$address" ] && [ -n "$subnet" ] && [ -n "$gateway" ] || return 0
           route_from "$1" "$2" 4 "$address" "$subnet" "$gateway"
+        }
+
+        # The NIC takes no default route and no name server from DHCP. cloud-init passes this wish on only to systemd-networkd.
+        address_only() {
+          nmcli device modify "$1" ipv4.never-default yes ipv4.ignore-auto-dns yes 2> /dev/null && return 0
+          [ -n "$(dhcpcd_lease "$1")" ] && ! grep -qx "interface $1" /etc/dhcpcd.conf || return 0
+          printf '\ninterface %s\nnogateway\nnooption domain_name_servers\n' "$1" >> /etc/dhcpcd.conf
+          dhcpcd --rebind "$1"
+          # dhcpcd removes the address with all routes, and then adds it again.
+          for _ in $(seq 20); do
+            sleep 1
+            [ -z "$(ip -4 route show default dev "$1")" ] && [ -n "$(ip -4 route show dev "$1")" ] && break
+          done
+        }
+
+        # Prints nothing unless dhcpcd runs.
+        dhcpcd_lease() {
+          dhcpcd --ipv4only --dumplease "$1" < /dev/null 2> /dev/null
         }
 
         # Arguments: NIC, routing table, version of IP, address, subnet, gateway.

@@ -9,9 +9,10 @@ public sealed class VendorDataTests
 {
     private const string ScriptStart = "- type: text/cloud-boothook\n  content: |\n";
 
-    /// <summary>Gives the guest its own /run, with the state of systemd-networkd for the second NIC.</summary>
+    /// <summary>Gives the guest its own /run, with the state of systemd-networkd for the second NIC. Its nmcli only prints the arguments.</summary>
     private const string Preparation =
         """
+        nmcli() { echo "nmcli $*"; }
         mount -t tmpfs tmpfs /run
         mkdir -p /run/systemd/netif/links
         echo NETWORK_FILE=/run/systemd/network/10-back.network > "/run/systemd/netif/links/$(cat /sys/class/net/eth1/ifindex)"
@@ -28,8 +29,11 @@ public sealed class VendorDataTests
             KernelLab.Ip(guest, $"link add eth{i} type veth peer name p{i}");
             KernelLab.Ip(guest, $"link set eth{i} up");
             KernelLab.Ip(guest, $"link set p{i} up");
-            KernelLab.Ip(guest, $"address add 10.25{i}.0.3/24 dev eth{i}");
+            KernelLab.Ip(guest, $"address add 10.25{i}.0.3/24 dev eth{i}{(i == 2 ? " noprefixroute" : "")}");
         }
+
+        // dhcpcd adds the route to the subnet itself.
+        KernelLab.Ip(guest, "route add 10.252.0.0/24 dev eth2 proto dhcp");
 
         // Some distributions also take the default route of a DHCP server, but with another metric.
         KernelLab.Ip(guest, "route add default via 10.250.0.1");
@@ -43,6 +47,7 @@ public sealed class VendorDataTests
 
         Assert.Contains("From=10.251.0.3\nTable=101\n", lasting, StringComparison.Ordinal);
         Assert.Contains("Gateway=10.251.0.1\nTable=101\n", lasting, StringComparison.Ordinal);
+        Assert.Equal(["nmcli device modify eth2 ipv4.never-default yes ipv4.ignore-auto-dns yes"], lasting.Split('\n').Where(l => l.StartsWith("nmcli", StringComparison.Ordinal)));
         Assert.Equal(main, KernelLab.Ip(guest, "route"));
         Assert.Contains("via 10.250.0.1 dev eth0", KernelLab.Ip(guest, "route get 10.77.0.1 from 10.250.0.3"), StringComparison.Ordinal);
         Assert.Contains("via 10.251.0.1 dev eth1", KernelLab.Ip(guest, "route get 10.77.0.1 from 10.251.0.3"), StringComparison.Ordinal);
