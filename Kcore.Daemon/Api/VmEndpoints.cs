@@ -142,7 +142,7 @@ internal sealed class VmEndpoints(
 
         await ProgressLines.ServeAsync(context, async lines =>
         {
-            await prechecks.CheckNewAsync(request, dryRun, dryRun && IsSet(context, "plannedDisk"), context.RequestAborted);
+            await prechecks.CheckNewAsync(body, request, dryRun, dryRun && IsSet(context, "plannedDisk"), context.RequestAborted);
             await vms.CreateAsync(request, dryRun, lines.WriteAsync, context.RequestAborted);
         });
     }

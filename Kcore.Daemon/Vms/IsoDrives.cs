@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Drivers;
@@ -29,8 +30,7 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
             CachedImage image = await images.EnsureAsync(iso.ToRequest(), progress, token);
             if (IsoFile.Read(image.Path) is null)
             {
-                throw new RefusedException(
-                    ErrorCode.InvalidArgument, $"{iso.Asked} is no ISO file, so it does not fit into the CD drive of VM '{vm}'", ["--image starts a VM from the image of a disk"], "kctl create vm --help");
+                throw NoIso(iso, vm);
             }
 
             await AddAsync(directories.Of(vm), image, token);
@@ -39,6 +39,17 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
 
         return fetched.ToImmutable();
     }
+
+    /// <summary>The refusal of another file in a drive.</summary>
+    public static RefusedException NoIso(VmImage file, string vm) => new(
+        ErrorCode.InvalidArgument, $"{file.Asked} is no ISO file, so it does not fit into the CD drive of VM '{vm}'", ["--image starts a VM from the image of a disk"], "kctl create vm --help");
+
+    /// <summary>The refusal of an ISO file as the image of a disk. People who give one want to install from it.</summary>
+    public static RefusedException NoDisk(VmImage iso, CreateVmRequest asked) => new(
+        ErrorCode.InvalidArgument,
+        $"image {iso.Asked} is an ISO file, from which a system is installed on a disk",
+        ["--disk sets the size of this disk"],
+        KctlCommand.Of(asked with { Disks = null, Isos = asked.Disks, Hypervisor = null, TargetNode = null }));
 
     /// <summary>
     /// Finds a requested file among those that a VM has already. They need not be read again: the original may be deleted, or this user may be unable to read it.

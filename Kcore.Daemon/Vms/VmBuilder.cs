@@ -5,7 +5,6 @@ using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Disks;
@@ -285,7 +284,11 @@ internal sealed class VmBuilder(
 
         report(VmState.Pulling, null);
         CachedImage image = await images.EnsureAsync(vm.Image.ToRequest(), p => report(VmState.Pulling, p), token);
-        CheckDisk(vm, image);
+        if (IsoFile.Read(image.Path) is not null)
+        {
+            throw IsoDrives.NoDisk(vm.Image, VmRequest.Of(vm, ""));
+        }
+
         long size = vm.DiskBytes ?? Math.Max(DefaultDisk, image.SizeBytes);
         VmRecord? known = table.Change(vm, v => v with { DiskBytes = size, Image = v.Image with { Sha256 = image.Sha256, Source = image.Source } });
         disks.Claim(known ?? vm);
@@ -311,21 +314,6 @@ internal sealed class VmBuilder(
 
         File.Move(unfinished, files.Disk);
         DirectorySync.Flush(files.Directory);
-    }
-
-    /// <summary>Refuses an ISO file as the image of a disk, because people who give one want to install from it.</summary>
-    /// <exception cref="RefusedException">InvalidArgument.</exception>
-    private static void CheckDisk(VmRecord vm, CachedImage image)
-    {
-        if (IsoFile.Read(image.Path) is not null)
-        {
-            CreateVmRequest asked = VmRequest.Of(vm, "");
-            throw new RefusedException(
-                ErrorCode.InvalidArgument,
-                $"image {vm.Image.Asked} is an ISO file, from which a system is installed on a disk",
-                ["--disk sets the size of this disk"],
-                KctlCommand.Of(asked with { Disks = null, Isos = asked.Disks, Hypervisor = null, TargetNode = null }));
-        }
     }
 
     private SeedNic NicOf(NicInfo nic) => new(

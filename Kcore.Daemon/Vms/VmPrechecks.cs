@@ -16,17 +16,18 @@ internal sealed class VmPrechecks(LocalNode self, CatalogHub catalog, VmTable ta
     /// <summary>Checks a new VM. A real run needs this only if an earlier VM has left a disk, which a mistyped image must not set aside.</summary>
     /// <param name="isDiskPlanned">Whether the caller copies the disks. It then needs no image, and takes other addresses if these are in use.</param>
     /// <exception cref="RefusedException">The VM cannot be created.</exception>
-    public async Task CheckNewAsync(VmRequest request, bool dryRun, bool isDiskPlanned, CancellationToken token)
+    public async Task CheckNewAsync(CreateVmRequest body, VmRequest request, bool dryRun, bool isDiskPlanned, CancellationToken token)
     {
         if (!dryRun && !OwnFiles.HasData(directories.Of(request.Name)))
         {
             return;
         }
 
-        await CheckIsosAsync(request.Isos, token);
-        if (!isDiskPlanned && !request.Image.IsNone && !disks.Continues(request.Name, request.Image, request.DiskBytes))
+        await CheckIsosAsync(request.Name, request.Isos, token);
+        if (!isDiskPlanned && !request.Image.IsNone && !disks.Continues(request.Name, request.Image, request.DiskBytes)
+            && await images.CheckAsync(request.Image.ToRequest(), request.DiskBytes, token) is true)
         {
-            await images.CheckAsync(request.Image.ToRequest(), request.DiskBytes, token);
+            throw IsoDrives.NoDisk(request.Image, body);
         }
 
         foreach (VmNic nic in dryRun && !isDiskPlanned ? request.Nics : [])
@@ -60,14 +61,17 @@ internal sealed class VmPrechecks(LocalNode self, CatalogHub catalog, VmTable ta
             CheckAddresses(vm.Name, nic);
         }
 
-        return CheckIsosAsync(request.Isos.ExceptBy(vm.Isos.Select(i => i.Asked), i => i.Asked), token);
+        return CheckIsosAsync(vm.Name, request.Isos.ExceptBy(vm.Isos.Select(i => i.Asked), i => i.Asked), token);
     }
 
-    private async Task CheckIsosAsync(IEnumerable<VmImage> isos, CancellationToken token)
+    private async Task CheckIsosAsync(string vm, IEnumerable<VmImage> isos, CancellationToken token)
     {
         foreach (VmImage iso in isos)
         {
-            await images.CheckAsync(iso.ToRequest(), diskBytes: null, token);
+            if (await images.CheckAsync(iso.ToRequest(), diskBytes: null, token) is false)
+            {
+                throw IsoDrives.NoIso(iso, vm);
+            }
         }
     }
 

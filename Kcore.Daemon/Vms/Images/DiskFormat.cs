@@ -93,7 +93,7 @@ internal static class DiskFormats
     /// <exception cref="RefusedException">
     /// The file has an unsupported format. Or it refers to other files, which could be any file of the host.
     /// </exception>
-    /// <param name="ends">The first <see cref="HeadBytes"/> and the last <see cref="TailBytes"/> of the file. A smaller file is passed completely.</param>
+    /// <param name="ends">At least the first <see cref="HeadBytes"/>, and the last <see cref="TailBytes"/> of the file. A smaller file is passed completely.</param>
     /// <param name="place">The path or URL of the image, for a command that converts the file.</param>
     public static DiskFormat Detect(ReadOnlySpan<byte> ends, string image, string place = "")
     {

@@ -68,8 +68,9 @@ internal sealed partial class ImageStore(
     /// <param name="request">The image.</param>
     /// <param name="diskBytes">Size of the disk to create. Null if it follows from the image.</param>
     /// <param name="token">Ends the check.</param>
+    /// <returns>Whether the image is an ISO file. Null if only a download or a conversion would show this.</returns>
     /// <exception cref="RefusedException">The image does not exist, or no disk can be made from it.</exception>
-    public async Task CheckAsync(ImageRequest request, long? diskBytes, CancellationToken token)
+    public async Task<bool?> CheckAsync(ImageRequest request, long? diskBytes, CancellationToken token)
     {
         ImageQuery query = ImageQuery.Check(request);
         bool isName = !query.Image.Contains('/', StringComparison.Ordinal);
@@ -85,6 +86,7 @@ internal sealed partial class ImageStore(
             if (query.Accepts(cached.Image))
             {
                 CheckSize(cached.Name.Name, cached.Image.SizeBytes, diskBytes);
+                return IsoFile.Read(Folder().ToCached(cached.Image, cached.Name).Path) is not null;
             }
         }
         else if (ImageSource.Of(query, request.Caller, aliases) is ImageSource.HostFile file)
@@ -93,8 +95,12 @@ internal sealed partial class ImageStore(
             if (query.Detect(ends, file.Name, file.Path) == DiskFormat.Raw)
             {
                 CheckSize(file.Name, length, diskBytes);
+                using var head = new MemoryStream(ends);
+                return IsoFile.Read(head) is not null;
             }
         }
+
+        return null;
     }
 
     /// <summary>Lists the images in the cache, those being pulled, aliases that could be pulled, and invalid files of the catalogue, by name.</summary>

@@ -5,6 +5,9 @@ namespace Kcore.Daemon.Vms.Images;
 /// <summary>Recognises ISO files, and reads how they boot (El Torito Bootable CD-ROM Format Specification 1.0). The files are foreign data.</summary>
 internal static class IsoFile
 {
+    /// <summary>This many bytes at the start of a file show whether it is an ISO file.</summary>
+    public const int HeadBytes = (FirstDescriptor + 1) * Sector;
+
     private const int Sector = 2048;
 
     // The first descriptor is in sector 16 (ECMA-119, section 6.7.1). Files with the newer file system UDF alone begin with another one (ECMA-167, part 2).

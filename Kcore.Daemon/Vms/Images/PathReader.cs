@@ -69,17 +69,17 @@ internal sealed class PathReader(TimeProvider time)
     }
 
     /// <summary>Reads the first and last bytes of a file, to check it before a copy.</summary>
-    /// <returns>The bytes for <see cref="DiskFormats.Detect"/>, and the length of the file.</returns>
+    /// <returns>The bytes for <see cref="DiskFormats.Detect"/> and <see cref="IsoFile"/>, and the length of the file.</returns>
     /// <exception cref="RefusedException">The user may not read the file, or it is not a regular file.</exception>
     public async Task<(byte[] Ends, long Length)> PeekAsync(string path, PathCaller caller, CancellationToken token)
     {
-        byte[] ends = new byte[DiskFormats.HeadBytes + DiskFormats.TailBytes];
+        byte[] ends = new byte[IsoFile.HeadBytes + DiskFormats.TailBytes];
         int count = 0;
         long length = 0;
         await RunAsync(
             path,
             caller,
-            $"head --bytes={DiskFormats.HeadBytes}\nexec tail --bytes={DiskFormats.TailBytes}",
+            $"head --bytes={IsoFile.HeadBytes}\nexec tail --bytes={DiskFormats.TailBytes}",
             async (output, silence) =>
             {
                 (length, _) = await SizeAsync(output, silence);

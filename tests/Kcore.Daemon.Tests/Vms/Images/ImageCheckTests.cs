@@ -48,5 +48,22 @@ public sealed class ImageCheckTests : IAsyncLifetime
         Assert.Contains("is smaller than image d.raw", (await RefusedAsync(CheckAsync(_lab.At("d.raw"), Mebibyte))).Message, StringComparison.Ordinal);
     }
 
-    private Task CheckAsync(string image, long? diskBytes = null) => _lab.Store.CheckAsync(new ImageRequest(image, null, null, ImageLab.Self), diskBytes, default);
+    [Fact]
+    public async Task An_ISO_file_is_recognised_on_the_host_and_in_the_cache()
+    {
+        byte[] disk = ImageLab.Disk(Mebibyte);
+        await File.WriteAllBytesAsync(_lab.At("d.raw"), disk);
+        "\u0001CD001"u8.CopyTo(disk.AsSpan(16 * 2048));
+        await File.WriteAllBytesAsync(_lab.At("setup.iso"), disk);
+        _lab.Publish("published", disk);
+
+        Assert.False(await CheckAsync(_lab.At("d.raw")));
+        Assert.True(await CheckAsync(_lab.At("setup.iso")));
+        Assert.Null(await CheckAsync("published"));
+
+        await _lab.EnsureAsync(_lab.At("setup.iso"), caller: ImageLab.Self);
+        Assert.True(await CheckAsync("setup.iso"));
+    }
+
+    private Task<bool?> CheckAsync(string image, long? diskBytes = null) => _lab.Store.CheckAsync(new ImageRequest(image, null, null, ImageLab.Self), diskBytes, default);
 }
