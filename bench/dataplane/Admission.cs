@@ -49,13 +49,13 @@ internal static class Admission
         Samples joined = new(), started = new();
         for (int round = 0; round < rounds; round++)
         {
+            await Task.WhenAll(lan.Nodes.Select(Growth.RestAsync));
             (await asked.KctlAsync("set", "group", "many", "--member", late.Name)).OrThrow();
             joined.Add(Admitted(late, servers));
             (await asked.KctlAsync("set", "group", "many", "--remove-member", late.Name)).OrThrow();
 
             Guest guest = await lan.AttachAsync(lan.Nodes[round % lan.Nodes.Count], _networks[0], $"guest-new-{round}");
             started.Add(Admitted(guest, servers));
-            await Task.Delay(TimeSpan.FromSeconds(1));
         }
 
         Console.WriteLine($"A group of {Members} guests on {lan.Nodes.Count} hosts. After the command has returned, all hosts admit");

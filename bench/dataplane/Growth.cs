@@ -74,7 +74,7 @@ internal static class Growth
     }
 
     /// <summary>Waits until the daemon has finished what earlier changes caused.</summary>
-    private static async Task RestAsync(LanNode node)
+    public static async Task RestAsync(LanNode node)
     {
         TimeSpan before, after = await node.ProcessorTimeAsync();
         do

@@ -38,7 +38,19 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
     public static string SettingOf(string name) => Prefix + name;
 
     /// <param name="nic">The name of a NIC. It is also the name of the guest.</param>
-    public bool Includes(string nic) => Spec.Members is { } members && members.Any(m => m[^1] == Wildcard ? nic.StartsWith(m[..^1], StringComparison.Ordinal) : nic == m);
+    public bool Includes(string nic)
+    {
+        // This runs for each guest of the cluster, so it allocates nothing.
+        foreach (string member in Spec.Members ?? [])
+        {
+            if (member[^1] == Wildcard ? nic.AsSpan().StartsWith(member.AsSpan(..^1), StringComparison.Ordinal) : nic == member)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
 
     /// <summary>Checks a request and writes its values in their usual form.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>

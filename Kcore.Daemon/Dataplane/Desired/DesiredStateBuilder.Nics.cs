@@ -11,12 +11,12 @@ namespace Kcore.Daemon.Dataplane.Desired;
 internal sealed partial class DesiredStateBuilder
 {
     /// <summary>
-    /// Returns the last result with other NICs on this node, so that the effort for one NIC does not depend on the number of the others. Returns null if anything
+    /// Returns the last result with other NICs on this node and other members of groups, so that the effort for one NIC does not depend on the number of the others. Returns null if anything
     /// else differs, or if two NICs or networks contradict each other. Their order then decides, so everything has to be built.
     /// </summary>
     private static DesiredState? WithOtherNics(DataplaneIntent intent, DesiredState last)
     {
-        if (last.Of is not { } before || before.Overlays.Length != intent.Overlays.Length || !IntentComparison.Same(before with { Overlays = [] }, intent with { Overlays = [] })
+        if (last.Of is not { } before || before.Overlays.Length != intent.Overlays.Length || !IntentComparison.Same(before with { Overlays = [], Groups = intent.Groups }, intent with { Overlays = [] })
             || last.Networks.Any(n => !n.SparedDevices.IsEmpty || n.Nics.Length != (n.Of?.LocalNics.Length ?? 0)))
         {
             return null;
@@ -46,7 +46,7 @@ internal sealed partial class DesiredStateBuilder
             Networks = [.. networks],
             Taken = taken.ToImmutable(),
             NftShared = last.NftShared,
-            NftGroups = last.NftGroups,
+            NftGroups = intent.Groups.Shared,
             DeletionsHeldBack = last.DeletionsHeldBack,
         };
     }

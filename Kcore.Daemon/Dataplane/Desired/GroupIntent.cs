@@ -134,9 +134,11 @@ internal sealed record GroupIntent
         rule.Network == admission.Network
         && (rule.Network is not null || rule.Group is null || (admission.Source > 0 && Sources[admission.Source - 1].Split(',').Contains(rule.Group)));
 
+    /// <summary>True if <see cref="FilterOf"/> gives the same results for both.</summary>
+    public bool HasSameFilters(GroupIntent other) => Filtered.SequenceEqual(other.Filtered) && Limited.SequenceEqual(other.Limited) && Sources.SequenceEqual(other.Sources);
+
     public bool Equals(GroupIntent? other) =>
-        ReferenceEquals(this, other)
-        || (other is not null && Filtered.SequenceEqual(other.Filtered) && Limited.SequenceEqual(other.Limited) && Sources.SequenceEqual(other.Sources) && Shared.SequenceEqual(other.Shared) && Names.SequenceEqual(other.Names));
+        ReferenceEquals(this, other) || (other is not null && HasSameFilters(other) && Shared.SequenceEqual(other.Shared) && Names.SequenceEqual(other.Names));
 
     public override int GetHashCode() => HashCode.Combine(Filtered.Length, Limited.Length, Sources.Length, Shared.Length, Names.Length);
 }

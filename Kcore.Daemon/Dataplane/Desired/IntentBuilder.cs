@@ -64,8 +64,8 @@ internal sealed class IntentBuilder
             DeletionsHeldBack = deletionsHeldBack,
         };
         var groups = GroupIntent.Of(view, self.Id, node.Vtep, attachments.All.Select(a => a.Name));
-        bool sameGroups = groups == _groups;
-        _groups = sameGroups ? _groups : groups;
+        bool sameGroups = groups.HasSameFilters(_groups);
+        _groups = groups == _groups ? _groups : groups;
         Built[] built = self.VxlanDisabled ? [] : [.. view.Networks.Values.Where(n => IsBridged(n, self.Id)).Select(n => Overlay(n, node, catalog, attachments.On(n.Uid), ways, sameGroups)).Select(b => WithPorts(b, self.Id, underlay, catalog))];
         ImmutableArray<OverlayIntent> overlays = [.. built.Select(b => b.Intent)];
         (_ways, _view) = (ways, view);

@@ -6,16 +6,26 @@ using Kcore.Daemon.Reconciliation;
 namespace Kcore.Daemon.Dataplane.Plan;
 
 /// <summary>
-/// The NICs by which one wanted state differs from the one before. If the kernel matches the old state, only these NICs have to be read, compared and changed.
-/// The processor time therefore does not depend on the number of NICs on the host.
+/// The NICs and the members of groups by which one wanted state differs from the one before. If the kernel matches the old state, only these have to be read,
+/// compared and changed. The processor time therefore does not depend on the number of NICs on the host.
 /// </summary>
 internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableArray<WantedNetwork> Removed)
 {
+    /// <summary>The guests of all hosts that have left or joined a group which a rule on this host names, as nftables elements.</summary>
+    private (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) Members { get; init; } = ([], []);
+
     /// <summary>Returns null if the states differ in anything else, or if the difference needs a comparison with other parts of the state.</summary>
     public static NicChange? Between(DesiredState before, DesiredState now)
     {
         if (!before.Node.Equals(now.Node) || (before.DeletionsHeldBack ?? now.DeletionsHeldBack) is not null
-            || before.Networks.Length != now.Networks.Length || !before.NftShared.AsSpan().SequenceEqual(now.NftShared.AsSpan()) || !before.NftGroups.AsSpan().SequenceEqual(now.NftGroups.AsSpan()))
+            || before.Networks.Length != now.Networks.Length || !before.NftShared.AsSpan().SequenceEqual(now.NftShared.AsSpan()))
+        {
+            return null;
+        }
+
+        // The other sets of groups contain ranges, which depend on each other.
+        var members = Difference(before.NftGroups, now.NftGroups);
+        if (members.Gone.Concat(members.New).Any(e => e.Set is not (GroupFilter.Sources4 or GroupFilter.Sources6)))
         {
             return null;
         }
@@ -47,9 +57,9 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
         }
 
         // The port of a guest with rules must be deleted before its elements, and the first and the last one of them also change chains.
-        return added.Count + removed.Count == 0 || added.Concat(removed).Any(n => !n.IsSeparable || n.Nic?.Filter is not null)
+        return added.Count + removed.Count + members.Gone.Length + members.New.Length == 0 || added.Concat(removed).Any(n => !n.IsSeparable || n.Nic?.Filter is not null)
             ? null
-            : new NicChange([.. added], [.. removed]);
+            : new NicChange([.. added], [.. removed]) { Members = members };
     }
 
     /// <summary>The devices of all these NICs.</summary>
@@ -69,16 +79,23 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
     }
 
     /// <summary>The nftables elements to remove and to add.</summary>
-    public (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) NftElements
-    {
-        get
-        {
-            HashSet<(string Set, string Element)> old = [.. Elements(Removed)], wanted = [.. Elements(Added)];
-            return ([.. old.Where(e => !wanted.Contains(e))], [.. wanted.Where(e => !old.Contains(e))]);
-
-            static IEnumerable<(string, string)> Elements(ImmutableArray<WantedNetwork> nics) => nics.SelectMany(n => n.Nft?.Elements ?? []);
-        }
-    }
+    public (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) NftElements =>
+        Difference([.. Elements(Removed), .. Members.Gone], [.. Elements(Added), .. Members.New]);
 
     public static IEnumerable<Neighbour> Neighbours(ImmutableArray<WantedNetwork> nics) => nics.SelectMany(n => n.Neighbours).Select(n => n.Value);
+
+    private static IEnumerable<(string, string)> Elements(ImmutableArray<WantedNetwork> nics) => nics.SelectMany(n => n.Nft?.Elements ?? []);
+
+    private static (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) Difference(
+        ImmutableArray<(string, string)> before, ImmutableArray<(string, string)> now)
+    {
+        // Thousands of members can be equal, so only the part between the first and the last difference is searched.
+        int same = before.AsSpan().CommonPrefixLength(now.AsSpan()), endOld = before.Length, endNew = now.Length;
+        while (endOld > same && endNew > same && before[endOld - 1] == now[endNew - 1])
+        {
+            (endOld, endNew) = (endOld - 1, endNew - 1);
+        }
+
+        return ([.. before[same..endOld].Except(now[same..endNew])], [.. now[same..endNew].Except(before[same..endOld])]);
+    }
 }

@@ -63,6 +63,24 @@ public sealed class NicChangeTests
         Assert.Null(Between(intent, intent));
     }
 
+    [Fact]
+    public void Other_members_of_groups_change_only_their_elements()
+    {
+        DataplaneIntent intent = Intents.With(Intents.Prod);
+        (string, string)[] members = [.. Enumerable.Range(2, 6).Select(host => (GroupFilter.Sources4, $"10.9.0.{host} : 1"))];
+        (string, string) moved = (GroupFilter.Sources4, "10.9.0.5 : 2"), joined = (GroupFilter.Sources6, "fd00::9 : 1");
+
+        NicChange? change = Between(With(members), With([members[0], members[2], moved, members[4], joined, members[5]]));
+
+        Assert.NotNull(change);
+        Assert.Empty(change.Devices);
+        Assert.Equal([members[1], members[3]], change.NftElements.Gone.ToArray());
+        Assert.Equal([moved, joined], change.NftElements.New.ToArray());
+        Assert.Null(Between(With(members), With([.. members, (GroupFilter.Hosts, "10.9.0.1")])));
+
+        DataplaneIntent With((string, string)[] elements) => intent with { Groups = new GroupIntent { Shared = [.. elements] } };
+    }
+
     private static OverlayIntent Second => Intents.Prod with
     {
         Name = "test",
