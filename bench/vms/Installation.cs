@@ -24,7 +24,19 @@ internal static class Installation
     private static readonly TimeSpan _installation = TimeSpan.FromHours(2);
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(5);
 
-    /// <summary>The questions of the installer, each with the answer.</summary>
+    /// <summary>The questions of Debian's own installer before it loads its further parts, which the repository does not have.</summary>
+    private static readonly (string Question, string Answer)[] _netboot =
+    [
+        ("boot:", "debian\n"),
+        ("Select a language", "\n"),
+        ("Select your location", "\n"),
+        ("Configure the keyboard", "\n"),
+        ("Please enter the hostname", "\n"),
+        ("Domain name:", "\n"),
+        ("Debian archive mirror country", ""),
+    ];
+
+    /// <summary>The questions of grml-debootstrap, each with the answer.</summary>
     private static readonly (string Question, string Answer)[] _dialog =
     [
         ("Do you want to continue installing", "\n"),
@@ -63,9 +75,14 @@ internal static class Installation
         long begun = Stopwatch.GetTimestamp();
         try
         {
+            await AnswerAsync(screen, _netboot);
+            await mirror.PingAsync(vm.Address);
+            Say("Debian's installer has configured the network, and asks for a mirror");
+            (await node.KctlAsync("restart", "vm", Name, "--force")).OrThrow();
+
             await StartAsync(screen);
             Say("the system of the ISO file has started");
-            await AnswerAsync(screen, mirror);
+            await InstallAsync(screen, mirror);
             Say("all questions are answered");
             await screen.SeesAsync("Finished execution of grml-debootstrap", _installation, _pause);
             Say("the installation has ended");
@@ -117,15 +134,19 @@ internal static class Installation
         await screen.TypeAsync("q");
     }
 
-    private static async Task AnswerAsync(Screen screen, Guest mirror)
+    private static async Task AnswerAsync(Screen screen, (string Question, string Answer)[] dialog)
     {
-        await screen.TypeAsync("grml-debootstrap\n");
-        foreach ((string question, string answer) in _dialog)
+        foreach ((string question, string answer) in dialog)
         {
-            await screen.SeesAsync(question, _answer);
+            await screen.SeesAsync(question, _boot);
             await screen.TypeAsync(answer);
         }
+    }
 
+    private static async Task InstallAsync(Screen screen, Guest mirror)
+    {
+        await screen.TypeAsync("grml-debootstrap\n");
+        await AnswerAsync(screen, _dialog);
         await screen.SeesAsync("Please enter Debian mirror", _answer);
         await screen.TypeAsync($"{mirror.Address}\n");
         await screen.SeesAsync("Please recheck configuration", _answer);
