@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
@@ -34,8 +35,11 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     /// <summary>The devices of the NICs that Kcore changed last. New ones have no index before the change.</summary>
     private HashSet<string> Changed { get; init; } = [];
 
-    /// <summary>The addresses of the NICs that Kcore changed last, and whether each is still in use.</summary>
-    private Dictionary<IPAddress, bool> ChangedNeighbours { get; init; } = [];
+    /// <summary>The addresses of the NICs that Kcore changed last, each with its MAC. Null if it is no longer in use.</summary>
+    private Dictionary<IPAddress, PhysicalAddress?> ChangedNeighbours { get; init; } = [];
+
+    /// <summary>The MACs of the NICs of other nodes that Kcore changed last, each with the address of its node. Null if it is no longer in use.</summary>
+    private Dictionary<PhysicalAddress, IPAddress?> ChangedMacs { get; init; } = [];
 
     public static ChangeFilter Everything { get; } = new([], [], HasRefusals: true);
 
@@ -43,13 +47,26 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     /// <param name="seen">What was read of these NICs last.</param>
     public ChangeFilter With(NicChange change, ObservedState seen)
     {
-        Dictionary<IPAddress, bool> neighbours = NicChange.Neighbours(change.Removed).Select(n => n.Address).Distinct().ToDictionary(a => a, _ => false);
-        foreach (Neighbour added in NicChange.Neighbours(change.Added))
-        {
-            neighbours[added.Address] = true;
-        }
+        Dictionary<IPAddress, PhysicalAddress?> neighbours = [];
+        Dictionary<PhysicalAddress, IPAddress?> macs = [];
+        Note(change.Remote.Gone.Concat(NicChange.Neighbours(change.Removed)), isUsed: false);
+        Note(change.Remote.New.Select(n => n.Value).Concat(NicChange.Neighbours(change.Added)), isUsed: true);
+        return this with { Nics = Nics.SetItems(IndexesOf(change.Devices, seen)), Changed = [.. change.Devices], ChangedNeighbours = neighbours, ChangedMacs = macs };
 
-        return this with { Nics = Nics.SetItems(IndexesOf(change.Devices, seen)), Changed = [.. change.Devices], ChangedNeighbours = neighbours };
+        void Note(IEnumerable<KernelEntry> entries, bool isUsed)
+        {
+            foreach (KernelEntry entry in entries)
+            {
+                if (entry is Neighbour neighbour)
+                {
+                    neighbours[neighbour.Address] = isUsed ? neighbour.Mac : null;
+                }
+                else if (entry is TunnelEntry tunnel)
+                {
+                    macs[tunnel.Mac] = isUsed ? tunnel.Destination : null;
+                }
+            }
+        }
     }
 
     /// <summary>Returns those of the devices that exist, as entries of <see cref="Nics"/>.</summary>
@@ -75,7 +92,7 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     private bool IsInSubnet(AddressInfo address) => Subnets.Any(s => HostSubnets.Overlap(s, Desired.Subnets.Of(address.Address, address.PrefixLength)));
 
     /// <summary>Returns whether a change needs a complete pass. Ask <see cref="NicOf"/> first.</summary>
-    public bool Concerns(KernelChange change) => change switch
+    public bool Concerns(KernelChange change) => !IsEcho(change) && change switch
     {
         KernelChange.Link link =>
             HasRefusals || link.Info.Group == KcoreMark.LinkGroup || OwnIndexes.Contains(link.Info.Index) || Names.Contains(link.Info.Name)
@@ -84,9 +101,6 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
         KernelChange.Address { Info: var address } => OwnIndexes.Contains(address.LinkIndex) || IsInSubnet(address),
         // Hosts that use BGP receive thousands of route changes. If a route replaces one of Kcore's, the kernel reports it as a new route.
         KernelChange.Route route => (route.Removed && route.Info.LinkIndex is { } index && OwnIndexes.Contains(index)) || Networks.Contains(route.Info.Destination),
-        // The echo of the last change of NICs. The kernel reports a deleted entry first as failed. One that is still in use and disappears must not be ignored.
-        KernelChange.Neighbour { Info: { Table: not NeighbourTable.Fdb, Destination: { } address } entry } echo
-            when ChangedNeighbours.TryGetValue(address, out bool isUsed) && isUsed == (!echo.Removed && entry.State.HasFlag(NeighbourState.Permanent)) => false,
         // Guest traffic constantly creates and removes ARP entries. Only entries that Kcore sets are permanent.
         KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } learnt } when Learning.Contains(learnt.LinkIndex) => learnt.State.HasFlag(NeighbourState.NoArp),
         KernelChange.Neighbour { Removed: false, Info: { Table: NeighbourTable.Fdb } first } when Silent.Contains(first.LinkIndex) => true,
@@ -95,6 +109,17 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
                 || neighbour.Info.Protocol == KcoreMark.Protocol
                 || neighbour.Info.State.HasFlag(NeighbourState.Permanent)),
         KernelChange.Setting setting => setting.LinkIndex == -1 || OwnIndexes.Contains(setting.LinkIndex),
+        _ => false,
+    };
+
+    /// <summary>True if the notification reports what the last change of NICs has done. The kernel reports a deleted neighbour first as failed.</summary>
+    private bool IsEcho(KernelChange change) => change switch
+    {
+        KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb, Mac: { } mac } entry } echo => ChangedMacs.TryGetValue(mac, out IPAddress? node)
+            && (echo.Removed ? node is null : node?.Equals(entry.Destination ?? node) == true && entry.State.HasFlag(NeighbourState.NoArp)),
+        KernelChange.Neighbour { Info: { Table: not NeighbourTable.Fdb, Destination: { } address } entry } echo => ChangedNeighbours.TryGetValue(address, out PhysicalAddress? used)
+            && Equals(used, !echo.Removed && entry.State.HasFlag(NeighbourState.Permanent) ? entry.Mac : null),
+        KernelChange.Route { Removed: true, Info.Destination: { PrefixLength: 32 or 128 } guest } => ChangedNeighbours.TryGetValue(guest.BaseAddress, out PhysicalAddress? used) && used is null,
         _ => false,
     };
 }

@@ -49,7 +49,8 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         _reached = null;
         try
         {
-            if (await rulesets.ChangeAsync(change.NftElements.Gone, change.NftElements.New, cancellationToken) is not { } tables)
+            Difference<(string, string)> elements = change.NftElements;
+            if (await rulesets.ChangeAsync(elements.Gone, elements.New, cancellationToken) is not { } tables)
             {
                 return null;
             }
@@ -70,7 +71,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         }
 
         changing(before);
-        List<StepResult> results = await executor.ApplyAsync(plan, before, cancellationToken);
+        List<StepResult> results = await executor.ApplyAsync(plan with { Steps = [.. change.Remote.Steps, .. plan.Steps] }, before, cancellationToken);
         results.ForEach(made);
         if (results.Exists(r => r.Error is not null))
         {
@@ -100,7 +101,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         try
         {
             DesiredState nics = present.Wanted(reached);
-            return present.Added.All(n => n.IsSeparable) && IsReached(nics, reader.ReadNics(nics, devices, [.. NicChange.Neighbours(present.Added)]));
+            return present.Added.All(n => n.IsSeparable) && IsReached(nics, reader.ReadNics(nics, devices, [.. NicChange.Neighbours(present.Added)], []));
         }
         catch (Exception e) when (e is NetlinkException or DataplaneException or IOException)
         {
@@ -113,7 +114,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
 
     /// <param name="present">The NICs whose neighbour entries exist.</param>
     private ObservedState Read(DesiredState nics, NicChange change, ImmutableArray<WantedNetwork> present) =>
-        reader.ReadNics(nics, change.Devices, [.. NicChange.Neighbours(present)]);
+        reader.ReadNics(nics, change.Devices, [.. NicChange.Neighbours(present)], change.Remote.Entries.Select(e => e.Device));
 
     /// <param name="readNft">True if the nftables tables of Kcore may have changed since the last pass.</param>
     /// <param name="readForeign">True if the tables of other programs may have changed.</param>

@@ -124,13 +124,14 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
     /// <param name="desired">The wanted state of the NICs.</param>
     /// <param name="devices">The devices of the NICs, including those that must be deleted.</param>
     /// <param name="neighbours">The neighbours of these NICs that Kcore has set. The kernel lists them only together with those of all other NICs.</param>
+    /// <param name="others">Further devices, of which only the index is needed.</param>
     /// <exception cref="NetlinkException">The kernel could not be read.</exception>
-    public ObservedState ReadNics(DesiredState desired, IEnumerable<string> devices, ImmutableArray<Neighbour> neighbours)
+    public ObservedState ReadNics(DesiredState desired, IEnumerable<string> devices, ImmutableArray<Neighbour> neighbours, IEnumerable<string> others)
     {
         HashSet<string> names = [.. devices];
         LinkInfo[] links =
         [
-            .. names.Concat(desired.Links.Select(l => l.Value.Master).OfType<string>()).Concat(neighbours.Select(n => n.Device)).Distinct(StringComparer.Ordinal)
+            .. names.Concat(desired.Links.Select(l => l.Value.Master).OfType<string>()).Concat(neighbours.Select(n => n.Device)).Concat(others).Distinct(StringComparer.Ordinal)
                 .Select(socket.FindLink).OfType<LinkInfo>(),
         ];
         Dictionary<string, LinkInfo> byName = links.ToDictionary(l => l.Name, StringComparer.Ordinal);

@@ -6,13 +6,15 @@ using Kcore.Daemon.Reconciliation;
 namespace Kcore.Daemon.Dataplane.Plan;
 
 /// <summary>
-/// The NICs and the members of groups by which one wanted state differs from the one before. If the kernel matches the old state, only these have to be read,
+/// The NICs of all nodes and the members of groups by which one wanted state differs from the one before. If the kernel matches the old state, only these have to be read,
 /// compared and changed. The processor time therefore does not depend on the number of NICs on the host.
 /// </summary>
 internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableArray<WantedNetwork> Removed)
 {
     /// <summary>The guests of all hosts that have left or joined a group which a rule on this host names, as nftables elements.</summary>
-    private (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) Members { get; init; } = ([], []);
+    private Difference<(string Set, string Element)> Members { get; init; } = new([], []);
+
+    public RemoteChange Remote { get; private init; } = RemoteChange.None;
 
     /// <summary>Returns null if the states differ in anything else, or if the difference needs a comparison with other parts of the state.</summary>
     public static NicChange? Between(DesiredState before, DesiredState now)
@@ -24,12 +26,13 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
         }
 
         // The other sets of groups contain ranges, which depend on each other.
-        var members = Difference(before.NftGroups, now.NftGroups);
-        if (members.Gone.Concat(members.New).Any(e => e.Set is not (GroupFilter.Sources4 or GroupFilter.Sources6)))
+        Difference<(string Set, string Element)> members = Difference.Between(before.NftGroups, now.NftGroups);
+        if (members.Both.Any(e => e.Set is not (GroupFilter.Sources4 or GroupFilter.Sources6)))
         {
             return null;
         }
 
+        RemoteChange remote = RemoteChange.None;
         HashSet<WantedNetwork> added = new(ReferenceEqualityComparer.Instance), removed = new(ReferenceEqualityComparer.Instance);
         foreach ((WantedNetwork old, WantedNetwork wanted) in before.Networks.Zip(now.Networks))
         {
@@ -40,11 +43,12 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
             }
 
             // Whether guests get out is read only for networks that have some, so the first and the last one need a complete read.
-            if (old.Of is null || wanted.Of is null || old.Nics.IsEmpty || wanted.Nics.IsEmpty || old with { Of = null, Nics = [] } != wanted with { Of = null, Nics = [] })
+            if (old.Of is null || wanted.Of is null || old.Nics.IsEmpty != wanted.Nics.IsEmpty || remote.With(old, wanted) is not { } more)
             {
                 return null;
             }
 
+            remote = more;
             var change = new ListChange<WantedNetwork>(old.Nics, wanted.Nics);
             removed.UnionWith([.. change.Old]);
             foreach (WantedNetwork nic in change.New)
@@ -57,12 +61,14 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
         }
 
         // The port of a guest with rules must be deleted before its elements, and the first and the last one of them also change chains.
-        return added.Count + removed.Count + members.Gone.Length + members.New.Length == 0 || added.Concat(removed).Any(n => !n.IsSeparable || n.Nic?.Filter is not null)
+        WantedNetwork[] nics = [.. added, .. removed];
+        bool isEmpty = nics.Length == 0 && !members.Both.Any() && !remote.Entries.Any();
+        return isEmpty || nics.Any(n => !n.IsSeparable || n.Nic?.Filter is not null) || !remote.IsApartFrom(nics.Select(n => n.Nic!))
             ? null
-            : new NicChange([.. added], [.. removed]) { Members = members };
+            : new NicChange([.. added], [.. removed]) { Members = members, Remote = remote };
     }
 
-    /// <summary>The devices of all these NICs.</summary>
+    /// <summary>The devices of these NICs on this node.</summary>
     public IEnumerable<string> Devices => Removed.Concat(Added).Select(n => n.Links[0].Value.Name).Distinct(StringComparer.Ordinal);
 
     /// <summary>
@@ -79,23 +85,9 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
     }
 
     /// <summary>The nftables elements to remove and to add.</summary>
-    public (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) NftElements =>
-        Difference([.. Elements(Removed), .. Members.Gone], [.. Elements(Added), .. Members.New]);
+    public Difference<(string Set, string Element)> NftElements => Difference.Between<(string, string)>([.. Elements(Removed), .. Members.Gone], [.. Elements(Added), .. Members.New]);
 
     public static IEnumerable<Neighbour> Neighbours(ImmutableArray<WantedNetwork> nics) => nics.SelectMany(n => n.Neighbours).Select(n => n.Value);
 
     private static IEnumerable<(string, string)> Elements(ImmutableArray<WantedNetwork> nics) => nics.SelectMany(n => n.Nft?.Elements ?? []);
-
-    private static (ImmutableArray<(string Set, string Element)> Gone, ImmutableArray<(string Set, string Element)> New) Difference(
-        ImmutableArray<(string, string)> before, ImmutableArray<(string, string)> now)
-    {
-        // Thousands of members can be equal, so only the part between the first and the last difference is searched.
-        int same = before.AsSpan().CommonPrefixLength(now.AsSpan()), endOld = before.Length, endNew = now.Length;
-        while (endOld > same && endNew > same && before[endOld - 1] == now[endNew - 1])
-        {
-            (endOld, endNew) = (endOld - 1, endNew - 1);
-        }
-
-        return ([.. before[same..endOld].Except(now[same..endNew])], [.. now[same..endNew].Except(before[same..endOld])]);
-    }
 }

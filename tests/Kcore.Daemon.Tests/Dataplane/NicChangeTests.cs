@@ -12,21 +12,26 @@ public sealed class NicChangeTests
     [Fact]
     public void Changed_NICs_alone_lead_to_the_same_state_as_a_comparison_of_everything()
     {
-        int alone = 0;
-        for (int seed = 0; seed < 300; seed++)
+        int alone = 0, remote = 0;
+        for (int seed = 0; seed < 600; seed++)
         {
             Random random = new(seed);
-            DataplaneIntent intent = Intents.With(Intents.Prod with { LocalNics = RandomNics(random) }, Second with { LocalNics = [Second.LocalNics[0]] }) with { Locals = [Intents.Lan] };
+            DataplaneIntent intent = Intents.With(Intents.Prod with { LocalNics = RandomNics(random) }, Second with { LocalNics = [Second.LocalNics[0]] }) with { Locals = [Intents.Lan], Transit = Intents.Transit(1, 2, 3) };
             DesiredState desired = DesiredStateBuilder.From(intent);
             ModelKernel kernel = new();
             Apply(kernel, Planner.Plan(desired, kernel.Observe(desired)));
             for (int round = 0; round < 4; round++)
             {
-                DataplaneIntent next = intent with { Overlays = [intent.Overlays[0] with { LocalNics = RandomNics(random) }, intent.Overlays[1]] };
+                OverlayIntent prod = intent.Overlays[0];
+                prod = random.Next(3) > 0 ? prod with { LocalNics = RandomNics(random) } : prod;
+                prod = random.Next(2) > 0 ? prod with { RemoteNics = RandomRemoteNics(random) } : prod;
+                DataplaneIntent next = intent with { Overlays = [prod, intent.Overlays[1]] };
                 DesiredState wanted = DesiredStateBuilder.From(next, desired);
                 if (NicChange.Between(desired, wanted) is { } change)
                 {
                     alone++;
+                    remote += change.Remote.Entries.Any() ? 1 : 0;
+                    change.Remote.Steps.ToList().ForEach(kernel.Apply);
                     DesiredState nics = change.Wanted(wanted);
                     (ImmutableArray<(string, string)> gone, ImmutableArray<(string, string)> added) = change.NftElements;
                     NftTables tables = kernel.State.Nft!;
@@ -42,7 +47,8 @@ public sealed class NicChangeTests
             }
         }
 
-        Assert.InRange(alone, 200, 1200);
+        Assert.InRange(alone, 200, 2400);
+        Assert.InRange(remote, 50, 2400);
     }
 
     [Fact]
@@ -52,12 +58,17 @@ public sealed class NicChangeTests
         Assert.Null(Between(intent, intent with { Self = intent.Self with { UnderlayMtu = 9000 } }));
         Assert.Null(Between(intent, intent with { Self = intent.Self with { DeletionsHeldBack = "a test" } }));
         Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod] }));
-        Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [] }, Second] }));
+        Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { Peers = [] }, Second] }));
         Assert.Null(Between(intent, intent with { VtepMembers = [] }));
 
         // The MAC is that of a NIC on another node, so the entry for that node is wrong now.
         Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { LocalNics = [Intents.Tap("web-03", 2)] }, Second] }));
         Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { LocalNics = [Intents.Tap("web-03", 3)] }, Second] }));
+
+        // A NIC of another node moves to a third one, or to this one.
+        Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [Intents.Remote("web-02", 2, 3)] }, Second] }));
+        Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [], LocalNics = [Intents.Tap("web-02", 2)] }, Second] }));
+        Assert.NotNull(Between(intent, intent with { Overlays = [Intents.Prod with { RemoteNics = [] }, Second] }));
 
         // A new request for the same state reads everything again.
         Assert.Null(Between(intent, intent));
@@ -107,6 +118,13 @@ public sealed class NicChangeTests
             2 => Intents.Tap($"vm{host}", host) with { Address = Intents.Guest(random.Next(2, 12)) },
             _ => Intents.Tap($"vm{host}", host),
         }),
+    ];
+
+    /// <summary>Some have the MAC or the address of another NIC, as after a partition.</summary>
+    private static ImmutableArray<RemoteNicIntent> RandomRemoteNics(Random random) =>
+    [
+        .. Enumerable.Range(9, 5).Where(host => random.Next(host == 9 ? 8 : 2) == 0).Select(host => Intents.Remote($"far{host}", host, random.Next(8) == 0 ? 3 : 2))
+            .Select(nic => random.Next(8) == 0 ? nic with { Address = Intents.Guest(random.Next(8, 14)) } : nic),
     ];
 
     private static void Apply(ModelKernel kernel, DataplanePlan plan)

@@ -95,6 +95,11 @@ public sealed class PassTests
         Assert.Contains(echoes, c => filter.NicOf(c) == Nic(6).Device);
         Assert.All(echoes, c => Assert.True(filter.NicOf(c) is not null || !filter.Concerns(c), c.ToString()));
 
+        // Another program sends the frames for a new NIC of the other node elsewhere.
+        KernelChange.Neighbour far = echoes.OfType<KernelChange.Neighbour>().First(c => c.Info.Table == NeighbourTable.Fdb && Intents.Vtep(2).Equals(c.Info.Destination) && !c.Removed);
+        Assert.True(filter.Concerns(far with { Info = far.Info with { Destination = Intents.Vtep(3) } }));
+        Assert.True(filter.Concerns(far with { Removed = true }));
+
         // Such notifications lead to a read of these NICs.
         string[] devices = [.. ((int[])[2, 3, 4, 5, 6]).Select(host => Nic(host).Device)];
         Assert.True(pass.HasNics(devices));
@@ -111,8 +116,13 @@ public sealed class PassTests
             Assert.True(pass.HasNics(devices), blow);
         }
 
+        // The other node has as many NICs.
         DesiredState With(int[] hosts) => DesiredStateBuilder.From(
-            new DataplaneIntent(node.Self, [LabNode.Overlay() with { LocalNics = [.. hosts.Select(Nic)] }], [Intents.Vtep(2)]), last);
+            new DataplaneIntent(node.Self, [LabNode.Overlay([.. hosts.Select(Nic)]) with { RemoteNics = [.. hosts.Select(h => Intents.Remote($"far{h}", 20 + h, 2))] }], [Intents.Vtep(2)])
+            {
+                Transit = Intents.Transit(1, 2),
+            },
+            last);
 
         LocalNicIntent Nic(int host) => containers.TryGetValue(host, out string? path) ? Intents.Netns($"box{host}", host, path) : Intents.Tap($"vm{host}", host);
     }
