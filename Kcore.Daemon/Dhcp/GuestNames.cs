@@ -15,6 +15,11 @@ namespace Kcore.Daemon.Dhcp;
 internal sealed class GuestNames
 {
     /// <summary>
+    /// The most addresses of one IP version in the name of a group. The time that dnsmasq needs to read them grows with the square of their number, and it answers nothing meanwhile.
+    /// </summary>
+    public const int GroupAddressesMax = 256;
+
+    /// <summary>
     /// The number of lines in a part, which then has some 20,000 characters. The runtime collects much larger strings only together with all other objects, which takes long.
     /// </summary>
     private const int PartLines = 200;
@@ -36,11 +41,18 @@ internal sealed class GuestNames
             .. intent.Locals.Where(l => l.Nat is not null).Select(l => (l.Name, (ImmutableArray<object>)[.. l.LocalNics])),
         ];
         _networks = networks.ToDictionary(n => n.Name, n => Of(n.Name, n.Nics), StringComparer.Ordinal);
-        return [.. _networks.OrderBy(n => n.Key, StringComparer.Ordinal).SelectMany(n => n.Value.Parts), .. Groups(intent.Groups)];
+        return [.. _networks.OrderBy(n => n.Key, StringComparer.Ordinal).SelectMany(n => n.Value.Parts), .. Groups(intent)];
     }
 
     /// <summary>The name of a group has the addresses of its running members, in an order that dnsmasq changes with each answer.</summary>
-    private static IEnumerable<string> Groups(GroupIntent groups) => Parts(groups.Names.Distinct().Select(n => $"{n.Address} {DerivedNames.GroupName(n.Group)}\n"));
+    private static IEnumerable<string> Groups(DataplaneIntent intent) => Parts(
+        from members in intent.Groups.Names.GroupBy(n => (n.Group, n.Address.AddressFamily), n => n.Address)
+        from address in Some([.. members], (uint)intent.Self.Uid.GetHashCode()).Distinct()
+        select $"{address} {DerivedNames.GroupName(members.Key.Group)}\n");
+
+    /// <summary>Each node takes another part of a large group, so that the clients of all nodes together spread over all members.</summary>
+    private static IEnumerable<IPAddress> Some(IPAddress[] all, uint first) =>
+        all.Length <= GroupAddressesMax ? all : Enumerable.Range(0, GroupAddressesMax).Select(i => all[(first + i) % all.Length]);
 
     private static IEnumerable<string> Parts(IEnumerable<string> lines) => lines.Chunk(PartLines).Select(part => string.Concat(part));
 

@@ -2,6 +2,7 @@ using System.Net;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dhcp;
 using Kcore.Daemon.Tests.Dataplane;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Tests.Dhcp;
 
@@ -34,6 +35,23 @@ public sealed class GuestNamesTests
         Assert.Equal(
             ["fd00::1 Web.prod.kcore.internal Web", "fd00::3 db.prod.kcore.internal db"],
             string.Concat(new GuestNames().Hosts(Intents.With(prod))).Split('\n').Where(l => l.StartsWith("fd00:", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void The_name_of_a_large_group_has_other_members_on_each_node()
+    {
+        DataplaneIntent intent = Intents.With() with
+        {
+            Groups = new GroupIntent { Names = [("db", Remote), .. Enumerable.Range(0, 5000).Select(i => ("web", new IPAddress([10, 9, (byte)(i >> 8), (byte)i])))] },
+        };
+
+        string[] here = Lines(intent), there = Lines(intent with { Self = intent.Self with { Uid = new NodeId(Intents.NodeB) } });
+
+        Assert.Contains($"{Remote} db.group.kcore.internal", here.Intersect(there));
+        Assert.Equal(1 + GuestNames.GroupAddressesMax, here.Distinct().Count());
+        Assert.NotEmpty(here.Except(there));
+
+        static string[] Lines(DataplaneIntent intent) => string.Concat(new GuestNames().Hosts(intent)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
     }
 
     [Fact]
