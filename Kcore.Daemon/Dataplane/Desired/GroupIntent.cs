@@ -71,15 +71,13 @@ internal sealed record GroupIntent
 
         HashSet<string> named = [.. filtered.SelectMany(g => g.Rules).Concat(limited.SelectMany(g => g.Outgoing)).Select(r => r.Group).OfType<string>()];
         Group[] sources = [.. view.Groups.Where(g => named.Contains(g.Name))];
+        Dictionary<IPAddress, string> members = new(guests.Length);
+        foreach ((string name, IPAddress address, _) in guests)
+        {
+            members[address] = SetOf(name, sources, members.GetValueOrDefault(address));
+        }
 
-        // Networks that do not reach each other can have guests with equal addresses. Only groups that all of them are in count.
-        (IPAddress Address, string Groups)[] members =
-        [
-            .. guests.GroupBy(g => g.Address, g => g.Name)
-                .Select(a => (a.Key, Groups: string.Join(',', sources.Where(s => a.All(s.Includes)).Select(s => s.Name))))
-                .Where(a => a.Groups.Length > 0),
-        ];
-        ImmutableArray<string> sets = [.. members.Select(m => m.Groups).Distinct().Order(StringComparer.Ordinal)];
+        ImmutableArray<string> sets = [.. members.Values.Where(set => set.Length > 0).Distinct().Order(StringComparer.Ordinal)];
         return new GroupIntent
         {
             Filtered = filtered,
@@ -89,7 +87,8 @@ internal sealed record GroupIntent
             Shared =
             [
                 .. shared,
-                .. members.Select(m => (m.Address.AddressFamily == AddressFamily.InterNetwork ? GroupFilter.Sources4 : GroupFilter.Sources6, string.Create(CultureInfo.InvariantCulture, $"{m.Address} : {sets.IndexOf(m.Groups) + 1}"))),
+                .. members.Where(m => m.Value.Length > 0).Select(m => (
+                    m.Key.AddressFamily == AddressFamily.InterNetwork ? GroupFilter.Sources4 : GroupFilter.Sources6, string.Create(CultureInfo.InvariantCulture, $"{m.Key} : {sets.IndexOf(m.Value) + 1}"))),
                 .. networks.Where(n => n.Spec.Type != NetworkType.Bridge && n.Spec.Gateway.AddressFamily == AddressFamily.InterNetwork).Select(n => (GroupFilter.Hosts, n.Spec.Gateway.ToString())),
                 .. networks.Select(n => (n.Prefix6, n.Spec.Gateway)).Where(n => n.Prefix6 is not null).Select(n => (GroupFilter.Hosts6, Ipv6.AddressOf(n.Prefix6!.Value, n.Gateway).ToString())),
                 .. networks.Any(n => n.Prefix6 is not null) ? [(GroupFilter.Hosts6, Subnets.Element(TransitIntent.Prefix6))] : Array.Empty<(string, string)>(),
@@ -97,6 +96,22 @@ internal sealed record GroupIntent
                 .. vtep.AddressFamily == AddressFamily.InterNetwork ? [(GroupFilter.Hosts, vtep.ToString())] : Array.Empty<(string, string)>(),
             ],
         };
+    }
+
+    /// <summary>Returns the groups of a guest in the form of <see cref="Sources"/>.</summary>
+    /// <param name="shared">The set of other guests with the same address, on networks that do not reach each other. Only groups that all of them are in count.</param>
+    private static string SetOf(string guest, Group[] groups, string? shared)
+    {
+        string set = "";
+        foreach (Group group in groups)
+        {
+            if (group.Includes(guest) && shared?.Split(',').Contains(group.Name) != false)
+            {
+                set = set.Length == 0 ? group.Name : $"{set},{group.Name}";
+            }
+        }
+
+        return set;
     }
 
     /// <summary>Returns the connections that a NIC accepts and opens. Null if no group with rules includes it.</summary>
