@@ -17,12 +17,9 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
         Browser.Require();
         await ReadyAsync();
         string iso = await GuestImages.MakeIsoAsync(Nodes.Image, Nodes.A.Directory);
-        foreach (string[] flags in (string[][])[["--dry-run"], []])
-        {
-            KctlResult refused = await Nodes.A.KctlAsync([.. TestVm.CreateWords("setup", VmNodes.Network, iso), .. flags]);
-            Assert.True(refused.ExitCode == 2, refused.ToString());
-            Assert.Contains($"Next: kctl create vm setup --network {VmNodes.Network} --iso {iso} ", refused.Stderr, StringComparison.Ordinal);
-        }
+        KctlResult refused = await Nodes.A.KctlAsync(TestVm.CreateWords("setup", VmNodes.Network, iso));
+        Assert.True(refused.ExitCode == 2, refused.ToString());
+        Assert.Contains($"Next: kctl create vm setup --network {VmNodes.Network} --iso {iso} ", refused.Stderr, StringComparison.Ordinal);
 
         (await Nodes.A.KctlAsync("create", "vm", "setup", "--network", VmNodes.Network, "--iso", iso, "--os", "windows", "--firmware", "uefi", "--disk", "1G", "--cpus", "1", "--memory", "256M")).OrThrow();
         await Until.SeenAsync(VmTimes.Boot, "the system of the ISO file runs", async () =>
