@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Dataplane.Plan;
 
 /// <summary>
 /// The NICs of all nodes and the members of groups by which one wanted state differs from the one before. If the kernel matches the old state, only these have to be read,
-/// compared and changed. The processor time therefore does not depend on the number of NICs on the host.
+/// compared and changed. The work of the kernel therefore does not depend on the number of NICs on the host.
 /// </summary>
 internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableArray<WantedNetwork> Removed)
 {
