@@ -20,6 +20,9 @@ internal sealed class Fuzzer(FuzzTarget target, ulong seed)
     /// </summary>
     private static readonly TimeSpan CaseTimeMax = TimeSpan.FromSeconds(2);
 
+    /// <summary>Time limit of the search for a smaller input. The failure must be reported before the caller stops the run.</summary>
+    private static readonly TimeSpan MinimizeTimeMax = TimeSpan.FromSeconds(10);
+
     private readonly List<byte[]> _pool = [.. target.Samples];
     private readonly HashSet<ulong> _shapes = [];
     private long _accepted;
@@ -55,7 +58,7 @@ internal sealed class Fuzzer(FuzzTarget target, ulong seed)
             }
 
             ulong stream = seed ^ Hash(target.Name);
-            for (; done < cases && ((done & 0xff) != 0 || Stopwatch.GetElapsedTime(start) < timeMax); done++)
+            for (; done < cases && Stopwatch.GetElapsedTime(start) < timeMax; done++)
             {
                 var chance = new Chance(unchecked(stream + ((ulong)done * 0x9e37_79b9_7f4a_7c15)));
                 Try(target.Mutator.Mutate(Material(chance), Material(chance), chance));
@@ -165,9 +168,10 @@ internal sealed class Fuzzer(FuzzTarget target, ulong seed)
     // Removes smaller and smaller pieces while the input still fails.
     private byte[] Minimize(byte[] input)
     {
+        long start = Stopwatch.GetTimestamp();
         for (int size = Math.Max(1, input.Length / 2); size > 0; size /= 2)
         {
-            for (int at = 0; at + size <= input.Length;)
+            for (int at = 0; at + size <= input.Length && Stopwatch.GetElapsedTime(start) < MinimizeTimeMax;)
             {
                 byte[] less = [.. input[..at], .. input[(at + size)..]];
                 if (Fails(less))

@@ -8,6 +8,9 @@ namespace Kcore.Fuzz.Mutators;
 /// </summary>
 internal sealed class JsonMutator(params string[] literals) : IMutator
 {
+    /// <summary>Mutations accumulate. Without a limit, inputs would grow to hundreds of megabytes.</summary>
+    private const int LengthMax = 64 * 1024;
+
     private static readonly string[] Rough =
     [
         "\"\"", "null", "true", "false", "-0", "1e999", "9223372036854775808", "2147483648", "-1", "0", "4094", "4095", "0.5", "{}", "[]", "[[[[]]]]",
@@ -29,7 +32,8 @@ internal sealed class JsonMutator(params string[] literals) : IMutator
                 return _bytes.Mutate(bytes, other, chance);
             }
 
-            bytes = Change(bytes, other, chance);
+            byte[] changed = Change(bytes, other, chance);
+            bytes = changed.Length <= LengthMax ? changed : bytes;
         }
 
         return bytes;
@@ -67,9 +71,10 @@ internal sealed class JsonMutator(params string[] literals) : IMutator
 
         int cut = chance.Next(1, token.Length - 1);
         byte[] piece = chance.OneIn(2) ? token[1..^1] : [(byte)chance.Next(0x20, 0x7f)];
+        int times = Math.Min(1 + chance.Next(chance.OneIn(6) ? 200 : 3), LengthMax / piece.Length);
         return chance.OneIn(3)
             ? [.. token[..cut], .. token[^1..]]
-            : [.. token[..cut], .. Enumerable.Repeat(piece, 1 + chance.Next(chance.OneIn(6) ? 200 : 3)).SelectMany(part => part), .. token[cut..]];
+            : [.. token[..cut], .. Enumerable.Repeat(piece, times).SelectMany(part => part), .. token[cut..]];
     }
 
     /// <summary>Returns strings, numbers, literals, and whole members with their names.</summary>
