@@ -79,7 +79,7 @@ public sealed class DockerTests(InstalledCluster cluster) : IClassFixture<Instal
         await b.RunAsync("systemctl", "restart", "kcored.service");
         await SucceedsAsync(b, ["docker", "inspect", "--format", "{{.State.Running}}", "late"], "true\n");
         await Until.SeenAsync(Patience, "the NIC of the removed container is gone", async () =>
-            await b.RunAsync("kctl", "get", "nics") is var left && left.Contains("db ", StringComparison.Ordinal) ? left : null);
+            await b.RunAsync("kctl", "get", "nics") is var left && left.Contains("\ndb ", StringComparison.Ordinal) ? left : null);
 
         await a.PowerOffAsync();
         await a.PowerOnAsync(Patience);
