@@ -85,7 +85,10 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
                     int count = seen[start] = seen.GetValueOrDefault(start) + 1;
                     foreach (string line in count == occurrence ? between.Split('\n') : [])
                     {
-                        (await (line.StartsWith("@h3 ", StringComparison.Ordinal) ? ShellAsync(cluster.Hosts[2], line[4..]) : ShellAsync(first, line))).OrThrow();
+                        CommandResult done = await (line.StartsWith("@h3 ", StringComparison.Ordinal) ? ShellAsync(cluster.Hosts[2], line[4..]) : ShellAsync(first, line));
+
+                        // The cause is often an earlier command of the page.
+                        Assert.True(done.ExitCode == 0, string.Join("\n\n", [.. wrong, done.ToString()]));
                     }
                 }
 
