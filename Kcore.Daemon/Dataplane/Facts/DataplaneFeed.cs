@@ -67,6 +67,17 @@ internal sealed partial class DataplaneFeed(
         set => Volatile.Write(ref _isCleared, value);
     }
 
+    /// <summary>Waits until the data plane has removed a network that the catalog no longer has. Each step ends after <paramref name="limit"/> at the latest.</summary>
+    public async Task WhenRemovedAsync(string network, TimeSpan limit, CancellationToken token)
+    {
+        await Intended.WhenAsync(
+            s => s.Intent is { } i && i.Locals.All(n => n.Name != network) && i.Overlays.All(n => n.Name != network) && i.Routed.All(n => n.Name != network), limit, Time, token);
+
+        // A pass with an earlier intent may still be creating the network. Plans are made between passes, so such a pass has ended after this call.
+        await kernel.PlanAsync(token);
+        await reports.Status.WhenAsync(s => !s.Networks.ContainsKey(network), limit, Time, token);
+    }
+
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
         // The deletion gate opens after some time, and only the host knows the MTU of an uplink.

@@ -20,13 +20,16 @@ namespace Kcore.Daemon.Dataplane.HostBridges;
 /// an administrator who has lost the connection cannot undo the change. It also moves back when the network is deleted.
 /// </summary>
 internal sealed partial class HostBridgeLoop(
-    JsonRecordFile<HostBridge> file, LocalNode self, CatalogHub catalog, NetworkService networks, DeletionGate gate, Published<Underlay> underlay, UnitCommands commands, NetworkdPorts ports, EventLog events, TimeProvider time, ILogger logger)
+    JsonRecordFile<HostBridge> file, LocalNode self, CatalogHub catalog, NetworkService networks, DeletionGate gate, DataplaneFeed feed, Published<Underlay> underlay, UnitCommands commands, NetworkdPorts ports, EventLog events, TimeProvider time, ILogger logger)
     : HostUpkeep("the address of this host", time, logger, Recheck), IDisposable
 {
     /// <summary>How long the host waits for a confirmation.</summary>
     public static readonly TimeSpan ConfirmWithin = TimeSpan.FromSeconds(60);
 
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long a request waits until the bridge of a deleted network is gone.</summary>
+    private static readonly TimeSpan RemovalWithin = TimeSpan.FromSeconds(5);
 
     private readonly SemaphoreSlim _turn = new(1, 1);
     private HostBridge? _present = file.Read();
@@ -35,12 +38,14 @@ internal sealed partial class HostBridgeLoop(
     /// <exception cref="RefusedException">The address cannot be moved. Nothing has changed.</exception>
     public async Task<CreateNetworkRequest> MoveAsync(CreateNetworkRequest request, CancellationToken token)
     {
-        string name = (request.Name ?? "").Trim(), card = string.IsNullOrWhiteSpace(request.Uplink) ? underlay.Current.Advertised.Interface : request.Uplink.Trim();
+        string name = (request.Name ?? "").Trim();
         if (!string.Equals(request.Type?.Trim(), "bridge", StringComparison.OrdinalIgnoreCase) || request.VlanId != 0 || (request.TargetNode is { Length: > 0 } target && target != self.Name))
         {
             throw new RefusedException(ErrorCode.InvalidArgument, "--move-host-ip needs --type bridge without a VLAN, on the host whose address moves", ["it moves the address of the host on which it is run"], "kctl create network --help");
         }
 
+        // The network that has the address may have been deleted a moment ago.
+        await InTurnAsync(LookAsync, token);
         using Turn turn = await Turn.TakeAsync(_turn, token);
         if (_present is { } other)
         {
@@ -50,6 +55,8 @@ internal sealed partial class HostBridgeLoop(
         // Check the rest of the request first. The card itself is checked below.
         string bridge = DerivedNames.Bridge(name);
         _ = await networks.TryAsync([request with { MoveHostIp = null, Uplink = "none" }], updates: false, token);
+        await WaitUntilFreeAsync(name, bridge, token);
+        string card = string.IsNullOrWhiteSpace(request.Uplink) ? await AdvertisedCardAsync(token) : request.Uplink.Trim();
         LinkInfo? found = Find(card);
         LinkInfo device = found is { Kind: not "bridge", Master: null, Mac: not null } ? found : throw new RefusedException(
             ErrorCode.FailedPrecondition,
@@ -99,7 +106,7 @@ internal sealed partial class HostBridgeLoop(
     private async Task LookAsync(HostBridge present, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        bool isWanted = now.View.LocalNetworks.Any(n => n.Home == self.Id && n.Name == present.Network);
+        bool isWanted = now.View.LocalNetworks.Any(n => n.Home == self.Id && n.Name == present.Network && n.Spec.Uplink == present.Bridge);
         if (present.Boot != HostBoot.Id)
         {
             // The reboot has moved the address back.
@@ -125,6 +132,25 @@ internal sealed partial class HostBridgeLoop(
             await BackAsync(present, token);
         }
     }
+
+    /// <summary>The address must not move to the bridge of a deleted network, because the host would lose it together with this bridge.</summary>
+    /// <exception cref="RefusedException">A device keeps the name.</exception>
+    private async Task WaitUntilFreeAsync(string network, string bridge, CancellationToken token)
+    {
+        await feed.WhenRemovedAsync(network, RemovalWithin, token);
+        if (Find(bridge) is not null)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"this host has a device {bridge} already",
+                ["the new bridge needs this name; a network with another name gets another bridge"],
+                $"ip -details link show {bridge}");
+        }
+    }
+
+    /// <summary>If the address has just moved back, <see cref="Underlay"/> still names the bridge that is gone.</summary>
+    private async Task<string> AdvertisedCardAsync(CancellationToken token) =>
+        (await underlay.WhenAsync(u => Find(u.Advertised.Interface) is not null, RemovalWithin, Time, token)).Advertised.Interface;
 
     private async Task GiveUpAsync(HostBridge present, CancellationToken token)
     {
