@@ -8,6 +8,7 @@ namespace Kcore.Daemon.Dataplane;
 /// <param name="Intent">The newest intent, if it changed.</param>
 /// <param name="FirstNotification">The timestamp of the first kernel notification that needs a complete pass, if there was one.</param>
 /// <param name="Nics">The devices of NICs that the kernel has reported, each with the timestamp of its first notification.</param>
+/// <param name="Entries">Those of these devices for which it has reported a forwarding entry.</param>
 /// <param name="Changer">The program that last changed the nftables tables of Kcore. Null if no other program did.</param>
 /// <param name="ForeignChanged">True if nftables tables of other programs changed.</param>
 /// <param name="Everything">True if notifications were lost or a full pass was requested.</param>
@@ -15,6 +16,7 @@ internal sealed record InputSnapshot(
     DataplaneIntent? Intent,
     long? FirstNotification,
     IReadOnlyDictionary<string, long> Nics,
+    IReadOnlySet<string> Entries,
     string? Changer,
     bool ForeignChanged,
     bool Everything,
@@ -43,6 +45,7 @@ internal sealed class DataplaneInputs
     private DataplaneIntent? _intent;
     private long? _firstNotification;
     private Dictionary<string, long> _nics = [];
+    private HashSet<string> _entries = [];
     private string? _changer;
     private bool _foreignChanged;
     private bool _everything;
@@ -53,11 +56,15 @@ internal sealed class DataplaneInputs
     public void Notify(long timestamp) => Put(() => _firstNotification ??= timestamp);
 
     /// <summary>Notes a change that concerns only the device of one NIC.</summary>
-    public void NotifyNic(long timestamp, string device) => Put(() =>
+    public void NotifyNic(long timestamp, string device, bool isEntry) => Put(() =>
     {
         if (_nics.Count < NicsMax)
         {
             _nics.TryAdd(device, timestamp);
+            if (isEntry)
+            {
+                _entries.Add(device);
+            }
         }
         else
         {
@@ -65,12 +72,12 @@ internal sealed class DataplaneInputs
         }
     });
 
-    /// <summary>Discards the pending notifications of some NICs, because the caller is about to read their devices.</summary>
+    /// <summary>Discards the pending notifications of some NICs, because the caller is about to read their devices. It does not list their forwarding entries.</summary>
     public void LooksAt(IEnumerable<string> devices)
     {
         lock (_lock)
         {
-            foreach (string device in devices)
+            foreach (string device in devices.Where(d => !_entries.Contains(d)))
             {
                 _nics.Remove(device);
             }
@@ -91,7 +98,7 @@ internal sealed class DataplaneInputs
             }
 
             long? first = _firstNotification ?? _nics.Values.Min(at => (long?)at);
-            (_firstNotification, _nics) = (null, []);
+            (_firstNotification, _nics, _entries) = (null, [], []);
             return first;
         }
     }
@@ -131,8 +138,8 @@ internal sealed class DataplaneInputs
     {
         lock (_lock)
         {
-            InputSnapshot snapshot = new(_intent, _firstNotification, _nics, _changer, _foreignChanged, _everything, _planRequests);
-            (_intent, _firstNotification, _nics, _changer, _foreignChanged, _everything, _planRequests) = (null, null, [], null, false, false, []);
+            InputSnapshot snapshot = new(_intent, _firstNotification, _nics, _entries, _changer, _foreignChanged, _everything, _planRequests);
+            (_intent, _firstNotification, _nics, _entries, _changer, _foreignChanged, _everything, _planRequests) = (null, null, [], [], null, false, false, []);
             return snapshot;
         }
     }

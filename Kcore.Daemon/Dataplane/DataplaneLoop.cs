@@ -149,7 +149,7 @@ internal sealed partial class DataplaneLoop(
                 rulesets.InvalidateForeign();
             }
 
-            if (inputs is { FirstNotification: null, Nics.Count: > 0 } && !pass.HasNics(inputs.Nics.Keys))
+            if (inputs is { FirstNotification: null, Nics.Count: > 0 } && !pass.HasNics(inputs.Nics.Keys, inputs.Entries))
             {
                 inputs = inputs with { FirstNotification = inputs.Nics.Values.Min() };
             }

@@ -63,7 +63,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         }
 
         DesiredState nics = change.Wanted(desired);
-        ObservedState before = Read(nics, change, change.Removed);
+        ObservedState before = Read(nics, change, change.Removed, listed: change.Devices);
         DataplanePlan plan = Planner.Plan(nics, before);
         if (!plan.Refusals.IsEmpty)
         {
@@ -79,7 +79,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         }
 
         changed();
-        ObservedState after = Read(nics, change, change.Added);
+        ObservedState after = Read(nics, change, change.Added, listed: []);
         if (!IsReached(nics, after))
         {
             return null;
@@ -90,7 +90,8 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
     }
 
     /// <summary>Reads only some devices of present or removed NICs. Returns whether the kernel still matches the wanted state, provided that nothing else has changed.</summary>
-    public bool HasNics(IEnumerable<string> devices)
+    /// <param name="listed">Those devices whose forwarding entries have changed.</param>
+    public bool HasNics(IEnumerable<string> devices, IEnumerable<string> listed)
     {
         if (_reached is not { } reached)
         {
@@ -101,7 +102,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         try
         {
             DesiredState nics = present.Wanted(reached);
-            return present.Added.All(n => n.IsSeparable) && IsReached(nics, reader.ReadNics(nics, devices, [.. NicChange.Neighbours(present.Added)], []));
+            return present.Added.All(n => n.IsSeparable) && IsReached(nics, reader.ReadNics(nics, devices, listed, [.. NicChange.Neighbours(present.Added)], []));
         }
         catch (Exception e) when (e is NetlinkException or DataplaneException or IOException)
         {
@@ -113,8 +114,8 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
     private static bool IsReached(DesiredState nics, ObservedState seen) => Planner.Plan(nics, seen) is { IsEmpty: true, Refusals.IsEmpty: true };
 
     /// <param name="present">The NICs whose neighbour entries exist.</param>
-    private ObservedState Read(DesiredState nics, NicChange change, ImmutableArray<WantedNetwork> present) =>
-        reader.ReadNics(nics, change.Devices, [.. NicChange.Neighbours(present)], change.Remote.Entries.Select(e => e.Device));
+    private ObservedState Read(DesiredState nics, NicChange change, ImmutableArray<WantedNetwork> present, IEnumerable<string> listed) =>
+        reader.ReadNics(nics, change.Devices, listed, [.. NicChange.Neighbours(present)], change.Remote.Entries.Select(e => e.Device));
 
     /// <param name="readNft">True if the nftables tables of Kcore may have changed since the last pass.</param>
     /// <param name="readForeign">True if the tables of other programs may have changed.</param>

@@ -58,7 +58,7 @@ internal sealed partial class KernelListener(
                     }
                     else if (filter().NicOf(change) is { } device)
                     {
-                        inputs.NotifyNic(time.GetTimestamp(), device);
+                        inputs.NotifyNic(time.GetTimestamp(), device, isEntry: change is KernelChange.Neighbour);
                     }
                     else if (filter().Concerns(change))
                     {

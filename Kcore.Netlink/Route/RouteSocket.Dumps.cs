@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Net;
+using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Kcore.Netlink.Interop;
 using Kcore.Netlink.Messages;
@@ -92,13 +93,22 @@ public sealed partial class RouteSocket
             BinaryPrimitives.WriteInt32LittleEndian(body[4..], linkIndex ?? 0);
         });
 
+    /// <summary>Returns the entry of a bridge for a MAC, at any of its ports. Returns null if there is none.</summary>
+    public NeighbourInfo? FindFdb(int bridgeIndex, PhysicalAddress mac) =>
+        Get("read a forwarding entry", Nlm.GetNeighbour, Nlm.NewNeighbour, NeighbourDecoder.Decode, Errno.ENOENT, (ref writer) =>
+        {
+            writer.Take(Nda.BodyBytes)[0] = Family.Bridge;
+            writer.PutInt32(Nda.Master, bridgeIndex);
+            writer.PutMac(Nda.LinkAddress, mac);
+        });
+
     /// <summary>
-    /// Returns forwarding entries by link index, for all links or for one. Links without a change since the previous dump keep their object from
+    /// Returns forwarding entries by link index. Links without a change since the previous dump keep their object from
     /// <paramref name="last"/>.
     /// </summary>
     /// <param name="last">The result of the previous dump.</param>
-    public IReadOnlyDictionary<int, LinkEntries> DumpForwarding(IReadOnlyDictionary<int, LinkEntries> last, int? linkIndex = null) =>
-        DumpEntries("read the forwarding entries", Family.Bridge, last, linkIndex);
+    public IReadOnlyDictionary<int, LinkEntries> DumpForwarding(IReadOnlyDictionary<int, LinkEntries> last) =>
+        DumpEntries("read the forwarding entries", Family.Bridge, last);
 
     /// <summary>
     /// Returns the ARP (IPv4) or NDP (IPv6) entries by link index. Links without a change since the previous dump keep their object from
@@ -106,9 +116,9 @@ public sealed partial class RouteSocket
     /// </summary>
     /// <param name="last">The result of the previous dump.</param>
     public IReadOnlyDictionary<int, LinkEntries> DumpNeighbours(AddressFamily family, IReadOnlyDictionary<int, LinkEntries> last) =>
-        DumpEntries("read the neighbours", Number(family), last, null);
+        DumpEntries("read the neighbours", Number(family), last);
 
-    private Dictionary<int, LinkEntries> DumpEntries(string operation, byte family, IReadOnlyDictionary<int, LinkEntries> last, int? linkIndex)
+    private Dictionary<int, LinkEntries> DumpEntries(string operation, byte family, IReadOnlyDictionary<int, LinkEntries> last)
     {
         LinkEntries.Gathering gathering = new(last);
         Dump<NeighbourInfo>(
@@ -124,9 +134,7 @@ public sealed partial class RouteSocket
             {
                 // An earlier attempt may have collected a part of the table before the table changed.
                 gathering.Clear();
-                Span<byte> body = writer.Take(Nda.BodyBytes);
-                body[0] = family;
-                BinaryPrimitives.WriteInt32LittleEndian(body[4..], linkIndex ?? 0);
+                writer.Take(Nda.BodyBytes)[0] = family;
             });
         return gathering.End();
     }

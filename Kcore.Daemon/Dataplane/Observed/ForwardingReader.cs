@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
@@ -38,9 +37,15 @@ internal sealed class ForwardingReader(RouteSocket socket)
         return _known.Values.ToDictionary(k => k.Link.Name, k => k.Meaning, StringComparer.Ordinal);
     }
 
-    /// <summary>Reads the forwarding entries of one port, which is fast even if the host has thousands of ports.</summary>
-    public DeviceForwarding ReadPort(Link link, LinkInfo info) =>
-        Meaning(link, info.Mac, info.Master, socket.DumpForwarding(FrozenDictionary<int, LinkEntries>.Empty, info.Index).GetValueOrDefault(info.Index, LinkEntries.None));
+    /// <summary>Reads the forwarding entries of one port.</summary>
+    /// <param name="only">Reads only the entry for this MAC. To list all entries of a port, the kernel goes through all devices of the host and all entries of the bridge.</param>
+    public DeviceForwarding ReadPort(Link link, LinkInfo info, PhysicalAddress? only) => Meaning(
+        link,
+        info.Mac,
+        info.Master,
+        only is null || info.Master is not { } bridge ? socket.DumpFdb(info.Index)
+            : socket.FindFdb(bridge, only) is { } entry && entry.LinkIndex == info.Index ? [entry]
+            : []);
 
     /// <summary>
     /// Returns the source MACs of frames that a bridge has received from a port of another program, as of the last read. If the guest was on another node before,
@@ -56,15 +61,15 @@ internal sealed class ForwardingReader(RouteSocket socket)
         if (!_known.TryGetValue(index, out Known? known)
             || !ReferenceEquals(known.Read, read) || known.Master != master || !known.Link.Equals(link) || !Equals(known.Mac, mac))
         {
-            _known[index] = new Known(link, mac, master, read, Meaning(link, mac, master, read));
+            _known[index] = new Known(link, mac, master, read, Meaning(link, mac, master, read.Entries()));
         }
     }
 
-    private static DeviceForwarding Meaning(Link link, PhysicalAddress? own, int? master, LinkEntries read)
+    private static DeviceForwarding Meaning(Link link, PhysicalAddress? own, int? master, IEnumerable<NeighbourInfo> entries)
     {
         List<TunnelEntry> tunnel = [];
         List<BridgeEntry> bridge = [];
-        foreach (NeighbourInfo entry in read.Entries())
+        foreach (NeighbourInfo entry in entries)
         {
             // Kernels with VLAN filtering list bridge entries a second time for VLAN 1. Kcore sets and deletes only the entry without a VLAN.
             if (entry.Mac is not { } mac || entry.Vlan is > 0)

@@ -123,10 +123,11 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
     /// <summary>Reads only the devices of some NICs. The rest of the state is missing in the result, so only these NICs can be compared with it.</summary>
     /// <param name="desired">The wanted state of the NICs.</param>
     /// <param name="devices">The devices of the NICs, including those that must be deleted.</param>
+    /// <param name="listed">Those devices that may have unknown forwarding entries. For the others, only the entry of their NIC is read.</param>
     /// <param name="neighbours">The neighbours of these NICs that Kcore has set. The kernel lists them only together with those of all other NICs.</param>
     /// <param name="others">Further devices, of which only the index is needed.</param>
     /// <exception cref="NetlinkException">The kernel could not be read.</exception>
-    public ObservedState ReadNics(DesiredState desired, IEnumerable<string> devices, ImmutableArray<Neighbour> neighbours, IEnumerable<string> others)
+    public ObservedState ReadNics(DesiredState desired, IEnumerable<string> devices, IEnumerable<string> listed, ImmutableArray<Neighbour> neighbours, IEnumerable<string> others)
     {
         HashSet<string> names = [.. devices];
         LinkInfo[] links =
@@ -139,13 +140,14 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         LinkInfo[] nics = [.. links.Where(l => names.Contains(l.Name))];
         Dictionary<string, Link> owned = nics.Select(l => AsOwned(l, byIndex)).OfType<Link>().ToDictionary(l => l.Name, StringComparer.Ordinal);
         Dictionary<string, string> values = ReadSettings(desired, byName);
+        Dictionary<string, PhysicalAddress> macs = desired.Networks.Select(n => n.Nic!).ExceptBy(listed, n => n.Device, StringComparer.Ordinal).ToDictionary(n => n.Device, n => n.Mac, StringComparer.Ordinal);
         return new ObservedState
         {
             Owned = new NetworkState
             {
                 Links = [.. owned.Values],
                 Ports = [.. nics.Where(l => l.Port is not null).Select(l => Flags(l.Name, l.Port!))],
-                Forwarding = owned.Values.ToDictionary(l => l.Name, l => _forwarding.ReadPort(l, byName[l.Name]), StringComparer.Ordinal),
+                Forwarding = owned.Values.ToDictionary(l => l.Name, l => _forwarding.ReadPort(l, byName[l.Name], macs.GetValueOrDefault(l.Name)), StringComparer.Ordinal),
                 Neighbours = neighbours.GroupBy(n => n.Device, StringComparer.Ordinal).ToDictionary(g => g.Key, g => g.ToImmutableArray(), StringComparer.Ordinal),
                 Sysctls = AsSeen(desired, values),
             },

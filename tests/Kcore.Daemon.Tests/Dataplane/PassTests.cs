@@ -1,5 +1,6 @@
 using System.Globalization;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
@@ -102,7 +103,7 @@ public sealed class PassTests
 
         // Such notifications lead to a read of these NICs.
         string[] devices = [.. ((int[])[2, 3, 4, 5, 6]).Select(host => Nic(host).Device)];
-        Assert.True(pass.HasNics(devices));
+        Assert.True(pass.HasNics(devices, []));
 
         // This holds for all NICs, also for a removed one, and after a complete pass. Otherwise each complete pass would cause the next one.
         string tap = Nic(2).Device;
@@ -110,11 +111,15 @@ public sealed class PassTests
         foreach (string blow in blows)
         {
             KernelLab.Ip(node.Namespace, blow);
-            Assert.True(pass.HasNics([Nic(4).Device]), blow);
-            Assert.False(pass.HasNics(devices), blow);
+            Assert.True(pass.HasNics([Nic(4).Device], []), blow);
+            Assert.False(pass.HasNics(devices, []), blow);
             await pass.RunAsync(more, readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None);
-            Assert.True(pass.HasNics(devices), blow);
+            Assert.True(pass.HasNics(devices, []), blow);
         }
+
+        // The entry of a NIC is always read, other entries of its port only after a notification.
+        KernelLab.In(node.Namespace, $"bridge fdb replace {DerivedNames.MacText(Nic(4).Mac)} dev {tap} master static");
+        Assert.Equal((false, true, false), (pass.HasNics([Nic(4).Device], []), pass.HasNics([tap], []), pass.HasNics([tap], [tap])));
 
         // The other node has as many NICs.
         DesiredState With(int[] hosts) => DesiredStateBuilder.From(

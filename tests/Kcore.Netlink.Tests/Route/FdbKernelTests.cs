@@ -121,8 +121,10 @@ public sealed class FdbKernelTests
         });
         NeighbourInfo pinned = Assert.Single(box.Socket.DumpFdb(110), e => e.Mac!.Equals(KernelSandbox.Mac(5)));
         Assert.Equal((NeighbourState.NoArp, Bridge, 110), (pinned.State, pinned.Master, pinned.LinkIndex));
+        Assert.Equal(pinned, box.Socket.FindFdb(Bridge, KernelSandbox.Mac(5)));
 
         box.Do(batch => batch.DeleteFdbLocal(110, KernelSandbox.Mac(5)));
+        Assert.Null(box.Socket.FindFdb(Bridge, KernelSandbox.Mac(5)));
         Assert.DoesNotContain(box.Socket.DumpFdb(110), e => e.Mac!.Equals(KernelSandbox.Mac(5)));
     }
 
