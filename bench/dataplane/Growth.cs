@@ -4,13 +4,16 @@ using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Dataplane;
 
-/// <summary>Measures the processor time that one real daemon needs for one more NIC and for one more network, while its host has more and more NICs.</summary>
+/// <summary>
+/// Measures the processor time that a real daemon needs for one more NIC and for one more network, on hosts that differ only in their number of NICs. The hosts take
+/// turns, because the speed of a machine changes within minutes.
+/// </summary>
 internal static class Growth
 {
     private const int Measured = 20;
 
     /// <summary>The result is the median of the rounds, because the complete pass every 30 s can fall into one of them.</summary>
-    private const int Rounds = 5;
+    private const int Rounds = 21;
     private const int AtOnce = 32;
 
     /// <summary>The kernel allows 1,023 ports for each bridge.</summary>
@@ -23,42 +26,68 @@ internal static class Growth
     /// <summary>The daemon rests if it uses less of a processor than this.</summary>
     private const double Resting = 0.05;
 
+    private sealed record Host(LanNode Node, int Size)
+    {
+        public Samples Nic { get; } = new();
+
+        public Samples Ready { get; } = new();
+    }
+
     public static async Task RunAsync()
     {
-        await using NodeLan lan = await NodeLan.CreateAsync(1);
-        LanNode node = lan.Nodes[0];
-        node.Start(new DaemonSettings { Mdns = false });
-        await node.AnswersAsync(_patience);
+        await using NodeLan small = await NodeLan.CreateAsync(1), middle = await NodeLan.CreateAsync(1), large = await NodeLan.CreateAsync(1);
+        Host[] hosts = [.. _sizes.Zip([small, middle, large], (size, lan) => new Host(lan.Nodes[0], size))];
+        foreach (Host host in hosts)
+        {
+            await FillAsync(host);
+        }
+
+        for (int round = 0; round < Rounds; round++)
+        {
+            foreach (Host host in hosts)
+            {
+                await AttachAgainAsync(host);
+            }
+        }
+
+        foreach (Host host in hosts)
+        {
+            int networks = 100;
+            await RestAsync(host.Node);
+            (double network, _) = await MeasureAsync(host.Node, () => CreateAsync(host.Node, $"more-{networks}", networks++));
+            Console.WriteLine(
+                $"  with {host.Size} NICs on the host: {host.Nic.Text("0.0")} ms of processor time for one more NIC, {host.Nic.Beside(hosts[0].Nic).Text("0.00")} times that with {hosts[0].Size}; "
+                + $"ready after {host.Ready.Text("0")} ms; {network:0} ms for one more network");
+        }
+    }
+
+    private static async Task FillAsync(Host host)
+    {
+        host.Node.Start(new DaemonSettings { Mdns = false });
+        await host.Node.AnswersAsync(_patience);
         for (int i = 0; i * NicsPerNetwork < _sizes[^1]; i++)
         {
-            await CreateAsync(node, $"full-{i}", i);
+            await CreateAsync(host.Node, $"full-{i}", i);
         }
 
-        using var api = new NodeApi(node.Socket, _patience);
-        int count = 0, networks = 100;
-        foreach (int size in _sizes)
+        using var api = new NodeApi(host.Node.Socket, _patience);
+        await Parallel.ForEachAsync(Enumerable.Range(0, host.Size), new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (i, _) => await AttachAsync(api, i));
+    }
+
+    /// <summary>Detaches the last NICs of a host, and measures their attachment.</summary>
+    private static async Task AttachAgainAsync(Host host)
+    {
+        using var api = new NodeApi(host.Node.Socket, _patience);
+        int count = host.Size;
+        while (count > host.Size - Measured)
         {
-            await Parallel.ForEachAsync(
-                Enumerable.Range(count, size - Measured - count), new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (i, _) => await AttachAsync(api, i));
-            count = size - Measured;
-            Samples nic = new(), ready = new();
-            for (int round = 0; round < Rounds; round++)
-            {
-                for (; count > size - Measured; count--)
-                {
-                    await DetachAsync(api, count - 1);
-                }
-
-                await RestAsync(node);
-                (double used, double took) = await MeasureAsync(node, () => AttachAsync(api, count++));
-                nic.Add(used);
-                ready.Add(took);
-            }
-
-            await RestAsync(node);
-            (double network, _) = await MeasureAsync(node, () => CreateAsync(node, $"more-{networks}", networks++));
-            Console.WriteLine($"  with {size} NICs on the host: {nic.Text("0.0")} ms of processor time for one more NIC, which is ready after {ready.Text("0")} ms; {network:0} ms for one more network");
+            await DetachAsync(api, --count);
         }
+
+        await RestAsync(host.Node);
+        (double used, double took) = await MeasureAsync(host.Node, () => AttachAsync(api, count++));
+        host.Nic.Add(used);
+        host.Ready.Add(took);
     }
 
     private static async Task<(double Used, double Took)> MeasureAsync(LanNode node, Func<Task> make)
