@@ -49,7 +49,7 @@ internal sealed partial class KernelListener(
                         commits.Add(commit.Generation, isForeign: ours is null);
 
                         // The end of a transaction names the process that made it. Ignore the transactions of this daemon.
-                        if (ours is { } first && !nft.IsOwn(commit.ProcessId))
+                        if (ours is { } first && !nft.IsOwn(commit.Port))
                         {
                             inputs.NotifyNft(first, $"{commit.ProcessName} (process {commit.ProcessId})");
                         }

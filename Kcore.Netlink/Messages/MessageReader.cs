@@ -32,7 +32,10 @@ public ref struct MessageReader(ReadOnlySpan<byte> datagram)
             BinaryPrimitives.ReadUInt16LittleEndian(_rest[4..]),
             BinaryPrimitives.ReadUInt16LittleEndian(_rest[6..]),
             BinaryPrimitives.ReadUInt32LittleEndian(_rest[8..]),
-            _rest[MessageWriter.HeaderBytes..(int)length]);
+            _rest[MessageWriter.HeaderBytes..(int)length])
+        {
+            Port = BinaryPrimitives.ReadInt32LittleEndian(_rest[12..]),
+        };
         _rest = _rest[Math.Min(MessageWriter.Align((int)length), _rest.Length)..];
         return true;
     }
@@ -46,6 +49,9 @@ public readonly ref struct NetlinkMessage(ushort type, ushort flags, uint sequen
     public ushort Flags { get; } = flags;
 
     public uint Sequence { get; } = sequence;
+
+    /// <summary>In a notification, the port of the socket whose request caused it.</summary>
+    public int Port { get; init; }
 
     public ReadOnlySpan<byte> Payload { get; } = payload;
 

@@ -135,7 +135,7 @@ internal static class ChangeDecoder
     /// <summary>Attributes: NFTA_GEN_ID (1) and NFTA_GEN_PROC_PID (2) are big endian, NFTA_GEN_PROC_NAME (3) is a string.</summary>
     private static KernelChange.NftablesCommit DecodeGeneration(scoped in NetlinkMessage message)
     {
-        var commit = new KernelChange.NftablesCommit(0, 0, "");
+        var commit = new KernelChange.NftablesCommit(0, 0, "", message.Port);
         AttributeReader attributes = message.Attributes(NetfilterBodyBytes);
         while (attributes.TryRead(out NetlinkAttribute attribute))
         {

@@ -38,7 +38,9 @@ public abstract record KernelChange
     public sealed record Nftables(byte Family, string Table, NftablesObject What, bool Removed) : KernelChange;
 
     /// <summary>A process committed an nftables transaction.</summary>
-    public sealed record NftablesCommit(uint Generation, int ProcessId, string ProcessName) : KernelChange;
+    /// <param name="ProcessId">The id in the first PID namespace. On a host that is a container, the process has another id.</param>
+    /// <param name="Port">The port of its socket. The first socket of a process gets the id that the process has in its own namespace (netlink(7)).</param>
+    public sealed record NftablesCommit(uint Generation, int ProcessId, string ProcessName, int Port) : KernelChange;
 
     /// <summary>Notifications were lost or malformed. The reader must read the complete state again.</summary>
     public sealed record Resync(string Reason) : KernelChange;

@@ -68,14 +68,14 @@ public sealed class KernelMonitorTests
     }
 
     [SkippableFact]
-    public async Task An_nftables_change_is_seen_with_its_table_and_author()
+    public async Task An_nftables_change_is_seen_with_its_table_and_the_id_that_its_author_has_in_a_container()
     {
         Skip.IfNot(File.Exists("/usr/sbin/nft"), "nft is not installed");
         using KernelSandbox box = KernelSandbox.Open();
         using KernelMonitor monitor = KernelMonitor.Open(box.Namespace);
         box.Namespace.Run(() =>
         {
-            using var nft = System.Diagnostics.Process.Start("/usr/sbin/nft", ["add", "table", "inet", "stranger"]);
+            using var nft = System.Diagnostics.Process.Start("unshare", ["--pid", "--fork", "/usr/sbin/nft", "add", "table", "inet", "stranger"]);
             nft.WaitForExit();
             Assert.Equal(0, nft.ExitCode);
         });
@@ -87,6 +87,7 @@ public sealed class KernelMonitorTests
             return c is KernelChange.NftablesCommit { ProcessName: "nft" };
         });
         Assert.Contains(new KernelChange.Nftables(1, "stranger", NftablesObject.Table, Removed: false), seen);
+        Assert.Equal(1, Assert.IsType<KernelChange.NftablesCommit>(seen[^1]).Port);
     }
 
     [SkippableFact]

@@ -90,8 +90,8 @@ public sealed class DecoderTests
     {
         List<KernelChange> changes = [];
         ChangeDecoder.Decode(
-            Hex.Bytes("2C000000 0F0A 0000 00000000 00000000 00000001 08000100 00000007 08000200 000004D2 08000300 6E667400"), true, changes);
-        Assert.Equal([new KernelChange.NftablesCommit(7, 1234, "nft")], changes);
+            Hex.Bytes("2C000000 0F0A 0000 00000000 38000000 00000001 08000100 00000007 08000200 000004D2 08000300 6E667400"), true, changes);
+        Assert.Equal([new KernelChange.NftablesCommit(7, 1234, "nft", Port: 56)], changes);
     }
 
     [Fact]
