@@ -51,15 +51,15 @@ internal static class GuestGuard
     private const string Target = "@th,64,128";
 
     /// <summary>Accepts TCP over IPv6 before the checks for other frames.</summary>
-    private const string Usual6 = "meta l4proto tcp iifname . ether saddr @guest_macs iifname . ip6 saddr @guest_ips6 accept";
+    private const string Usual6 = "meta l4proto tcp iifname . ether saddr . ip6 saddr @guest_pairs6 accept";
 
     private const string Targets6 = "bridge targets6";
 
     /// <summary>Ports whose IPv6 source address is checked.</summary>
     public const string Checked6 = "bridge not_ip6";
 
-    /// <summary>The IPv6 addresses that a guest's port may use as source, for guests that are known to use theirs.</summary>
-    public const string GuestIps6 = "bridge guest_ips6";
+    /// <summary>The MAC and the IPv6 address that a guest's port may use as source, for guests that are known to use the address. One lookup checks both.</summary>
+    public const string GuestPairs6 = "bridge guest_pairs6";
 
     /// <summary>
     /// Ports whose guests may use an IPv6 address but are not known to do so. A port counts the packets that show it: those from the address, and the question of a
@@ -70,7 +70,7 @@ internal static class GuestGuard
     public static IEnumerable<NftSkeleton.SetDefinition> Sets =>
     [
         .. _sets.Select(s => new NftSkeleton.SetDefinition(NftSkeleton.Bridge, s.Set, "ifname", Counts: true, For: IsOfIpv6(s.Reason) ? NftSkeleton.Uses.Ipv6 : NftSkeleton.Uses.None)),
-        new(NftSkeleton.Bridge, "guest_ips6", "ifname . ipv6_addr", For: NftSkeleton.Uses.Ipv6),
+        new(NftSkeleton.Bridge, "guest_pairs6", "ifname . ether_addr . ipv6_addr", For: NftSkeleton.Uses.Ipv6),
         new(NftSkeleton.Bridge, "quiet6", "ifname", Counts: true, For: NftSkeleton.Uses.Ipv6),
         new(NftSkeleton.Bridge, "targets6", $"ifname . {NftSkeleton.Integer}", Expression: $"iifname . {Target}", For: NftSkeleton.Uses.Ipv6),
     ];
@@ -117,7 +117,7 @@ internal static class GuestGuard
     [
         $"icmpv6 type nd-neighbor-advert iifname . {Target} != @targets6 @th,64,16 & 0xffc0 != 0xfe80 iifname @not_nd drop",
         $"icmpv6 type nd-neighbor-advert {Target} {Number(Ipv6.Router)} iifname @not_nd drop",
-        "iifname . ip6 saddr @guest_ips6 accept",
+        "iifname . ether saddr . ip6 saddr @guest_pairs6 accept",
 
         // The field is the source address (RFC 8200, section 3). It is compared as a number, because the set contains numbers.
         "meta protocol ip6 iifname . @nh,64,128 @targets6 iifname @quiet6 accept",
@@ -165,7 +165,7 @@ internal static class GuestGuard
 
         if (nic.Address6 is { } second)
         {
-            yield return nic.UsesIpv6 ? (GuestIps6, $"{nic.Device} . {second}") : (Quiet6, nic.Device);
+            yield return nic.UsesIpv6 ? (GuestPairs6, $"{nic.Device} . {mac} . {second}") : (Quiet6, nic.Device);
             yield return (Targets6, $"{nic.Device} . {Number(second)}");
         }
     }

@@ -178,7 +178,7 @@ public sealed class Ipv6PlanTests
         NftTables tables = DesiredStateBuilder.From(Dual with { Overlays = [overlay with { LocalNics = [overlay.LocalNics[0] with { UsesIpv6 = false }] }] }).State.Nft!;
 
         Assert.Equal(["tap-00000001"], tables.Elements[GuestGuard.Quiet6]);
-        Assert.Empty(tables.Elements[GuestGuard.GuestIps6]);
+        Assert.Empty(tables.Elements[GuestGuard.GuestPairs6]);
         Assert.Equal("", GuestGuard.Heard6(tables));
         Assert.Equal("tap-00000001", GuestGuard.Heard6(tables with { Counts = tables.Counts.Add((GuestGuard.Quiet6, "tap-00000001"), new FrameCount(1, 72)) }));
         Assert.Empty(DesiredStateBuilder.From(Dual).State.Nft!.Elements[GuestGuard.Quiet6]);
@@ -195,7 +195,7 @@ public sealed class Ipv6PlanTests
     {
         NftTables tables = DesiredStateBuilder.From(Dual).State.Nft!;
 
-        Assert.Equal(["tap-00000001 . fd00:1:2:3::a58:b"], tables.Elements[GuestGuard.GuestIps6]);
+        Assert.Equal(["tap-00000001 . 52:54:00:00:00:01 . fd00:1:2:3::a58:b"], tables.Elements[GuestGuard.GuestPairs6]);
         Assert.Equal(["tap-00000001 . 0xfd00000100020003000000000a58000b"], tables.Elements["bridge targets6"]);
         Assert.Equal(["tap-00000001"], tables.Elements["bridge not_ip6"]);
         Assert.Equal(["tap-00000001"], tables.Elements["bridge not_nd"]);
@@ -207,7 +207,7 @@ public sealed class Ipv6PlanTests
     {
         NftTables tables = DesiredStateBuilder.From(Plain).State.Nft!;
 
-        Assert.DoesNotContain(tables.Elements.Keys, k => k is "bridge guest_ips6" or "bridge targets6" or "bridge not_ip6" or "bridge not_nd" or "inet routed6" or "inet secret6");
+        Assert.DoesNotContain(tables.Elements.Keys, k => k is "bridge guest_pairs6" or "bridge targets6" or "bridge not_ip6" or "bridge not_nd" or "inet routed6" or "inet secret6");
         Assert.DoesNotContain(tables.Skeleton, l => GuestGuard.Rules6.Any(r => l.EndsWith(NftSkeleton.CommentOf(r), StringComparison.Ordinal)));
     }
 
@@ -230,7 +230,7 @@ public sealed class Ipv6PlanTests
 
         Assert.Equal(["tap-00000001"], tables.Elements[GuestGuard.Checked6]);
         Assert.Equal(["tap-00000001"], tables.Elements["bridge not_nd"]);
-        Assert.Empty(tables.Elements[GuestGuard.GuestIps6]);
+        Assert.Empty(tables.Elements[GuestGuard.GuestPairs6]);
     }
 
     private static ModelKernel Kernel()
