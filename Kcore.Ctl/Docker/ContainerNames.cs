@@ -21,8 +21,8 @@ internal sealed class ContainerNames
     {
         (_docker, _nics, _endpoints) = (docker, nics, endpoints);
 
-        // Docker lists a container when it has started. At boot, it answers only when all containers have started.
-        _work = new BackgroundWork(() => endpoints.All.Any(e => e.NeedsName), NameAll, stopping);
+        // At boot, Docker answers only when all containers have started.
+        _work = new BackgroundWork(IsNeeded, NameAll, stopping);
     }
 
     /// <summary>Asks Docker soon, unless no endpoint needs a name.</summary>
@@ -31,11 +31,24 @@ internal sealed class ContainerNames
     /// <inheritdoc cref="BackgroundWork.Join"/>
     public void Join() => _work.Join();
 
+    private bool IsNeeded() => _endpoints.All.Any(e => e.NeedsName);
+
+    /// <summary>A list of 200 containers costs Docker 20 ms and delays the start. So look at the newest container first, which is usually the one that starts.</summary>
     private void NameAll()
     {
-        foreach (JsonNode? container in _docker.Ask("/containers/json") as JsonArray ?? [])
+        NameListed("/containers/json?limit=1");
+        if (IsNeeded())
         {
-            if (TextOf(Member(container, "Id")) is { } id && Networks(container).Any(n => Needing(n) is not null))
+            NameListed("/containers/json");
+        }
+    }
+
+    private void NameListed(string list)
+    {
+        foreach (JsonNode? container in _docker.Ask(list) as JsonArray ?? [])
+        {
+            // Lists show the endpoints of a new container only after its start. A request for the container itself waits for the start.
+            if (TextOf(Member(container, "Id")) is { } id && (TextOf(Member(container, "State")) == "created" || Networks(container).Any(n => Needing(n) is not null)))
             {
                 Name(id, _docker.Ask($"/containers/{id}/json"));
             }

@@ -157,8 +157,10 @@ public sealed class DockerPluginTests : IDisposable
         Assert.Contains(cause, (string?)plugin.Call($"NetworkDriver.{method}", request)["Err"], StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void The_NIC_gets_the_name_and_the_aliases_of_its_container()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_NIC_gets_the_name_and_the_aliases_of_its_container_and_all_containers_are_listed_only_for_an_old_one(bool isNew)
     {
         using var named = new ManualResetEventSlim();
         FakeDaemon kcored = Kcored(onAttach: body =>
@@ -169,12 +171,14 @@ public sealed class DockerPluginTests : IDisposable
             }
         });
         string networks = $$$$"""{"NetworkSettings":{"Networks":{"private":{"EndpointID":"{{{{Endpoint}}}}","Aliases":["db","{{{{Id[..12]}}}}"]}}},"Id":"{{{{Id}}}}","Name":"/shop-db-1"}""";
-        using var docker = new FakeDaemon(line => Reply(line.EndsWith($"{Id}/json", StringComparison.Ordinal) ? networks : $"[{networks}]"));
+        string newest = isNew ? $$"""[{"Id":"{{Id}}","State":"created"}]""" : """[{"Id":"other","State":"running"}]""";
+        using var docker = new FakeDaemon(line => Reply(line == $"GET /containers/{Id}/json" ? networks : line == "GET /containers/json" ? $"[{networks}]" : newest));
         Plugin plugin = Start(kcored.Path, docker.Path);
         plugin.Call("IpamDriver.RequestAddress", RequestAddress);
         plugin.Call("NetworkDriver.CreateEndpoint", CreateEndpoint);
         plugin.Call("NetworkDriver.Join", ThisEndpoint);
         Assert.True(named.Wait(TimeSpan.FromSeconds(30)));
+        Assert.Equal(!isNew, docker.Requests.Contains("GET /containers/json"));
     }
 
     [Theory]
