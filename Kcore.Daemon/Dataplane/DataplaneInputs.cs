@@ -49,11 +49,20 @@ internal sealed class DataplaneInputs
     private string? _changer;
     private bool _foreignChanged;
     private bool _everything;
+    private volatile bool _expectsMore;
     private List<TaskCompletionSource<PlanReport>> _planRequests = [];
+
+    /// <summary>True if another program has begun to change one of its devices. The kernel reports each step, so further notifications follow.</summary>
+    public bool ExpectsMore => _expectsMore;
 
     public void Intend(DataplaneIntent intent) => Put(() => _intent = intent);
 
-    public void Notify(long timestamp) => Put(() => _firstNotification ??= timestamp);
+    /// <param name="expectsMore">See <see cref="ExpectsMore"/>.</param>
+    public void Notify(long timestamp, bool expectsMore = false) => Put(() =>
+    {
+        _firstNotification ??= timestamp;
+        _expectsMore |= expectsMore;
+    });
 
     /// <summary>Notes a change that concerns only the device of one NIC.</summary>
     public void NotifyNic(long timestamp, string device, bool isEntry) => Put(() =>
@@ -140,6 +149,7 @@ internal sealed class DataplaneInputs
         {
             InputSnapshot snapshot = new(_intent, _firstNotification, _nics, _entries, _changer, _foreignChanged, _everything, _planRequests);
             (_intent, _firstNotification, _nics, _entries, _changer, _foreignChanged, _everything, _planRequests) = (null, null, [], [], null, false, false, []);
+            _expectsMore = false;
             return snapshot;
         }
     }

@@ -31,8 +31,8 @@ internal sealed partial class DataplaneLoop(
 {
     /// <summary>
     /// How long to collect further notifications before a pass. A deleted bridge raises dozens of them, and so does each repair. The delay applies only if the
-    /// last pass ended less than <see cref="_busy"/> ago. The first change after a pause is handled immediately, because even one missing entry causes frame
-    /// loss.
+    /// last pass ended less than <see cref="_busy"/> ago, or if a device of another program changes. Any other change after a pause is handled
+    /// immediately, because even one missing entry causes frame loss.
     /// </summary>
     private static readonly TimeSpan _coalescing = TimeSpan.FromMilliseconds(5);
 
@@ -134,7 +134,7 @@ internal sealed partial class DataplaneLoop(
         {
             TimeSpan next = new[] { passAt, foreignAt ?? passAt, guestsAt ?? passAt, countAt, _announcements.Next ?? passAt }.Min();
             await _inputs.WaitAsync(next - time.GetElapsedTime(_start), time, stoppingToken);
-            if (time.GetElapsedTime(_start) - passed < _busy)
+            if (time.GetElapsedTime(_start) - passed < _busy || _inputs.ExpectsMore)
             {
                 await Task.Delay(_coalescing, time, stoppingToken);
             }
@@ -293,11 +293,11 @@ internal sealed partial class DataplaneLoop(
             Report(made, drift, notified, inputs.Changer);
             _announcements.Add(Announcements.After(made.Where(m => m.Step.Error is null).Select(m => m.Step.Step), intent), now);
             _fights.Forget(now);
-            bool hasNewPort = result.Filter.Silent.Except(_filter.Silent).Any();
+            int[] newPorts = [.. result.Filter.Silent.Except(_filter.Silent)];
             _filter = result.Filter;
-            if (hasNewPort)
+            if (newPorts.Any(pass.HasReceived))
             {
-                // The first frame may have arrived during this pass, when the filter still ignored it. So look once more.
+                // The first frame has arrived during this pass, when the filter still ignored it.
                 _inputs.Notify(time.GetTimestamp());
             }
 

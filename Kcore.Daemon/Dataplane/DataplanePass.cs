@@ -111,6 +111,9 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         }
     }
 
+    /// <inheritdoc cref="KernelReader.HasReceived"/>
+    public bool HasReceived(int port) => reader.HasReceived(port);
+
     private static bool IsReached(DesiredState nics, ObservedState seen) => Planner.Plan(nics, seen) is { IsEmpty: true, Refusals.IsEmpty: true };
 
     /// <param name="present">The NICs whose neighbour entries exist.</param>

@@ -5,6 +5,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
 using Kcore.Netlink.Monitor;
+using Kcore.Netlink.Route;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane;
@@ -62,7 +63,7 @@ internal sealed partial class KernelListener(
                     }
                     else if (filter().Concerns(change))
                     {
-                        inputs.Notify(time.GetTimestamp());
+                        inputs.Notify(time.GetTimestamp(), expectsMore: change is KernelChange.Link { Info.Group: not KcoreMark.LinkGroup });
                     }
                 }
             }

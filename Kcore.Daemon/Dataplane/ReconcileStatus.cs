@@ -61,7 +61,7 @@ internal sealed record ReconcileStatus(
             networks[network] = networks[network] with { Nics = networks[network].Nics.SetItem(nic.Name, NicHealth.Of(nic, null)) };
         }
 
-        return this with { At = at, Took = took, Networks = networks.ToImmutable() };
+        return this with { At = at, Took = took, Networks = networks.ToImmutable(), GuestPorts = GuestPorts.RemoveAll(p => change.Devices.Contains(p.Device, StringComparer.Ordinal)) };
 
         static (string, LocalNicIntent) NicOf(WantedNetwork part) => (part.Links[0].Origin.Overlay, part.Nic!);
     }

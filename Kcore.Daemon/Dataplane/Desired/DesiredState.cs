@@ -59,8 +59,8 @@ internal sealed record WantedNetwork
     /// <summary>Returns the place of a device in <see cref="Nics"/>, which are in the order of their devices. As for a binary search, a missing one has a negative result.</summary>
     public int PlaceOf(string device) => Nics.AsSpan().BinarySearch(new WithDevice(device));
 
-    /// <summary>Whether this NIC can be compared with the kernel alone. Another program creates an adopted device, so its NIC depends on more than the wanted state.</summary>
-    public bool IsSeparable => Links is [{ Value: not Link.Adopted }, ..];
+    /// <summary>Whether this NIC can be compared with the kernel alone. A refused NIC has no device.</summary>
+    public bool IsSeparable => !Links.IsEmpty;
 
     public ImmutableArray<Wanted<Link>> Links { get; init; } = [];
 

@@ -66,13 +66,9 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         }
 
         Dictionary<string, LinkInfo> byName = links.ToDictionary(l => l.Name, StringComparer.Ordinal);
-        foreach (Link.Adopted wanted in desired.Links.Select(l => l.Value).OfType<Link.Adopted>())
+        foreach (Link.Adopted port in Adopted(desired, byName))
         {
-            if (byName.GetValueOrDefault(wanted.Name) is { Master: { } bridge } info
-                && !owned.ContainsKey(info.Index) && owned.GetValueOrDefault(bridge)?.Name == wanted.Master && GuestPort.IdentityOf(info.Index) == wanted.Identity)
-            {
-                owned[info.Index] = wanted;
-            }
+            owned[byName[port.Name].Index] = port;
         }
 
         UplinkPort[] ports = [.. links.Where(l => !owned.ContainsKey(l.Index) && l.Master is { } m && owned.ContainsKey(m)).Select(l => new UplinkPort(l.Name, owned[l.Master!.Value].Name, l.IsUp))];
@@ -138,7 +134,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         Dictionary<string, LinkInfo> byName = links.ToDictionary(l => l.Name, StringComparer.Ordinal);
         Dictionary<int, LinkInfo> byIndex = links.ToDictionary(l => l.Index);
         LinkInfo[] nics = [.. links.Where(l => names.Contains(l.Name))];
-        Dictionary<string, Link> owned = nics.Select(l => AsOwned(l, byIndex)).OfType<Link>().ToDictionary(l => l.Name, StringComparer.Ordinal);
+        Dictionary<string, Link> owned = nics.Select(l => AsOwned(l, byIndex)).OfType<Link>().Concat(Adopted(desired, byName)).ToDictionary(l => l.Name, StringComparer.Ordinal);
         Dictionary<string, string> values = ReadSettings(desired, byName);
         Dictionary<string, PhysicalAddress> macs = desired.Networks.Select(n => n.Nic!).ExceptBy(listed, n => n.Device, StringComparer.Ordinal).ToDictionary(n => n.Device, n => n.Mac, StringComparer.Ordinal);
         return new ObservedState
@@ -157,6 +153,26 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
             AbsentSysctls = Absent(desired, values),
         };
     }
+
+    /// <summary>Returns whether the bridge has received a frame from a port of another program. True if that is unknown, for example because the port is gone.</summary>
+    public bool HasReceived(int port)
+    {
+        try
+        {
+            return socket.DumpFdb(port).Any(e => !e.State.HasFlag(NeighbourState.Permanent));
+        }
+        catch (NetlinkException)
+        {
+            return true;
+        }
+    }
+
+    /// <summary>Returns the wanted devices of other programs that are still ports of their bridges.</summary>
+    private static IEnumerable<Link.Adopted> Adopted(DesiredState desired, Dictionary<string, LinkInfo> byName) =>
+        from wanted in desired.Links.Select(l => l.Value).OfType<Link.Adopted>()
+        where byName.GetValueOrDefault(wanted.Name) is { Group: not KcoreMark.LinkGroup } port && GuestPort.IdentityOf(port.Index) == wanted.Identity
+            && byName.GetValueOrDefault(wanted.Master!) is { Group: KcoreMark.LinkGroup } bridge && port.Master == bridge.Index
+        select wanted;
 
     private static ImmutableArray<Sysctl> AsSeen(DesiredState desired, Dictionary<string, string> values) =>
     [

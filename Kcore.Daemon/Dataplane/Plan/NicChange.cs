@@ -60,6 +60,12 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
             }
         }
 
+        // The device of another program stays after its NIC, and only a complete read lists it as a port again. A NIC with a new name keeps its device.
+        if (AdoptedOf(removed).Except(AdoptedOf(added)).Any())
+        {
+            return null;
+        }
+
         // The port of a guest with rules must be deleted before its elements, and the first and the last one of them also change chains.
         WantedNetwork[] nics = [.. added, .. removed];
         bool isEmpty = nics.Length == 0 && !members.Both.Any() && !remote.Entries.Any();
@@ -88,6 +94,8 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
     public Difference<(string Set, string Element)> NftElements => Difference.Between<(string, string)>([.. Elements(Removed), .. Members.Gone], [.. Elements(Added), .. Members.New]);
 
     public static IEnumerable<Neighbour> Neighbours(ImmutableArray<WantedNetwork> nics) => nics.SelectMany(n => n.Neighbours).Select(n => n.Value);
+
+    private static IEnumerable<Link.Adopted> AdoptedOf(IEnumerable<WantedNetwork> nics) => nics.SelectMany(n => n.Links).Select(l => l.Value).OfType<Link.Adopted>();
 
     private static IEnumerable<(string, string)> Elements(ImmutableArray<WantedNetwork> nics) => nics.SelectMany(n => n.Nft?.Elements ?? []);
 }

@@ -133,6 +133,58 @@ public sealed class PassTests
     }
 
     [SkippableFact]
+    public async Task A_port_of_another_program_becomes_a_NIC_and_gets_another_name_without_a_complete_pass()
+    {
+        await using KernelLab lab = new();
+        LabNode node = lab.AddNode(1);
+        HomeNamespace home = new(NetworkNamespace.Named(node.Namespace));
+        using RouteSocket socket = home.OpenRoute();
+        SysctlFiles sysctls = new(home, new SysctlJournal(Path.Combine(lab.Folder, "sysctl.json")));
+        UplinkJournal uplinks = new(Path.Combine(lab.Folder, "uplinks.json"));
+        using RulesetReader rulesets = new(home, new NftProcess(home, TimeProvider.System));
+        DataplanePass pass = new(new KernelReader(home, socket, sysctls, uplinks, TimeProvider.System), new StepExecutor(home, socket, sysctls, uplinks, rulesets), rulesets);
+        LocalNicIntent vm = Intents.Tap("vm", 1);
+        DesiredState? last = null;
+        await CompleteAsync(With(vm), _ => { });
+
+        const string AddPort = "link add kv-1 master kbr-prod up type veth peer name kv-2";
+        KernelLab.Ip(node.Namespace, AddPort);
+        int port = socket.FindLink("kv-1")!.Index;
+        Assert.False(pass.HasReceived(port));
+        KernelLab.In(node.Namespace, "bridge fdb add 52:54:00:99:99:99 dev kv-1 master static");
+        Assert.True(pass.HasReceived(port));
+        ReconcileStatus status = (await CompleteAsync(last!, _ => { })).ToStatus(last!.Of!, ReconcileStatus.None, DateTimeOffset.UnixEpoch, TimeSpan.Zero);
+        LocalNicIntent unnamed = Intents.Tap("unnamed", 2) with { Device = "kv-1", Attachment = new NicAttachment.Adopted(Assert.Single(status.GuestPorts).Identity) };
+        foreach (LocalNicIntent nic in (LocalNicIntent[])[unnamed, unnamed with { Name = "web" }])
+        {
+            NicChange change = Assert.IsType<NicChange>(pass.NicsUntil(With(vm, nic)));
+            Assert.NotNull(await pass.ChangeNicsAsync(change, last, _ => { }, _ => { }, () => { }, CancellationToken.None));
+            status = status.With(change, DateTimeOffset.UnixEpoch, TimeSpan.Zero);
+            Assert.Empty(status.GuestPorts);
+            Assert.Equal(["vm", nic.Name], status.Networks["prod"].Nics.Keys.OrderBy(name => name != "vm"));
+            await CompleteAsync(last, s => Assert.Fail($"left to do: {s.Step}"));
+        }
+
+        // The port stays after its NIC, and has to be listed again.
+        DesiredState both = last;
+        Assert.Null(pass.NicsUntil(With(vm)));
+
+        // A port that has left, and a new one with the same name, need a complete pass.
+        Assert.True(pass.HasNics(["kv-1"], []));
+        KernelLab.Ip(node.Namespace, "link set kv-1 nomaster");
+        Assert.False(pass.HasNics(["kv-1"], []));
+        KernelLab.Ip(node.Namespace, "link delete kv-1");
+        KernelLab.Ip(node.Namespace, AddPort);
+        Assert.False(pass.HasNics(["kv-1"], []));
+        Assert.Equal("kv-1", Assert.Single((await CompleteAsync(both, _ => { })).GuestPorts).Device);
+
+        DesiredState With(params LocalNicIntent[] nics) => last = DesiredStateBuilder.From(new DataplaneIntent(node.Self, [LabNode.Overlay(nics)], [Intents.Vtep(2)]), last);
+
+        Task<PassResult> CompleteAsync(DesiredState desired, Action<StepResult> made) =>
+            pass.RunAsync(desired, readNft: true, readForeign: true, _ => TimeSpan.Zero, made, TimeSpan.Zero, CancellationToken.None);
+    }
+
+    [SkippableFact]
     public async Task A_device_that_another_program_makes_at_the_same_moment_stays_as_it_is()
     {
         await using KernelLab lab = new();
