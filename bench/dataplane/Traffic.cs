@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using System.Text.RegularExpressions;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -15,11 +14,7 @@ namespace Kcore.Bench.Dataplane;
 /// </summary>
 internal static partial class Traffic
 {
-    private const int StreamSeconds = 3;
     private const string Subnet = "10.91.0.0/24";
-
-    /// <summary>The port of iperf3.</summary>
-    private const int StreamPort = 5201;
 
     private sealed record Way(string Name, string From, string To, string Target)
     {
@@ -36,7 +31,7 @@ internal static partial class Traffic
         await using NodeLan six = await NodeLan.CreateAsync(2);
         string prefix = $"kbt{Environment.ProcessId:x}";
         string[] made = [.. "abcdefgh".Select(letter => $"{prefix}{letter}")];
-        List<BackgroundProcess> servers = [];
+        using TcpStreams streams = new();
         try
         {
             foreach (string ns in made)
@@ -60,27 +55,24 @@ internal static partial class Traffic
                 await VethAsync(made[4], made[5]),
             ];
             (await filtered.Nodes[0].KctlAsync("create", "group", "clients", "--member", "a")).OrThrow();
-            (await filtered.Nodes[0].KctlAsync("create", "group", "servers", "--member", "b", "--allow", $"clients:{StreamPort}")).OrThrow();
+            (await filtered.Nodes[0].KctlAsync("create", "group", "servers", "--member", "b", "--allow", $"clients:{TcpStreams.Port}")).OrThrow();
             foreach (Way way in ways)
             {
-                servers.Add(BackgroundProcess.Start("ip", ["netns", "exec", way.To, "iperf3", "-s"], Path.Combine(lan.Directory, $"iperf-{servers.Count}.log")));
+                streams.Connect(way.From, way.To, way.Target);
             }
 
-            for (int round = 0; round <= rounds; round++)
+            // The first round does not count, because the kernel adapts the buffers of the connections during it.
+            _ = streams.RunRound();
+            for (int round = 0; round < rounds; round++)
             {
-                foreach (Way way in round % 2 == 0 ? ways : ways.Reverse())
+                foreach ((Way way, double gigabits) in ways.Zip(streams.RunRound()))
                 {
-                    double gigabits = await StreamAsync(way);
-                    double microseconds = await EchoAsync(way);
-                    if (round > 0)
-                    {
-                        way.Gigabits.Add(gigabits);
-                        way.Microseconds.Add(microseconds);
-                    }
+                    way.Gigabits.Add(gigabits);
+                    way.Microseconds.Add(await EchoAsync(way));
                 }
             }
 
-            Console.WriteLine($"One TCP stream of {StreamSeconds} s and 500 echo requests (median of each round), {rounds} rounds in turns; median (least to most)");
+            Console.WriteLine($"{rounds} rounds, each with {TcpStreams.Turns} turns of {TcpStreams.TurnBytes >> 20} MiB for one TCP stream, and the median of 500 echo requests; median (least to most)");
             foreach (Way way in ways)
             {
                 Console.WriteLine($"  {way.Name,-26} {way.Gigabits.Text("0.00")} Gbit/s, {way.Microseconds.Text("0")} us");
@@ -95,11 +87,6 @@ internal static partial class Traffic
         }
         finally
         {
-            foreach (BackgroundProcess server in servers)
-            {
-                await server.DisposeAsync();
-            }
-
             foreach (string ns in made)
             {
                 await Command.RunAsync("ip", ["netns", "del", ns]);
@@ -158,13 +145,6 @@ internal static partial class Traffic
         await IpAsync(left, "addr add 10.92.0.2/24 dev v0");
         await IpAsync(right, "addr add 10.92.0.3/24 dev v0");
         return new Way("bare veth pair", left, right, "10.92.0.3");
-    }
-
-    private static async Task<double> StreamAsync(Way way)
-    {
-        CommandResult result = (await Command.RunAsync("ip", ["netns", "exec", way.From, "iperf3", "-J", "-t", $"{StreamSeconds}", "-O", "1", "-c", way.Target])).OrThrow();
-        using JsonDocument report = JsonDocument.Parse(result.Stdout);
-        return report.RootElement.GetProperty("end").GetProperty("sum_received").GetProperty("bits_per_second").GetDouble() / 1e9;
     }
 
     private static async Task<double> EchoAsync(Way way)
