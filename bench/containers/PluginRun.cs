@@ -41,7 +41,7 @@ internal static class PluginRun
             await running[i].DisposeAsync();
         }
 
-        Console.WriteLine($"{containers} containers on one host of three, milliseconds for each; median, 99th percentile");
+        Console.WriteLine($"{containers} containers on one host of three, milliseconds for each; median, 99th percentile, maximum");
         Show("ADD, Kcore", kcore);
         Show("ADD, bridge", bridge);
         Show("DEL, Kcore", kcoreEnd);
@@ -61,9 +61,9 @@ internal static class PluginRun
         return 0;
     }
 
-    /// <summary>Prints the median and the 99th percentile.</summary>
+    /// <summary>Prints the median, the 99th percentile and the maximum.</summary>
     public static void Show(string what, Samples samples) =>
-        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  {what,-12} {samples.Median,6:0} {samples.At(0.99),6:0}"));
+        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  {what,-12} {samples.Median,6:0} {samples.At(0.99),6:0} {samples.Max,6:0}"));
 
     private static async Task<CniContainer> StartAsync(LanNode node, string name, string configuration, string? plugin, Samples samples)
     {

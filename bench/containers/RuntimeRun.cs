@@ -106,7 +106,7 @@ internal sealed class RuntimeRun(SystemdHost host, string runtime)
         }
 
         string version = (await SaidAsync($"{runtime} --version")).Stdout.Trim();
-        Console.WriteLine($"{containers} containers with {version} on each network, milliseconds for each start; median, 99th percentile");
+        Console.WriteLine($"{containers} containers with {version} on each network, milliseconds for each start; median, 99th percentile, maximum");
         foreach ((string label, string network) in Networks)
         {
             PluginRun.Show(label, samples[network]);

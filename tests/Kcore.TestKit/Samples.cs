@@ -15,11 +15,12 @@ public sealed class Samples
 
     public void Add(double value) => _values.Add(value);
 
+    /// <summary>Returns the least value that this share of all values does not exceed (nearest rank). Of 100 values, the 99th percentile is the second largest.</summary>
     /// <param name="share">0.5 is the median, 0.99 the 99th percentile.</param>
     public double At(double share)
     {
         double[] sorted = [.. _values.Order()];
-        return sorted.Length == 0 ? double.NaN : sorted[Math.Min(sorted.Length - 1, (int)(share * sorted.Length))];
+        return sorted.Length == 0 ? double.NaN : sorted[Math.Max(0, (int)Math.Ceiling(share * sorted.Length) - 1)];
     }
 
     /// <summary>Returns the ratio of each sample to the other's sample of the same round.</summary>
