@@ -69,7 +69,7 @@ internal sealed class ShortLivedRun(SystemdHost host, string runtime, string net
 
         string version = (await SaidAsync($"{runtime} --version")).Stdout.Trim();
         Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture, $"{count} short-lived containers with {version} in {took.TotalSeconds:0} s, milliseconds from start to end; median, 99th percentile"));
+            CultureInfo.InvariantCulture, $"{count} short-lived containers with {version} in {took.TotalSeconds:0} s, milliseconds from start to end; median, 99th percentile, maximum"));
         PluginRun.Show("Kcore", times);
         Console.WriteLine($"  failed: {count - times.Count}");
         foreach (IGrouping<string, string> same in failures.GroupBy(f => f, StringComparer.Ordinal).OrderByDescending(g => g.Count()).Take(ReasonsMax))

@@ -11,7 +11,7 @@ public sealed class Samples
 
     public double Median => At(0.5);
 
-    public double Max => _values.Max();
+    public double Max => At(1);
 
     public void Add(double value) => _values.Add(value);
 
