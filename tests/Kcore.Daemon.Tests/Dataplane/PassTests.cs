@@ -24,10 +24,8 @@ public sealed class PassTests
         LabNode node = lab.AddNode(1);
         HomeNamespace home = new(NetworkNamespace.Named(node.Namespace));
         using RouteSocket socket = home.OpenRoute();
-        SysctlFiles sysctls = new(home, new SysctlJournal(Path.Combine(lab.Folder, "sysctl.json")));
-        UplinkJournal uplinks = new UplinkJournal(Path.Combine(lab.Folder, "uplinks.json"));
         using RulesetReader rulesets = new(home, new NftProcess(home, TimeProvider.System));
-        DataplanePass pass = new(new KernelReader(home, socket, sysctls, uplinks, TimeProvider.System), new StepExecutor(home, socket, sysctls, uplinks, rulesets), rulesets);
+        DataplanePass pass = NewPass(lab, home, socket, rulesets);
         DesiredState desired = DesiredStateBuilder.From(
             new DataplaneIntent(node.Self, [LabNode.Overlay() with { Peers = [LabNode.Peer(2)] }], [Intents.Vtep(2)]));
         await pass.RunAsync(desired, readNft: true, readForeign: true, _ => TimeSpan.Zero, _ => { }, TimeSpan.Zero, CancellationToken.None);
@@ -59,10 +57,8 @@ public sealed class PassTests
         LabNode node = lab.AddNode(1);
         HomeNamespace home = new(NetworkNamespace.Named(node.Namespace));
         using RouteSocket socket = home.OpenRoute();
-        SysctlFiles sysctls = new(home, new SysctlJournal(Path.Combine(lab.Folder, "sysctl.json")));
-        UplinkJournal uplinks = new UplinkJournal(Path.Combine(lab.Folder, "uplinks.json"));
         using RulesetReader rulesets = new(home, new NftProcess(home, TimeProvider.System));
-        DataplanePass pass = new(new KernelReader(home, socket, sysctls, uplinks, TimeProvider.System), new StepExecutor(home, socket, sysctls, uplinks, rulesets), rulesets);
+        DataplanePass pass = NewPass(lab, home, socket, rulesets);
         DesiredState? last = null;
         Dictionary<int, string> containers = new[] { 3, 5 }.ToDictionary(h => h, h => $"/run/netns/{lab.AddNamespace($"c{h}")}");
         List<DataplaneStep> made = [];
@@ -139,10 +135,8 @@ public sealed class PassTests
         LabNode node = lab.AddNode(1);
         HomeNamespace home = new(NetworkNamespace.Named(node.Namespace));
         using RouteSocket socket = home.OpenRoute();
-        SysctlFiles sysctls = new(home, new SysctlJournal(Path.Combine(lab.Folder, "sysctl.json")));
-        UplinkJournal uplinks = new(Path.Combine(lab.Folder, "uplinks.json"));
         using RulesetReader rulesets = new(home, new NftProcess(home, TimeProvider.System));
-        DataplanePass pass = new(new KernelReader(home, socket, sysctls, uplinks, TimeProvider.System), new StepExecutor(home, socket, sysctls, uplinks, rulesets), rulesets);
+        DataplanePass pass = NewPass(lab, home, socket, rulesets);
         LocalNicIntent vm = Intents.Tap("vm", 1);
         DesiredState? last = null;
         await CompleteAsync(With(vm), _ => { });
@@ -168,6 +162,15 @@ public sealed class PassTests
         // The port stays after its NIC, and has to be listed again.
         DesiredState both = last;
         Assert.Null(pass.NicsUntil(With(vm)));
+
+        // Changes by hand are found, and the complete pass repairs them.
+        foreach (string blow in (string[])["ip link set kv-1 type bridge_slave locked off", $"bridge fdb del {DerivedNames.MacText(unnamed.Mac)} dev kv-1 master"])
+        {
+            Assert.True(pass.HasNics(["kv-1"], []), blow);
+            KernelLab.In(node.Namespace, blow);
+            Assert.False(pass.HasNics(["kv-1"], []), blow);
+            await CompleteAsync(both, _ => { });
+        }
 
         // A port that has left, and a new one with the same name, need a complete pass.
         Assert.True(pass.HasNics(["kv-1"], []));
@@ -215,11 +218,9 @@ public sealed class PassTests
         string web = lab.AddNamespace("web");
         HomeNamespace home = new(NetworkNamespace.Named(node.Namespace));
         using RouteSocket socket = home.OpenRoute();
-        SysctlFiles sysctls = new(home, new SysctlJournal(Path.Combine(lab.Folder, "sysctl.json")));
-        UplinkJournal uplinks = new UplinkJournal(Path.Combine(lab.Folder, "uplinks.json"));
         CountedNftables nft = new(new NftProcess(home, TimeProvider.System));
         using RulesetReader rulesets = new(home, nft);
-        DataplanePass pass = new(new KernelReader(home, socket, sysctls, uplinks, TimeProvider.System), new StepExecutor(home, socket, sysctls, uplinks, rulesets), rulesets);
+        DataplanePass pass = NewPass(lab, home, socket, rulesets);
         OverlayIntent overlay = LabNode.Overlay(Intents.Netns("web", 1, $"/run/netns/{web}"));
         await FullAsync(overlay);
         nft.Forget();
@@ -341,6 +342,13 @@ public sealed class PassTests
         await KernelLab.UntilAsync(() => KernelLab.In(node.Namespace, "nft list chain bridge kcore leave").Contains("gateways4", StringComparison.Ordinal), "the rules");
 
         Assert.Matches("\"tap-00000001\" counter packets [1-9]", KernelLab.In(node.Namespace, "nft list table bridge kcore"));
+    }
+
+    private static DataplanePass NewPass(KernelLab lab, HomeNamespace home, RouteSocket socket, RulesetReader rulesets)
+    {
+        SysctlFiles sysctls = new(home, new SysctlJournal(Path.Combine(lab.Folder, "sysctl.json")));
+        UplinkJournal uplinks = new(Path.Combine(lab.Folder, "uplinks.json"));
+        return new(new KernelReader(home, socket, sysctls, uplinks, TimeProvider.System), new StepExecutor(home, socket, sysctls, uplinks, rulesets), rulesets);
     }
 
     /// <summary>Returns the changes that the kernel reports within 50 ms.</summary>
