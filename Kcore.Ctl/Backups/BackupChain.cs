@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Ctl.Commands;
 using Kcore.Ctl.Output;
 
@@ -64,7 +65,7 @@ internal sealed class BackupChain : IDisposable
         {
             // The disk is about to change, so it must not count as a backup again after a power failure.
             using FileStream manifest = File.Create(BackupFolder.ManifestOf(disk));
-            manifest.Flush(flushToDisk: true);
+            FileSync.Flush(manifest);
         }
 
         Array.ForEach(Folders, Merge);

@@ -1,3 +1,5 @@
+using Kcore.Contracts;
+
 namespace Kcore.Daemon.Storage;
 
 /// <summary>Replaces small files atomically: after a power cut, the file has either the old or the new content.</summary>
@@ -17,7 +19,7 @@ internal static class DurableFile
             // The umask of the process may have removed permissions.
             File.SetUnixFileMode(file.SafeFileHandle, mode);
             file.Write(content);
-            file.Flush(flushToDisk: true);
+            FileSync.Flush(file);
         }
 
         File.Move(unfinished, path, overwrite: true);

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Storage;
 using Kcore.Gossip.Wire.Sealing;
 
@@ -263,7 +264,7 @@ internal static class ClusterKeyFile
             }))
             {
                 stream.Write(content);
-                stream.Flush(flushToDisk: true);
+                FileSync.Flush(stream);
             }
 
             File.Move(temporary, full, overwrite);

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Dataplane.Apply;
 
@@ -37,7 +38,7 @@ internal sealed class JsonRecordFile<T>(string path, JsonTypeInfo<T> type)
         using (FileStream stream = new(unfinished, FileMode.Create, FileAccess.Write))
         {
             JsonSerializer.Serialize(stream, record, type);
-            stream.Flush(flushToDisk: true);
+            FileSync.Flush(stream);
         }
 
         // The directory is not flushed. A power failure that loses the rename also resets the host.

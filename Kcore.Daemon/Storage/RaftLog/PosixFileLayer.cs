@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Storage.RaftLog;
@@ -122,7 +123,7 @@ public sealed class PosixFileLayer : IFileLayer
 
         public void Sync() => Refusable(() =>
         {
-            RandomAccess.FlushToDisk(_handle);
+            FileSync.Flush(_handle);
             return true;
         });
 

@@ -226,7 +226,7 @@ internal sealed partial class DiskFiles(VmDirectories directories)
     {
         using FileStream file = HypervisorFile.OpenWrite(path);
         SparseFile.SetLength(file.SafeFileHandle, bytes);
-        RandomAccess.FlushToDisk(file.SafeFileHandle);
+        FileSync.Flush(file.SafeFileHandle);
     }
 
     /// <summary>Makes a disk of a VM a kept one.</summary>

@@ -236,7 +236,7 @@ internal sealed class ImagePull(
 
         await qemuImg.ConvertAsync(file, format, converted, source.Name, done => Report(progress, "converting " + Title, (long)(done * size), size), token);
         using SafeFileHandle written = File.OpenHandle(converted, FileMode.Open, FileAccess.ReadWrite);
-        RandomAccess.FlushToDisk(written);
+        FileSync.Flush(written);
         DeleteRead(file);
         return converted;
     }

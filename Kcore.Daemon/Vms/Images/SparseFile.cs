@@ -121,7 +121,7 @@ internal sealed class SparseFile : IDisposable
     public void Flush()
     {
         SetLength(_file, Length);
-        RandomAccess.FlushToDisk(_file);
+        FileSync.Flush(_file);
     }
 
     /// <summary>Sets the length, so that a hole at the end is kept and a download can continue there.</summary>

@@ -86,7 +86,7 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
             foreach (string path in vm.Disks.Select(d => _further.PathOf(vm.Name, d)).Append(files.Disk))
             {
                 using SafeFileHandle disk = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-                RandomAccess.FlushToDisk(disk);
+                FileSync.Flush(disk);
             }
 
             new ConsoleLog(files.ConsoleLog).Write(log);

@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
+using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Images;
 using Microsoft.Win32.SafeHandles;
 

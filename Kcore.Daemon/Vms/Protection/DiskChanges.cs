@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Globalization;
 using System.Net.Sockets;
 using Kcore.Contracts;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Monitors;
 using Microsoft.Win32.SafeHandles;

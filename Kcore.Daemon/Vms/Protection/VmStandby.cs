@@ -269,7 +269,7 @@ internal sealed class VmStandby(
         {
             using (SafeFileHandle disk = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite))
             {
-                RandomAccess.FlushToDisk(disk);
+                FileSync.Flush(disk);
             }
 
             DirectorySync.Flush(Path.GetDirectoryName(path)!);

@@ -58,7 +58,7 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
     {
         using FileStream disk = HypervisorFile.OpenWrite(path);
         File.SetLastWriteTimeUtc(disk.SafeFileHandle, time.UtcDateTime);
-        disk.Flush(flushToDisk: true);
+        FileSync.Flush(disk);
     }
 
     /// <summary>Describes the snapshot without its further disks.</summary>

@@ -72,7 +72,7 @@ public sealed class SmallDisk : IAsyncDisposable
             }
 
             // Without a flush, the file system may not have allocated all the space yet.
-            file.Flush(flushToDisk: true);
+            Contracts.FileSync.Flush(file);
         }
         catch (IOException)
         {
