@@ -13,12 +13,14 @@ internal static class BackupManifest
             To = spec.Text("to"),
             At = spec.Text("at"),
             Nodes = spec.Texts("nodes"),
-            Vms = spec.Texts("vms"),
+            Vms = spec.Restriction("vms"),
             KeepDaily = spec.Number("keepDaily"),
             KeepWeekly = spec.Number("keepWeekly"),
             KeepMonthly = spec.Number("keepMonthly"),
         };
         spec.End();
-        return request;
+        return request.Vms is []
+            ? throw spec.WrongAt("vms", "has no entries", null, "name a VM, or remove the field to back up all VMs")
+            : request;
     }
 }

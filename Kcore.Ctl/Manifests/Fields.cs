@@ -73,6 +73,11 @@ internal sealed class Fields
     public ImmutableArray<string>? Texts(string name) => List(name, ListOfWords, node =>
         node is YamlScalarNode { Value: { Length: > 0 } text } ? text : throw Failure(node, $"{At(name)} must be a list of values"));
 
+    /// <summary>
+    /// Reads a list that restricts something. A field without a value is an empty list here. Otherwise removing the last entry would lift the restriction.
+    /// </summary>
+    public ImmutableArray<string>? Restriction(string name) => Texts(name) ?? (_given.ContainsKey(name) ? [] : null);
+
     public ImmutableArray<int>? Numbers(string name) => List(name, ListOfWords, node => NumberOf(name, node));
 
     /// <summary>Reads a list of mappings. Rejects fields that <paramref name="read"/> does not read.</summary>

@@ -7,7 +7,13 @@ internal static class GroupManifest
 {
     public static CreateGroupRequest Read(string name, Fields spec)
     {
-        var request = new CreateGroupRequest { Name = name, Members = spec.Texts("members"), Allow = spec.Texts("allow"), Outgoing = spec.Texts("outgoing") };
+        var request = new CreateGroupRequest
+        {
+            Name = name,
+            Members = spec.Texts("members"),
+            Allow = spec.Restriction("allow"),
+            Outgoing = spec.Restriction("outgoing"),
+        };
         spec.End();
         return request;
     }

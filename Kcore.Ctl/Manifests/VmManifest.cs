@@ -38,7 +38,11 @@ internal static class VmManifest
         spec.Instead("iso", "isos", iso => $"[{{image: {iso}}}]");
         spec.Instead("network", "nics", network => $"[{{network: {network}}}]");
         spec.End();
-        return request;
+
+        // The daemon treats an empty list as a missing one.
+        return request is { SshKeys: [], UserData: null }
+            ? throw spec.WrongAt("sshKeys", "has no entries", null, "add a key, or remove the field to admit the keys of the node")
+            : request;
     }
 
     /// <summary>A number without a unit means bytes in a manifest. People who write it for another field mean the unit of the flag.</summary>
@@ -100,7 +104,7 @@ internal static class VmManifest
     private static bool IsPlaceholder(string text) => !text.StartsWith('/')
         && (text.Contains("...", StringComparison.Ordinal) || text.Contains('…', StringComparison.Ordinal) || (text.StartsWith('<') && text.EndsWith('>')));
 
-    private static ImmutableArray<string>? Keys(Fields spec) => spec.Texts("sshKeys") is { } keys
+    private static ImmutableArray<string>? Keys(Fields spec) => spec.Restriction("sshKeys") is { } keys
         ? [.. keys.SelectMany(key => SshPublicKey.ReadAll(spec.Place("sshKeys"), key))]
         : null;
 }

@@ -52,6 +52,20 @@ public sealed class GroupCommandTests
         Assert.Contains("Counts are missing: node node-c is dead\n", text, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("allow:\n    # - web:5432", """{"name":"db","allow":[]}""")]
+    [InlineData("allow: null", """{"name":"db","allow":[]}""")]
+    [InlineData("outgoing:\n    # - any:443", """{"name":"db","outgoing":[]}""")]
+    [InlineData("members: [db-*]", """{"name":"db","members":["db-*"]}""")]
+    public void A_list_of_rules_without_entries_allows_nothing(string field, string body)
+    {
+        using var daemon = new FakeDaemon(_ => Reply(Samples.Receipt));
+        using var kctl = new Kctl { Input = $"kind: Group\nmetadata:\n  name: db\nspec:\n  {field}\n" };
+
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "apply", "-f", "-"));
+        Assert.Equal(body, daemon.LastBody);
+    }
+
     [Fact]
     public void The_YAML_of_a_group_is_a_manifest()
     {

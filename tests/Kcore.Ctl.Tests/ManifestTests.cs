@@ -27,6 +27,19 @@ public sealed class ManifestTests : IDisposable
 
     public void Dispose() => File.Delete(_file);
 
+    /// <summary>Without these fields, all VMs are backed up, and the keys of the node may log in.</summary>
+    [Theory]
+    [InlineData("Backup", "vms", "")]
+    [InlineData("Backup", "vms", "[]")]
+    [InlineData("VM", "sshKeys", "")]
+    [InlineData("VM", "sshKeys", "[]")]
+    public void An_empty_list_is_refused_where_a_missing_one_means_more(string kind, string field, string value)
+    {
+        string text = $"kind: {kind}\nmetadata:\n  name: a\nspec:\n  {field}: {value}\n";
+
+        Assert.Contains($"spec.{field} has no entries", Assert.Throws<CommandFailure>(() => ManifestFile.Parse("f", text)).Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Every_field_is_read_under_each_of_its_names_056_057()
     {
