@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Trust;
@@ -14,12 +15,16 @@ using Kcore.Daemon.Tests.Architecture;
 using Kcore.Daemon.Tests.Ledger.State;
 using Kcore.Daemon.Tests.Vms.Seed;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Schedules;
+using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Daemon.Vms.Starting;
 using Kcore.Gossip;
 using Kcore.Raft;
 using Kcore.TestKit.Processes;
 using Microsoft.Extensions.Logging.Abstractions;
+using SnapshotFiles = Kcore.Daemon.Vms.Snapshots.SnapshotFiles;
 
 namespace Kcore.Daemon.Tests.Storage.Released;
 
@@ -27,6 +32,14 @@ namespace Kcore.Daemon.Tests.Storage.Released;
 public sealed class ReleasedStateTests : IDisposable
 {
     private const string Folder = "tests/Kcore.Daemon.Tests/Storage/Released";
+
+    /// <summary>The feature level of the nodes of each archive, and the level that its log requires.</summary>
+    private static readonly Dictionary<string, (int Nodes, int Log)> _levels = new(StringComparer.Ordinal)
+    {
+        ["6859027.tar.xz"] = (0, 0),
+        ["ad5b5cc.tar.xz"] = (NodeSubnets.Level, NodeSubnets.Level),
+        ["d4ee113.tar.xz"] = (9, 3),
+    };
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-released-");
 
@@ -69,7 +82,7 @@ public sealed class ReleasedStateTests : IDisposable
         CatalogView view = CatalogViewBuilder.Build(entries);
         Assert.Equal(networks, view.AllNetworks.Where(n => n.Name != "default").Select(n => $"{n.Name} {n.Spec.TypeName} {n.Spec.Gateway} {n.Spec.Netmask}").Order(StringComparer.Ordinal));
         Assert.Equal(nics, view.Nics.Select(n => Row(view, n.Fact.Network.Value, n.Fact.Name, view.Nodes[n.Node].Name, n.Fact.Address, n.Fact.Mac)).Order(StringComparer.Ordinal));
-        int level = expected["subnets"] is null ? 0 : NodeSubnets.Level;
+        (int level, int logLevel) = _levels[archive];
         Assert.All(view.Nodes.Values, n => Assert.Equal(level, n.Level));
 
         // The NICs of this node have all data that is needed to restore them without a peer.
@@ -82,7 +95,7 @@ public sealed class ReleasedStateTests : IDisposable
         LedgerState state = Replay(store.InitialState);
         Assert.Equal(identity.Cluster.Value.Id, state.ClusterId);
         Assert.Equal(3, state.Nodes.Length);
-        Assert.Equal(level, state.RequiredLevel);
+        Assert.Equal(logLevel, state.RequiredLevel);
         LeaseFact[] held = [.. state.EnumerateAll().Facts<LeaseFact>()];
         Assert.Equal(level == 0 ? [] : ["db-01 10.250.0.50"], held.Where(l => l.IsReserved).Select(l => $"{l.NicName} {l.Address}"));
         ILookup<bool, LeaseFact> leases = held.Where(l => !l.IsReserved).ToLookup(l => view.NetworksByUid[l.Network].Spec.IsRouted);
@@ -96,6 +109,12 @@ public sealed class ReleasedStateTests : IDisposable
         Assert.NotNull(new MeshKeyFile(Path.Combine(data, "wireguard.key"), identity.Id).Read());
         Assert.Equal(2, ClusterKeyFile.Read(Path.Combine(Root, "cluster.key"))!.Keys.Length);
         CheckVms([.. Rows(expected["vms"] ?? new JsonArray()).Where(v => v.Split(' ')[1] == $"n{number}")], $"n{number}", database);
+        if (File.Exists(Path.Combine(Root, "more.json")))
+        {
+            JsonNode more = JsonNode.Parse(File.ReadAllText(Path.Combine(Root, "more.json")))!;
+            CheckSettings(more, view);
+            CheckDisks(more, $"n{number}", database);
+        }
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
@@ -118,6 +137,42 @@ public sealed class ReleasedStateTests : IDisposable
             Assert.Equal(vm.Image.Sha256, Assert.Single(images.Images).Sha256);
         }
     }
+
+    private static void CheckSettings(JsonNode more, CatalogView view)
+    {
+        Assert.Equal(Words(more["groups"]!), view.Groups.Select(g => g.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(["web:5432"], view.FindGroup("db").Spec.Allow!.Value.AsEnumerable());
+        Assert.False(view.FindGroup("web").IsFiltered);
+        Assert.Equal(Words(more["prefix"]!).Single(), $"{view.Networks["six"].Prefix6}");
+        Assert.Equal(["8443:off-1:443/tcp"], NetworkRequest.Of("private", view.Networks["private"].Spec, null).Publish!.Value.AsEnumerable());
+
+        CreateBackupRequest nightly = Assert.Single(BackupSchedule.All(view)).Spec;
+        Assert.Equal(("nightly", "01:00", 7, "off-1"), (nightly.Name, nightly.At, nightly.KeepDaily, Assert.Single(nightly.Vms!.Value)));
+    }
+
+    /// <summary>n1 has a VM with a further disk and snapshots. n2 has a protected VM and a kept disk.</summary>
+    private void CheckDisks(JsonNode more, string node, StateDatabase database)
+    {
+        VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values];
+        var directories = new VmDirectories(Path.Combine(Root, node, "state-vm"), Root);
+        var disks = new DiskFiles(directories);
+        Assert.Equal(node == "n2" ? ["off-2"] : [], vms.Where(v => v.Protection is not null).Select(v => v.Name));
+        Assert.Equal(node == "n2" ? ["off-2-old"] : [], disks.Kept().Select(k => k.Name));
+        Assert.Equal(
+            node == "n1" ? ["data 4194304"] : [],
+            vms.SelectMany(v => v.Disks.Select(d => $"{d.Name} {new FileInfo(disks.PathOf(v.Name, d)).Length}")));
+
+        SnapshotFiles[] snapshots = [.. vms.SelectMany(v => SnapshotFiles.Of(directories.Of(v.Name))).OrderBy(s => s.Name, StringComparer.Ordinal)];
+        Assert.Equal(node == "n1" ? Words(more["snapshots"]!) : [], snapshots.Select(s => $"{s.Vm.Name}/{s.Name}"));
+        foreach (SnapshotFiles snapshot in snapshots)
+        {
+            Assert.Equal("data", Assert.Single(SnapshotDisks.Of(snapshot)).Name);
+            string written = Encoding.ASCII.GetString([.. File.ReadAllBytes(snapshot.Disk).Where(b => b != 0)]);
+            Assert.Equal(snapshot.Name == "first" ? "FIRST" : "FIRSTSECOND", written);
+        }
+    }
+
+    private static string[] Words(JsonNode list) => [.. list.AsArray().Select(word => (string)word!)];
 
     private static string[] Rows(JsonNode list) => [.. list.AsArray().Select(row => string.Join(' ', row!.AsArray().Select(cell => (string)cell!))).Order(StringComparer.Ordinal)];
 
