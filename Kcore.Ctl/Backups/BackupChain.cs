@@ -27,7 +27,14 @@ internal sealed class BackupChain : IDisposable
     public BackupChain(Session session, string directory, string vm)
     {
         (_session, _directory, _vm) = (session, directory, vm);
-        _own = Directory.CreateDirectory(Path.Combine(directory, vm)).FullName;
+        _own = PrivateFiles.CreateDirectory(Path.Combine(directory, vm));
+
+        // Older versions created the directory and its files for all users.
+        if (!PrivateFiles.Restrict(_own))
+        {
+            session.Surroundings.Error.WriteLine(Printable.Of($"Warning: other users may be able to read {_own}, because its mode cannot be changed"));
+        }
+
         _lock = Lock(Path.Combine(_own, "lock"));
         foreach (string left in Folders.SelectMany(f => Directory.GetFiles(f, "*" + BackupFolder.Unfinished)).Where(f => BackupFolder.TimeOf(f) is not null))
         {
@@ -37,31 +44,31 @@ internal sealed class BackupChain : IDisposable
 
     public ImmutableSortedDictionary<DateTimeOffset, string> All => BackupFolder.All(_directory, _vm);
 
+    public BackupDamage Damage { get; } = new();
+
     /// <summary>The size of all disks together.</summary>
     public long Bytes => Folders.SelectMany(Disks).Sum(d => new FileInfo(d).Length);
 
     /// <summary>The directory of the VM, and those of its further disks.</summary>
     private string[] Folders => [_own, .. BackupFolder.FurtherIn(_own)];
 
-    /// <summary>Returns the path of a new backup without its ending.</summary>
-    public string New() => BackupFolder.New(_directory, _vm, _session.Surroundings.Time.GetUtcNow());
-
     /// <summary>Creates the directory of a further disk.</summary>
     /// <param name="path">The file of the disk in a new backup.</param>
     /// <returns>Its file in the latest backup that has a disk of this name. Null if there is none.</returns>
     public static string? Begin(string path) =>
-        Disks(Directory.CreateDirectory(Path.GetDirectoryName(path)!).FullName).Where(d => BackupFolder.TimeOf(d) is not null).Max(StringComparer.Ordinal);
+        Disks(PrivateFiles.CreateDirectory(Path.GetDirectoryName(path)!)).Where(d => BackupFolder.TimeOf(d) is not null).Max(StringComparer.Ordinal);
 
     /// <summary>
-    /// Merges the backups that are not kept into their successors. If it is killed at any point, all remaining backups have the same content, and the next call
-    /// continues.
+    /// Merges the backups of a series that are not kept into their successors. Damaged backups stay, and take the place of no other one. If this method is
+    /// killed at any point, all remaining backups have the same content, and the next call continues.
     /// </summary>
     /// <exception cref="IOException">A program has failed, for example because the disk is full.</exception>
     /// <exception cref="InvalidDataException">A file is damaged.</exception>
-    public void Merge(Retention keep)
+    public void Merge(BackupSeries series, Retention keep)
     {
-        ImmutableSortedDictionary<DateTimeOffset, string> all = All;
-        foreach (string disk in all.RemoveRange(keep.Kept(all.Keys, _session.Surroundings.Time.LocalTimeZone)).Values)
+        string[] own = [.. All.Values.Where(backup => BackupSeries.Of(backup) == series && Damage.OfBackup(backup) is null)];
+        ImmutableHashSet<int> kept = keep.Kept([.. own.Select(BackupFolder.MadeAt)], _session.Surroundings.Time.LocalTimeZone);
+        foreach (string disk in own.Where((_, i) => !kept.Contains(i)))
         {
             // The disk is about to change, so it must not count as a backup again after a power failure.
             using FileStream manifest = File.Create(BackupFolder.ManifestOf(disk));
@@ -84,6 +91,8 @@ internal sealed class BackupChain : IDisposable
                 continue;
             }
 
+            // The file gets the data of its successor, and an older version may have created it for all users.
+            _ = PrivateFiles.Restrict(layer.Path);
             if (layer.Bytes != successor.Bytes)
             {
                 LocalDisk.Run(_session, "qemu-img", ["resize", "-q", "-f", "qcow2", "--shrink", layer.Path, successor.Bytes.ToString(CultureInfo.InvariantCulture)]);
@@ -91,6 +100,9 @@ internal sealed class BackupChain : IDisposable
 
             // The successor reads the same all the time, because it still has everything that is written to its base.
             LocalDisk.Run(_session, "qemu-img", ["commit", "-q", "-d", "-f", "qcow2", successor.Path]);
+
+            // The successor is the only other place of this data, and the rename deletes it.
+            LocalDisk.Flush(layer.Path);
             File.Delete(BackupFolder.ManifestOf(layer.Path));
             File.Move(layer.Path, successor.Path, overwrite: true);
         }
@@ -101,12 +113,13 @@ internal sealed class BackupChain : IDisposable
     /// </summary>
     private (DiskLayer Layer, DiskLayer? Successor)? Mergeable(string folder)
     {
-        DiskLayer[] disks = [.. Disks(folder).Order(StringComparer.Ordinal).Select(DiskLayer.Read)];
+        DiskLayer[] disks = [.. Disks(folder).Order(StringComparer.Ordinal).Select(LayerOf)];
         foreach (DiskLayer layer in disks.Where(d => BackupFolder.TimeOf(d.Path) is not null && !BackupFolder.IsBackup(Path.Combine(_own, Path.GetFileName(d.Path)))))
         {
             switch (disks.Where(d => d.Base is { } name && Path.GetFileName(name) == Path.GetFileName(layer.Path)).ToArray())
             {
-                case [var only] when BackupFolder.TimeOf(only.Path) is not null:
+                // A write to a truncated file would extend it with zeros, and hide the damage.
+                case [var only] when BackupFolder.TimeOf(only.Path) is not null && Damage.OfDisks([only.Path]) is null:
                     return (layer, only);
                 case [] when folder != _own:
                     return (layer, null);
@@ -114,6 +127,19 @@ internal sealed class BackupChain : IDisposable
         }
 
         return null;
+    }
+
+    /// <summary>Reads the header of a disk. If a backup has lost its header, assumes the usual base, so that this base stays as it is.</summary>
+    private static DiskLayer LayerOf(string disk)
+    {
+        try
+        {
+            return DiskLayer.Read(disk);
+        }
+        catch (InvalidDataException) when (BackupFolder.TimeOf(disk) is { } time)
+        {
+            return new DiskLayer(disk, Disks(Path.GetDirectoryName(disk)!).Where(d => BackupFolder.TimeOf(d) < time).Max(StringComparer.Ordinal), 0);
+        }
     }
 
     private static string[] Disks(string folder) => Directory.GetFiles(folder, "*.qcow2");

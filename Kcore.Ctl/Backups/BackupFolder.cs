@@ -17,8 +17,17 @@ internal static class BackupFolder
     /// <summary>A member of the manifest: the moment of the backup, of which the node of the VM remembers what has changed since then.</summary>
     public const string Point = "point";
 
-    /// <summary>A member of the manifest (<see cref="DiskConsistency"/>).</summary>
+    /// <summary>A member of the manifest (<see cref="DiskConsistency"/>). It is the last one, so a truncated manifest lacks it.</summary>
     public const string Consistency = "consistency";
+
+    /// <summary>A member of the manifest (<see cref="BackupSeries.Cluster"/>).</summary>
+    public const string Cluster = "clusterId";
+
+    /// <summary>A member of the manifest (<see cref="BackupSeries.Name"/>).</summary>
+    public const string Series = "series";
+
+    /// <summary>A member of the manifest: the time of the backup, if its name had to be a later one (<see cref="New"/>).</summary>
+    public const string Clock = "clock";
 
     /// <summary>A member of the manifest: the content of <see cref="Routes.UefiVariables"/> in Base64.</summary>
     public const string UefiVariables = "uefiVariables";
@@ -64,10 +73,19 @@ internal static class BackupFolder
     /// <summary>Returns the path of a new backup without its ending. Its time is always later than that of the others, also if the clock was set back.</summary>
     public static string New(string directory, string vm, DateTimeOffset now)
     {
-        string own = Directory.CreateDirectory(Path.Combine(directory, vm)).FullName;
-        DateTimeOffset earliest = Directory.GetFiles(own, "*.qcow2").Select(disk => TimeOf(disk) + TimeSpan.FromSeconds(1)).Max() ?? now;
-        return Path.Combine(own, (now > earliest ? now : earliest).UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture));
+        string own = PrivateFiles.CreateDirectory(Path.Combine(directory, vm));
+
+        // A command that was killed may have left only the files of further disks.
+        IEnumerable<string> disks = FurtherIn(own).Append(own).SelectMany(folder => Directory.GetFiles(folder, "*.qcow2"));
+        DateTimeOffset earliest = disks.Select(disk => TimeOf(disk) + TimeSpan.FromSeconds(1)).Max() ?? now;
+        return Path.Combine(own, NameOf(now > earliest ? now : earliest));
     }
+
+    /// <summary>Returns a time as it is written in the names of files.</summary>
+    public static string NameOf(DateTimeOffset time) => time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture);
+
+    /// <summary>Returns when a backup was made, by the clock of that time.</summary>
+    public static DateTimeOffset MadeAt(string backup) => TimeOf(Member(backup, Clock) ?? "") ?? TimeOf(backup)!.Value;
 
     /// <summary>Returns the disks of the complete backups of a VM by their time, the last one at the end.</summary>
     public static ImmutableSortedDictionary<DateTimeOffset, string> All(string directory, string vm) =>
@@ -101,7 +119,9 @@ internal static class BackupFolder
 
     /// <summary>Returns a member of the manifest of a backup, such as <see cref="Instance"/>. Null if it has none.</summary>
     public static string? Member(string disk, string name) =>
-        File.ReadLines(ManifestOf(disk)).Select(l => l.Split(':')).FirstOrDefault(l => l[0].Trim() == name)?[^1].Trim().Trim('"');
+        File.ReadLines(ManifestOf(disk)).Select(l => l.Split(':')).FirstOrDefault(l => l[0].Trim() == name)?[^1].Trim() is { } value and not "null"
+            ? value.Trim('"')
+            : null;
 
     /// <param name="mounts">The lines of mountinfo (proc(5)). The fifth field is the mount point, in which a space is <c>\040</c>.</param>
     internal static string MountPoint(string path, IEnumerable<string> mounts) => mounts

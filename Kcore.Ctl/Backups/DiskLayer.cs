@@ -9,25 +9,104 @@ namespace Kcore.Ctl.Backups;
 internal sealed record DiskLayer(string Path, string? Base, long Bytes)
 {
     private const uint Magic = 0x514649fb; // QFI, 0xfb
-    private const int HeaderBytes = 32;
+    private const int HeaderBytes = 80;
     private const uint NameMax = 1023;
+
+    /// <summary>The bits of an entry of the L1 or L2 table that are a position in the file.</summary>
+    private const long Position = 0x00ff_ffff_ffff_fe00;
+    private const long Compressed = 1L << 62;
+    private const long ReadsAsZeros = 1;
+
+    /// <summary>QEMU opens no file with a larger table.</summary>
+    private const long TableBytesMax = 32 << 20;
 
     /// <exception cref="InvalidDataException">The file is not a qcow2 disk.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static DiskLayer Read(string path)
     {
         using FileStream file = File.OpenRead(path);
-        byte[] header = new byte[HeaderBytes];
-        int length = file.ReadAtLeast(header, HeaderBytes, throwOnEndOfStream: false);
-        uint nameBytes = BinaryPrimitives.ReadUInt32BigEndian(header.AsSpan(16));
-        if (length < HeaderBytes || BinaryPrimitives.ReadUInt32BigEndian(header) != Magic || nameBytes > NameMax)
+        return Read(path, file, Take(path, file, 0, HeaderBytes));
+    }
+
+    /// <summary>
+    /// Reads the header, and checks that the file has all clusters that its tables name. <c>qemu-img check</c> accepts a file that lacks a part of its last
+    /// cluster.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The file is truncated, or is not a qcow2 disk.</exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static DiskLayer ReadWhole(string path, Stream file)
+    {
+        byte[] header = Take(path, file, 0, HeaderBytes);
+        DiskLayer layer = Read(path, file, header);
+        long length = file.Length, bits = Number(header, 20);
+
+        // Bit 4 of the incompatible features of version 3 selects L2 entries of another form. Backups never have them.
+        if (bits is < 9 or > 21 || (Number(header, 4) >= 3 && (header[79] & 0x10) != 0))
         {
-            throw new InvalidDataException($"{path} is damaged or not a qcow2 disk");
+            throw Foreign(path);
         }
 
-        byte[] name = new byte[nameBytes];
-        file.Position = (long)BinaryPrimitives.ReadUInt64BigEndian(header.AsSpan(8));
-        file.ReadExactly(name);
-        return new DiskLayer(path, nameBytes == 0 ? null : Encoding.UTF8.GetString(name), BinaryPrimitives.ReadInt64BigEndian(header.AsSpan(24)));
+        long cluster = 1L << (int)bits, entries = cluster / sizeof(long);
+        foreach (long block in Table(Long(header, 48), Number(header, 56) * cluster).Where(block => block != 0))
+        {
+            // Without a block of reference counts, a merge would overwrite clusters that are in use.
+            Require(path, length, block, cluster);
+        }
+
+        foreach ((int i, long table) in Table(Long(header, 40), Number(header, 36) * sizeof(long)).Index().Where(t => (t.Item & Position) != 0))
+        {
+            foreach ((int j, long entry) in Table(table & Position, cluster).Index())
+            {
+                if ((entry & Compressed) != 0)
+                {
+                    // The entry has a position and the number of further sectors. The last sector need not be full.
+                    int positionBits = 70 - (int)bits;
+                    long at = entry & ((1L << positionBits) - 1), sectors = (entry & (Compressed - 1)) >> positionBits;
+                    Require(path, length, Math.Max(at, (at & ~511L) + (sectors * 512)), 1);
+                }
+                else if ((entry & Position) != 0 && (entry & ReadsAsZeros) == 0)
+                {
+                    Require(path, length, entry & Position, Math.Clamp(layer.Bytes - (((i * entries) + j) * cluster), 0, cluster));
+                }
+            }
+        }
+
+        return layer;
+
+        IEnumerable<long> Table(long at, long bytes)
+        {
+            byte[] table = Take(path, file, at, bytes);
+            return Enumerable.Range(0, table.Length / sizeof(long)).Select(i => Long(table, i * sizeof(long)));
+        }
     }
+
+    private static DiskLayer Read(string path, Stream file, byte[] header)
+    {
+        long nameBytes = Number(header, 16);
+        byte[] name = Number(header, 0) == Magic && nameBytes <= NameMax ? Take(path, file, Long(header, 8), nameBytes) : throw Foreign(path);
+        return name.Contains((byte)0) ? throw Foreign(path) : new DiskLayer(path, nameBytes == 0 ? null : Encoding.UTF8.GetString(name), Long(header, 24));
+    }
+
+    private static byte[] Take(string path, Stream file, long at, long count)
+    {
+        Require(path, file.Length, at, count);
+        byte[] bytes = count <= TableBytesMax ? new byte[count] : throw Foreign(path);
+        file.Position = at;
+        file.ReadExactly(bytes);
+        return bytes;
+    }
+
+    private static void Require(string path, long length, long at, long count)
+    {
+        if (at < 0 || at > length - count)
+        {
+            throw new InvalidDataException($"{path} is truncated");
+        }
+    }
+
+    private static InvalidDataException Foreign(string path) => new($"{path} is damaged or not a qcow2 disk");
+
+    private static long Number(byte[] bytes, int at) => BinaryPrimitives.ReadUInt32BigEndian(bytes.AsSpan(at));
+
+    private static long Long(byte[] bytes, int at) => BinaryPrimitives.ReadInt64BigEndian(bytes.AsSpan(at));
 }

@@ -40,5 +40,14 @@ internal sealed class LocalDisk : IDisposable
         }
     }
 
+    /// <summary>Makes a file durable that a program has written.</summary>
+    /// <exception cref="IOException">The file has not reached its disk.</exception>
+    public static void Flush(string path)
+    {
+        // On NFS, an exclusive lock would conflict with the locks of a qemu-nbd that is still ending.
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+        FileSync.Flush(file);
+    }
+
     public void Dispose() => _stream.Dispose();
 }

@@ -2,27 +2,49 @@ using System.Collections.Immutable;
 
 namespace Kcore.Ctl.Backups;
 
-/// <summary>Decides which backups of a VM are kept: the last one of each of the latest days, weeks and months that have one.</summary>
+/// <summary>Decides which backups of a series are kept: the last one of each of the latest days, weeks and months that have one.</summary>
 /// <param name="Daily">Number of days.</param>
 /// <param name="Weekly">Number of weeks. A week begins on Monday.</param>
 /// <param name="Monthly">Number of months.</param>
 internal sealed record Retention(int Daily, int Weekly, int Monthly)
 {
-    /// <summary>Returns the backups to keep. The latest one is always among them.</summary>
+    /// <summary>A longer pause between two backups suggests a clock that is ahead.</summary>
+    private static readonly TimeSpan Jump = TimeSpan.FromDays(32);
+
+    /// <summary>
+    /// The series of a command that names none. Commands with other numbers continue it, and commands that count other periods have a series of their own.
+    /// The slash cannot be part of the name of a schedule.
+    /// </summary>
+    public string Series => $"command{(Daily > 0 ? "/daily" : "")}{(Weekly > 0 ? "/weekly" : "")}{(Monthly > 0 ? "/monthly" : "")}";
+
+    /// <summary>
+    /// Returns the indexes of the backups to keep. The last one is always among them. If a clock was wrong, the times disagree with the order. A backup is
+    /// then kept if either of the two says so.
+    /// </summary>
+    /// <param name="times">The times of the backups, in the order in which they were made.</param>
     /// <param name="zone">Decides where a day begins.</param>
-    public ImmutableHashSet<DateTimeOffset> Kept(IEnumerable<DateTimeOffset> backups, TimeZoneInfo zone)
+    public ImmutableHashSet<int> Kept(IReadOnlyList<DateTimeOffset> times, TimeZoneInfo zone)
     {
-        DateTimeOffset[] latestFirst = [.. backups.OrderDescending()];
+        // A backup whose time is doubtful stays, and takes the place of no other one.
+        int last = times.Count - 1;
+        ILookup<bool, int> isDoubtful = Enumerable.Range(0, times.Count)
+            .ToLookup(i => times[i] > times[last] || (i == last && i > 0 && times[i] - times[i - 1] > Jump));
         return
         [
-            .. latestFirst.Take(1),
+            .. Enumerable.Range(0, times.Count).TakeLast(1),
+            .. isDoubtful[true],
             .. LastOf(Daily, day => day),
             .. LastOf(Weekly, day => day.AddDays(-(((int)day.DayOfWeek + 6) % 7))),
             .. LastOf(Monthly, day => day.AddDays(1 - day.Day)),
         ];
 
         // A period is identified by its first day.
-        IEnumerable<DateTimeOffset> LastOf(int count, Func<DateOnly, DateOnly> period) =>
-            latestFirst.DistinctBy(b => period(DateOnly.FromDateTime(TimeZoneInfo.ConvertTime(b, zone).DateTime))).Take(count);
+        IEnumerable<int> LastOf(int count, Func<DateOnly, DateOnly> periodOf)
+        {
+            DateOnly[] periods = [.. times.Select(time => periodOf(DateOnly.FromDateTime(TimeZoneInfo.ConvertTime(time, zone).DateTime)))];
+            int[] ends = [.. isDoubtful[false].Where(i => i == last || periods[i] != periods[i + 1])];
+            HashSet<DateOnly> latest = [.. ends.Select(i => periods[i]).Distinct().OrderDescending().Take(count)];
+            return ends.TakeLast(count).Union(ends.Where(i => latest.Contains(periods[i])));
+        }
     }
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
@@ -13,18 +14,30 @@ namespace Kcore.Ctl.Commands;
 /// <summary>The command <c>kctl backup vm</c>. It writes the files itself, so that the permissions of the user apply.</summary>
 internal static class BackupVm
 {
+    /// <summary>The clocks of two hosts may differ by this much without a warning.</summary>
+    private static readonly TimeSpan ClockError = TimeSpan.FromHours(1);
+
     public static Command Build(Func<ParseResult, Session> open)
     {
         Argument<string[]> names = new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "the VMs" };
         var all = new Option<bool>("--all") { Description = "all VMs of the cluster" };
         var to = new Option<string?>("--to") { Description = "directory on this host, or a share that is mounted there (required)", HelpName = "DIRECTORY" };
-        var schedule = new Option<string?>("--schedule") { Description = "instead of --to: make the next backup of this schedule now (kctl get backups)", HelpName = "BACKUP" };
+        var schedule = new Option<string?>("--schedule")
+        {
+            Description = "instead of --to: back up now to the directory of this schedule (kctl get backups); nothing is merged",
+            HelpName = "BACKUP",
+        };
         var isNew = new Option<bool>("--new") { Description = "allow a directory that is on the system disk and has no backups yet" };
+        var series = new Option<string?>("--series")
+        {
+            Description = "a name for these backups; the --keep options merge only backups with the same name",
+            HelpName = "NAME",
+        };
         var command = new CommandWithExamples(
             "vm",
             "Back up VMs while they run. The first backup contains the whole disks, later ones only the changes.",
             "kctl backup vm web-01 --to /mnt/backup",
-            "kctl backup vm --all --to /mnt/backup --keep-daily 7 --keep-weekly 4") { names, all, to, schedule, isNew };
+            "kctl backup vm --all --to /mnt/backup --keep-daily 7 --keep-weekly 4") { names, all, to, schedule, isNew, series };
         var keep = new KeepOptions(command);
         return command.Does(open, (parsed, session) =>
         {
@@ -35,6 +48,13 @@ internal static class BackupVm
 
             string[] known = [.. Replies.ReadList(session.Client.Get(Routes.Vms), Replies.Json.ImmutableArrayVmSummary).Select(v => v.Name)];
             Retention? kept = keep.Read(parsed);
+            string? named = parsed.GetValue(series);
+            if (named is not null && (named.Length == 0 || !named.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_')))
+            {
+                throw CommandFailure.Invalid($"the name of a series consists of letters, digits, '-' and '_': '{named}'", "kctl help backup vm");
+            }
+
+            var own = new BackupSeries(Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport).ClusterId, null, named ?? kept?.Series);
             string directory = BackupFolder.Open(parsed.Required(to), parsed.GetValue(isNew));
             string[] wanted = parsed.GetValue(all) ? known
                 : parsed.GetValue(names) is { Length: > 0 } given ? given
@@ -45,7 +65,7 @@ internal static class BackupVm
             {
                 try
                 {
-                    made.Add((JsonNode)BackUp(session, vm, directory, kept));
+                    made.Add((JsonNode)BackUp(session, vm, directory, own, kept));
                 }
                 catch (CommandFailure failure) when (wanted.Length > 1 && failure.ExitCode != ExitCode.NotReachable)
                 {
@@ -68,18 +88,31 @@ internal static class BackupVm
         });
     }
 
+    /// <param name="series">The series of the new backup, without the identity of the VM.</param>
     /// <returns>The new backup, and what the directory has of the VM.</returns>
-    private static JsonObject BackUp(Session session, string vm, string directory, Retention? keep)
+    private static JsonObject BackUp(Session session, string vm, string directory, BackupSeries series, Retention? keep)
     {
         // Ask for the VM first, because a wrong name must not leave a directory.
         JsonArray manifests = ManifestsOf(session.Client, vm);
+        JsonNode own = manifests[^1]!;
+        series = series with { Instance = (string?)own[BackupFolder.Instance] };
+        (own[BackupFolder.Cluster], own[BackupFolder.Series]) = (series.Cluster, series.Name);
         try
         {
             using var chain = new BackupChain(session, directory, vm);
             string? last = chain.All.Values.LastOrDefault();
-            string path = chain.New() + ".qcow2", consistency = "";
-            string[] disks = [NbdClient.BootDisk, .. (manifests[^1]!["spec"]?["disks"]?.AsArray() ?? []).Select(d => (string?)d!["name"]).OfType<string>()];
+            RefuseUnrelated(vm, directory, series, last);
+            string path = NewPath(session, vm, directory, own), consistency = "";
+            string[] disks = [NbdClient.BootDisk, .. (own["spec"]?["disks"]?.AsArray() ?? []).Select(d => (string?)d!["name"]).OfType<string>()];
             string[] files = [.. disks.Select(d => BackupFolder.DiskOf(path, d))], unfinished = [.. files.Select(f => Path.ChangeExtension(f, BackupFolder.Unfinished))];
+            string?[] bases = [last, .. files[1..].Select(BackupChain.Begin)];
+            string? damaged = (last is null ? null : chain.Damage.OfBackup(last)) ?? chain.Damage.OfDisks(bases.OfType<string>());
+            if (damaged is not null)
+            {
+                Warn(session, $"earlier backups of VM '{vm}' are damaged, so this one has the whole disks: {damaged}");
+                (last, bases) = (null, new string?[disks.Length]);
+            }
+
             long read = 0;
             try
             {
@@ -93,22 +126,22 @@ internal static class BackupVm
                     (name, disk) =>
                     {
                         int i = Array.IndexOf(disks, name);
-                        CopyDisk(session, i == 0 ? $"disk of {vm}" : $"disk {name} of {vm}", disk, unfinished[i], i == 0 ? last : BackupChain.Begin(files[i]));
+                        CopyDisk(session, i == 0 ? $"disk of {vm}" : $"disk {name} of {vm}", disk, unfinished[i], bases[i]);
                         (consistency, read) = (disk.Description ?? DiskConsistency.Crash, read + disk.BytesRead);
                     },
                     name => last is not null && File.Exists(BackupFolder.DiskOf(last, name)) ? since : null);
-                (manifests[^1]![BackupFolder.Point], manifests[^1]![BackupFolder.Consistency]) = (point, consistency);
-                using JsonDocument manifest = JsonDocument.Parse(manifests.ToJsonString());
-                File.WriteAllText(BackupFolder.ManifestOf(path), YamlText.Of(manifest.RootElement));
+                (own[BackupFolder.Point], own[BackupFolder.Consistency]) = (point, consistency);
+                WriteManifest(BackupFolder.ManifestOf(path), manifests);
 
                 // The disk from which the VM boots is last, because it makes the backup complete.
                 for (int i = disks.Length - 1; i >= 0; i--)
                 {
+                    LocalDisk.Flush(unfinished[i]);
                     File.Move(unfinished[i], files[i]);
                 }
 
-                // What the command reports must survive a power cut.
-                LocalDisk.Run(session, "sync", [BackupFolder.ManifestOf(path), .. files, .. files.Select(f => Path.GetDirectoryName(f)!), directory]);
+                // The new names must survive a power cut. .NET cannot open a directory to flush it.
+                LocalDisk.Run(session, "sync", [.. files.Select(f => Path.GetDirectoryName(f)!), directory]);
             }
             finally
             {
@@ -123,7 +156,7 @@ internal static class BackupVm
                 session.Out.Flush();
             }
 
-            string? notMerged = keep is null ? null : Merge(session, chain, vm, keep);
+            string? notMerged = keep is null ? null : Merge(session, chain, vm, series, keep);
             return new JsonObject
             {
                 ["vm"] = vm,
@@ -135,6 +168,7 @@ internal static class BackupVm
                 ["backups"] = chain.All.Count,
                 ["totalBytes"] = chain.Bytes,
                 ["notMerged"] = notMerged,
+                ["damaged"] = damaged,
             };
         }
         catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
@@ -142,6 +176,49 @@ internal static class BackupVm
             throw new CommandFailure(new Problem(ErrorCode.Unavailable, $"VM '{vm}' was not backed up: {e.Message}", ["earlier backups are not affected"], $"kctl backup vm {vm} --to {directory}"));
         }
     }
+
+    /// <summary>A restore takes the latest backup of a directory, so two clusters must not use the directory for different VMs.</summary>
+    private static void RefuseUnrelated(string vm, string directory, BackupSeries series, string? last)
+    {
+        if (last is not null && BackupSeries.Of(last) is var other && series.IsUnrelatedTo(other))
+        {
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"{Path.GetDirectoryName(last)} has the backups of another VM '{vm}', of cluster {other.Cluster}",
+                ["give each cluster a directory of its own", "if that cluster no longer exists, rename the directory of its VM"],
+                $"mkdir {directory}/cluster-{series.Cluster}"));
+        }
+    }
+
+    /// <summary>Returns the file of a new backup. If its name is not the present time, adds this time to the manifest.</summary>
+    private static string NewPath(Session session, string vm, string directory, JsonNode manifest)
+    {
+        DateTimeOffset now = session.Surroundings.Time.GetUtcNow();
+        string path = BackupFolder.New(directory, vm, now) + ".qcow2";
+        if (BackupFolder.TimeOf(path) > now)
+        {
+            manifest[BackupFolder.Clock] = BackupFolder.NameOf(now);
+        }
+
+        if (BackupFolder.TimeOf(path) > now + ClockError)
+        {
+            Warn(session, $"an earlier backup of VM '{vm}' is dated in the future, so a clock is or was wrong; the name of this one is in the future too");
+        }
+
+        return path;
+    }
+
+    private static void WriteManifest(string path, JsonArray manifests)
+    {
+        // A command that was killed may have left a manifest without a disk.
+        File.Delete(path);
+        using JsonDocument document = JsonDocument.Parse(manifests.ToJsonString());
+        using FileStream file = PrivateFiles.Create(path);
+        file.Write(Encoding.UTF8.GetBytes(YamlText.Of(document.RootElement)));
+        FileSync.Flush(file);
+    }
+
+    private static void Warn(Session session, string text) => session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {text}"));
 
     private static void Delete(string file)
     {
@@ -160,16 +237,16 @@ internal static class BackupVm
     };
 
     /// <returns>Why older backups were not merged. The new one is complete nevertheless.</returns>
-    private static string? Merge(Session session, BackupChain chain, string vm, Retention keep)
+    private static string? Merge(Session session, BackupChain chain, string vm, BackupSeries series, Retention keep)
     {
         try
         {
-            chain.Merge(keep);
+            chain.Merge(series, keep);
             return null;
         }
         catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
         {
-            session.Surroundings.Error.WriteLine(Printable.Of($"Warning: older backups of VM '{vm}' are not merged yet: {e.Message}"));
+            Warn(session, $"older backups of VM '{vm}' are not merged yet: {e.Message}");
             return e.Message;
         }
     }
@@ -179,6 +256,7 @@ internal static class BackupVm
     private static void CopyDisk(Session session, string what, NbdClient disk, string path, string? last)
     {
         string[] based = last is null ? [] : ["-b", Path.GetFileName(last), "-F", "qcow2"];
+        PrivateFiles.Create(path).Dispose();
         LocalDisk.Run(session, "qemu-img", ["create", "-q", "-f", "qcow2", .. based, path, disk.Size.ToString(CultureInfo.InvariantCulture)]);
         using var copy = new LocalDisk(session, path, isWritable: true);
         DiskDifference.Copy(session, what, disk, copy.Nbd);

@@ -57,6 +57,7 @@ internal static class ExportVm
         DirectoryInfo directory = Directory.CreateTempSubdirectory("kctl-");
         try
         {
+            Array.ForEach(unfinished, file => PrivateFiles.Create(file).Dispose());
             string socket = Path.Combine(directory.FullName, "disk");
             RemoteDisk.AtOnce(session, Paths.VmOrSnapshot(vm) + Routes.Disk, disks[1..], (name, path) =>
             {
@@ -80,6 +81,7 @@ internal static class ExportVm
             });
             foreach ((string from, string to) in unfinished.Zip(files))
             {
+                LocalDisk.Flush(from);
                 File.Move(from, to);
             }
         }

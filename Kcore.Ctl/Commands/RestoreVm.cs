@@ -38,6 +38,7 @@ internal static class RestoreVm
     {
         ImmutableArray<NetworkSummary> known = Replies.ReadList(session.Client.Get(Paths.With(Routes.Networks, "all", "true")), Replies.Json.ImmutableArrayNetworkSummary);
         string disk = File.Exists(path) ? path : BackupFolder.All(path, vm).Values.LastOrDefault() ?? throw CommandFailure.Invalid($"{path} has no backup of VM '{vm}'", $"ls {path}");
+        RefuseDamaged(disk, vm, copy);
         ImmutableArray<Manifest> manifests = ManifestFile.Read(BackupFolder.ManifestOf(disk), session.Surroundings.Input);
         CreateVmRequest request = manifests.OfType<Manifest.Vm>().Single().Request;
         if (disk == path && !string.Equals(request.Name, vm, StringComparison.OrdinalIgnoreCase))
@@ -77,6 +78,31 @@ internal static class RestoreVm
         }
 
         return receipt;
+    }
+
+    /// <exception cref="CommandFailure">A file of the backup is truncated, missing or cannot be read.</exception>
+    private static void RefuseDamaged(string backup, string vm, string? copy)
+    {
+        string own = Path.GetDirectoryName(backup)!;
+        try
+        {
+            var damage = new BackupDamage();
+            if (damage.OfBackup(backup) is { } found)
+            {
+                string? whole = BackupFolder.All(own, "").Values.LastOrDefault(other => damage.OfBackup(other) is null);
+                throw new CommandFailure(new Problem(
+                    ErrorCode.FailedPrecondition,
+                    $"the backup of VM '{vm}' is damaged: {found}",
+                    [whole is null ? "the directory has no whole backup" : $"the latest whole backup is {Path.GetFileName(whole)}"],
+                    whole is null ? $"ls -lR {own}"
+                        : copy is null ? $"kctl restore vm {vm} --from {whole}"
+                        : $"kctl restore vm {vm} --from {whole} --as {copy}"));
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"the backup of VM '{vm}' cannot be read: {e.Message}", [], $"ls -lR {own}"));
+        }
     }
 
     /// <summary>

@@ -13,6 +13,9 @@ public sealed class BackupChainTests : IDisposable
 {
     private const string Vm = "web-01";
     private const int BlockBytes = 64 * 1024;
+    private const string Manifest = "kind: VM\ninstanceId: i1\nclusterId: c1\nseries: nightly\nconsistency: crash\n";
+
+    private static readonly BackupSeries _series = new("c1", "i1", "nightly");
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-chain-");
     private readonly CancellationTokenSource _interrupt = new();
@@ -59,7 +62,7 @@ public sealed class BackupChainTests : IDisposable
             }), _directory.FullName, Vm);
             try
             {
-                chain.Merge(keep);
+                chain.Merge(_series, keep);
                 isDone = true;
             }
             catch (IOException e) when (e.Message == "killed")
@@ -71,7 +74,7 @@ public sealed class BackupChainTests : IDisposable
             Assert.All(chain.All.Values, disk => Assert.Equal(content[disk], HashOf(disk)));
         }
 
-        Assert.Equal(keep.Kept(content.Keys.Select(d => BackupFolder.TimeOf(d)!.Value), TimeZoneInfo.Utc).Count, left);
+        Assert.Equal(keep.Kept([.. content.Keys.Select(d => BackupFolder.TimeOf(d)!.Value)], TimeZoneInfo.Utc).Count, left);
         Assert.Equal(left, Directory.GetFiles(Path.Combine(_directory.FullName, Vm), "*.qcow2").Length);
         Assert.Equal(left, Directory.GetFiles(Path.Combine(_directory.FullName, Vm), "*.yaml").Length);
     }
@@ -88,7 +91,7 @@ public sealed class BackupChainTests : IDisposable
         string before = HashOf(own);
 
         using var chain = new BackupChain(Session(ProgramCall.Start), _directory.FullName, Vm);
-        chain.Merge(new Retention(1, 0, 0));
+        chain.Merge(_series, new Retention(1, 0, 0));
 
         Assert.Single(chain.All);
         Assert.Equal(before, HashOf(own));
@@ -116,15 +119,47 @@ public sealed class BackupChainTests : IDisposable
         // A command was killed before it gave the disk from which the VM boots its name.
         string killed = BackupFolder.New(_directory.FullName, Vm, first.AddDays(4)) + ".qcow2", unused = BackupFolder.DiskOf(killed, "data");
         Write(unused, BackupChain.Begin(unused), random);
-        File.WriteAllText(BackupFolder.ManifestOf(killed), "kind: VM\n");
+        File.WriteAllText(BackupFolder.ManifestOf(killed), Manifest);
 
         using var chain = new BackupChain(Session(ProgramCall.Start), _directory.FullName, Vm);
-        chain.Merge(new Retention(2, 0, 0));
+        chain.Merge(_series, new Retention(2, 0, 0));
 
         Assert.Equal(2, chain.All.Count);
         string own = Path.Combine(_directory.FullName, Vm);
         string left = Assert.Single(Directory.GetFiles(own, "*.qcow2", SearchOption.AllDirectories), f => Path.GetDirectoryName(f) != own);
         Assert.Equal((BackupFolder.DiskOf(last!, "data"), content[left]), (left, HashOf(left)));
+    }
+
+    [SkippableTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_file_that_lacks_any_of_its_data_is_found(bool isCompressed)
+    {
+        Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
+        string path = Path.Combine(_directory.FullName, "disk.qcow2");
+        Run("qemu-img", "create", "-q", "-f", "qcow2", path, "2G");
+        string write = isCompressed ? "write -c" : "write";
+        Run("qemu-io", "-f", "qcow2", "-c", $"{write} 0 64k", "-c", $"{write} 1G 64k", path);
+        byte[] whole = File.ReadAllBytes(path);
+
+        Assert.Equal(2L << 30, DiskLayer.ReadWhole(path, new MemoryStream(whole)).Bytes);
+
+        // The tables do not say how much of its last sector a compressed cluster uses.
+        for (int length = whole.Length - (isCompressed ? 512 : 1); length >= 0; length -= 4093)
+        {
+            Assert.Throws<InvalidDataException>(() => DiskLayer.ReadWhole(path, new MemoryStream(whole, 0, length)));
+        }
+    }
+
+    [Fact]
+    public void A_new_backup_does_not_get_the_name_of_a_further_disk_that_a_killed_command_has_left()
+    {
+        DateTimeOffset now = new(2026, 12, 1, 1, 0, 0, TimeSpan.Zero);
+        string killed = BackupFolder.New(_directory.FullName, Vm, now), left = BackupFolder.DiskOf(killed + ".qcow2", "data");
+        BackupChain.Begin(left);
+        File.WriteAllText(left, "");
+
+        Assert.NotEqual(killed, BackupFolder.New(_directory.FullName, Vm, now));
     }
 
     [Fact]
@@ -170,7 +205,7 @@ public sealed class BackupChainTests : IDisposable
     {
         string path = BackupFolder.New(_directory.FullName, Vm, time) + ".qcow2";
         Write(path, last, random);
-        File.WriteAllText(BackupFolder.ManifestOf(path), "kind: VM\n");
+        File.WriteAllText(BackupFolder.ManifestOf(path), Manifest);
         return path;
     }
 

@@ -33,6 +33,9 @@ internal sealed class FakeDaemon : IDisposable
     /// <summary>Keeps connections open after the answer, as a followed stream does.</summary>
     public bool HoldOpen { get; init; }
 
+    /// <summary>Receives the request line and the connection after the answer, to continue with another protocol.</summary>
+    public Action<string, Socket>? AfterAnswer { get; init; }
+
     public static byte[] Reply(string body, int status = 200) =>
         Encoding.UTF8.GetBytes($"HTTP/1.1 {status} X\r\nContent-Type: application/json\r\nContent-Length: {Encoding.UTF8.GetByteCount(body)}\r\n\r\n{body}");
 
@@ -59,6 +62,7 @@ internal sealed class FakeDaemon : IDisposable
                 {
                     string line = ReadRequest(client);
                     client.Send(_answer(line));
+                    AfterAnswer?.Invoke(line, client);
                     if (HoldOpen)
                     {
                         _hold.Wait();
@@ -83,14 +87,16 @@ internal sealed class FakeDaemon : IDisposable
         while (true)
         {
             int read = client.Receive(buffer);
-            text.Append(Encoding.UTF8.GetString(buffer, 0, read));
+
+            // One character for each byte, because a body can be binary.
+            text.Append(Encoding.Latin1.GetString(buffer, 0, read));
             string all = text.ToString();
             int end = all.IndexOf("\r\n\r\n", StringComparison.Ordinal);
             if (read == 0 || (end >= 0 && all.Length - end - 4 >= ContentLength(all[..end])))
             {
                 string line = all.Split("\r\n")[0].Replace(" HTTP/1.1", "", StringComparison.Ordinal);
                 Requests.Add(line);
-                LastBody = end < 0 ? "" : all[(end + 4)..];
+                LastBody = end < 0 ? "" : Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(all[(end + 4)..]));
                 return line;
             }
         }

@@ -9,7 +9,8 @@ internal sealed class Kctl : IDisposable
 {
     private readonly StringWriter _out = new() { NewLine = "\n" };
     private readonly StringWriter _error = new() { NewLine = "\n" };
-    private readonly SteppedTime _time = new();
+
+    public SteppedTime Time { get; init; } = new();
 
     public CancellationTokenSource Interrupt { get; } = new();
 
@@ -57,11 +58,11 @@ internal sealed class Kctl : IDisposable
         Output ?? _out,
         _error,
         name => name switch { "KCORE_SOCKET" => socket, "KCORE_HOST" => Host, _ => null },
-        _time,
+        Time,
         pause =>
         {
             OnPause?.Invoke();
-            _time.Advance(pause);
+            Time.Advance(pause);
         },
         ColourErrors: false,
         IsTerminal,

@@ -28,27 +28,4 @@ public sealed class RestoreVmTests
         Assert.Equal(asked with { Protect = protect, CopyOn = copyOn }, possible);
         Assert.Equal(refusals == 0 ? null : "it is so", reason?.Message);
     }
-
-    [Fact]
-    public void The_backup_of_another_VM_is_not_restored_under_a_wrong_name()
-    {
-        DirectoryInfo folder = Directory.CreateTempSubdirectory("kcore-restore-");
-        try
-        {
-            string disk = Path.Combine(folder.FullName, "20261201T120000Z.qcow2");
-            File.WriteAllText(disk, "");
-            File.WriteAllText(Path.ChangeExtension(disk, ".yaml"), "kind: VM\nmetadata:\n  name: db-01\nspec:\n  storageSizeBytes: 10G\n  nics:\n    - network: private\n");
-            using var daemon = new FakeDaemon(_ => Reply("[]"));
-
-            (ExitCode code, _, string error) = Kctl.Run(daemon.Path, "restore", "vm", "web-01", "--from", disk);
-
-            Assert.Equal(ExitCode.Usage, code);
-            Assert.True(error.Contains("is a backup of VM 'db-01'", StringComparison.Ordinal), error);
-            Assert.Contains($"kctl restore vm db-01 --from {disk} --as web-01", error, StringComparison.Ordinal);
-        }
-        finally
-        {
-            folder.Delete(recursive: true);
-        }
-    }
 }

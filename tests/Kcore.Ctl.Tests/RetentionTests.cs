@@ -14,7 +14,7 @@ public sealed class RetentionTests
 
         Assert.Equal(
             ["2026-10-31", "2026-11-30", "2026-12-20", "2026-12-21", "2026-12-22"],
-            new Retention(3, 2, 3).Kept(nightly, TimeZoneInfo.Utc).Order().Select(b => $"{b:yyyy-MM-dd}"));
+            Kept(new Retention(3, 2, 3), nightly, TimeZoneInfo.Utc).Select(b => $"{b:yyyy-MM-dd}"));
     }
 
     /// <summary>In UTC, the backups of two nights at 01:00 fall on one day when the summer time begins.</summary>
@@ -40,12 +40,38 @@ public sealed class RetentionTests
                 now += TimeSpan.FromHours(random.Next(1, 80));
                 all.Add(now);
                 present.Add(now);
-                present = [.. keep.Kept(present, _berlin).Order()];
+                present = Kept(keep, present, _berlin);
                 Assert.Contains(now, present);
                 Assert.True(present.Count <= Math.Max(1, keep.Daily + keep.Weekly + keep.Monthly), $"seed {seed}");
             }
 
-            Assert.True(present.SequenceEqual(keep.Kept(all, _berlin).Order()), $"seed {seed}");
+            Assert.True(present.SequenceEqual(Kept(keep, all, _berlin)), $"seed {seed}");
         }
     }
+
+    /// <summary>The schedule has run for 100 nights. In the next one, the clock is wrong by some days.</summary>
+    [Theory]
+    [InlineData(365)]
+    [InlineData(40)]
+    [InlineData(-3)]
+    [InlineData(-45)]
+    [InlineData(-9000)]
+    public void A_night_with_a_wrong_clock_costs_no_backup(int error)
+    {
+        var keep = new Retention(7, 4, 3);
+        DateTimeOffset first = new(2026, 9, 14, 1, 0, 0, TimeSpan.Zero);
+        List<DateTimeOffset> right = [], wrong = [];
+        for (int night = 0; night < 140; night++)
+        {
+            DateTimeOffset now = first.AddDays(night), odd = first.AddDays(100 + error).AddHours(1);
+            right = Kept(keep, [.. right, now], TimeZoneInfo.Utc);
+            wrong = Kept(keep, [.. wrong, night == 100 ? odd : now], TimeZoneInfo.Utc);
+
+            Assert.Empty(right.Except([.. wrong, first.AddDays(100)]));
+            Assert.True(night is < 100 or >= 107 || wrong.Contains(odd), $"night {night}");
+        }
+    }
+
+    private static List<DateTimeOffset> Kept(Retention keep, IReadOnlyList<DateTimeOffset> times, TimeZoneInfo zone) =>
+        [.. keep.Kept(times, zone).Order().Select(i => times[i])];
 }

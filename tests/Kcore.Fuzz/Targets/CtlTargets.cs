@@ -1,8 +1,10 @@
+using System.Buffers.Binary;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Ctl;
+using Kcore.Ctl.Backups;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Containers;
 using Kcore.Ctl.Manifests;
@@ -20,7 +22,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Files that users pass to kctl, and the output of kctl as its input.</summary>
 internal static class CtlTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Manifests, Networks, Vms, DockerRequests];
+    public static readonly Func<FuzzTarget>[] All = [Manifests, Networks, Vms, DockerRequests, BackupDisks];
 
     private static FuzzTarget Manifests() => new(
         "ctl-manifest",
@@ -146,6 +148,26 @@ internal static class CtlTargets
         AllocationBase = 2 * 1024 * 1024,
         Cost = 8,
     };
+
+    /// <summary>A qcow2 file of a backup, with clusters of 512 bytes: header, reference counts, L1 table, L2 table and data.</summary>
+    private static FuzzTarget BackupDisks()
+    {
+        byte[] disk = new byte[6 * 512];
+        (int At, long Value)[] fields =
+        [
+            (0, 0x514649fb_00000003), (8, 200), (16, (4L << 32) | 9), (24, 1024), (32, 1), (40, 1536), (48, 512), (56, 1L << 32),
+            (512, 1024), (1536, 2048), (2048, 2560), (2056, (1L << 62) | 2560),
+        ];
+        Array.ForEach(fields, field => BinaryPrimitives.WriteInt64BigEndian(disk.AsSpan(field.At), field.Value));
+        "base"u8.CopyTo(disk.AsSpan(200));
+        return new("backup-disk", new ByteMutator(isBigEndian: true), [disk], bytes => DiskLayer.ReadWhole("f", new MemoryStream(bytes)))
+        {
+            IsRefusal = exception => exception is InvalidDataException,
+
+            // Each entry of the L1 table can name the same L2 table.
+            AllocationPerByte = 1024,
+        };
+    }
 
     /// <summary>Prints an object as <c>kctl get -o yaml</c> does, and reads the text as <c>kctl apply</c> does.</summary>
     private static Manifest Again(string kind, string name, JsonNode spec)

@@ -1,0 +1,104 @@
+using System.Collections.Specialized;
+using System.Globalization;
+using System.Net.Sockets;
+using System.Text.Json.Nodes;
+using System.Web;
+using Kcore.Contracts;
+using static Kcore.Ctl.Tests.FakeDaemon;
+
+namespace Kcore.Ctl.Tests;
+
+/// <summary>A daemon with one VM that has a further disk. qemu-nbd serves its disks, and receives those of a restored VM.</summary>
+internal sealed class DiskDaemon : IDisposable
+{
+    public static readonly string[] Disks = [NbdClient.BootDisk, "data"];
+
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-disks-");
+    private readonly FakeDaemon _daemon;
+    private readonly string _vm;
+
+    public DiskDaemon(string vm)
+    {
+        _vm = vm;
+        _daemon = new FakeDaemon(Answer) { AfterAnswer = Serve };
+    }
+
+    public string Path => _daemon.Path;
+
+    public string Cluster { get; set; } = "c1";
+
+    public string Instance { get; set; } = "i1";
+
+    /// <summary>The raw file of a disk of the VM.</summary>
+    public string FileOf(string disk) => System.IO.Path.Combine(_directory.FullName, disk);
+
+    /// <summary>The raw file of a disk that a restore has sent.</summary>
+    public string RestoredOf(string disk) => FileOf(disk) + ".restored";
+
+    public void Dispose()
+    {
+        _daemon.Dispose();
+        _directory.Delete(recursive: true);
+    }
+
+    private byte[] Answer(string request) => request.Split('?')[0].Split(' ') switch
+    {
+        _ when IsDisk(request) => "HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray(),
+        ["GET", Routes.Status] => Reply(Samples.Status().Replace("\"c1\"", $"\"{Cluster}\"", StringComparison.Ordinal)),
+        ["GET", Routes.Networks] => Reply(Samples.Networks),
+        ["GET", Routes.Vms] => Reply($"[{Samples.Vm(_vm)}]"),
+        ["GET", var path] when path == $"{Routes.Vms}/{_vm}" => Reply(Detail()),
+        ["POST", Routes.Vms] => Reply(Samples.VmCreated),
+        _ => Reply(""),
+    };
+
+    private string Detail()
+    {
+        JsonNode detail = JsonNode.Parse(Samples.VmDetail)!;
+        detail["summary"]!["name"] = _vm;
+        detail["instanceId"] = Instance;
+        detail["spec"] = JsonNode.Parse($$"""{"name":"{{_vm}}","disks":[{"image":"debian-12"},{"name":"data","sizeBytes":1048576}]}""");
+        return detail.ToJsonString();
+    }
+
+    private static bool IsUpload(string request) => request.StartsWith($"GET {Routes.Disks}/", StringComparison.Ordinal);
+
+    private static bool IsDisk(string request) => IsUpload(request) || request.Split('?')[0].EndsWith(Routes.Disk, StringComparison.Ordinal);
+
+    private void Serve(string request, Socket client)
+    {
+        // The connection with the list of disks only holds the moment.
+        NameValueCollection query = HttpUtility.ParseQueryString(request.Split('?')[^1]);
+        if (!IsDisk(request) || query["disks"] is not null)
+        {
+            return;
+        }
+
+        string disk = query["disk"] ?? NbdClient.BootDisk, place = FileOf($"{Guid.NewGuid():n}");
+        (string file, string export) = IsUpload(request) ? (RestoredOf(disk), "disk") : (FileOf(disk), NbdClient.ExportOf(disk));
+        if (IsUpload(request))
+        {
+            using FileStream empty = File.Create(file);
+            empty.SetLength(long.Parse(query["bytes"]!, CultureInfo.InvariantCulture));
+        }
+
+        // Without locks, because the previous server of this file may still be ending.
+        string options = $"driver=raw,file.filename={file},file.locking=off";
+        Assert.Equal(0, ProgramCall.Start(new("qemu-nbd", ["--fork", $"--export-name={export}", $"--socket={place}", "--image-opts", options], Stream.Null)));
+        using var server = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        server.Connect(new UnixDomainSocketEndPoint(place));
+        byte[] piece = new byte[64 * 1024];
+        while (true)
+        {
+            List<Socket> ready = [client, server];
+            Socket.Select(ready, null, null, -1);
+            int read = ready[0].Receive(piece);
+            if (read == 0)
+            {
+                return;
+            }
+
+            (ready[0] == client ? server : client).Send(piece.AsSpan(0, read));
+        }
+    }
+}
