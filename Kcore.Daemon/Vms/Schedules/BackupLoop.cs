@@ -41,21 +41,21 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
         var listed = states.SelectMany(s => s.Vms.Where(v => v.Exists || v.Latest?.Made > oldest).Select(v => FactKeys.Backup(s.Schedule.Name, v.Vm))).ToHashSet(StringComparer.Ordinal);
         return
         [
-            .. states.SelectMany(s => s.Vms.Where(v => v.Node == self.Name).Select(v => new BackupStep.Make(s.Schedule, v.Vm))),
+            .. states.SelectMany(s => s.Vms.Where(v => v.Node == self.Name).Select(v => new BackupStep.Make(s.Schedule, v))),
             .. schedules.Own(now).Select(f => FactKeys.Backup(f.Schedule, f.Vm)).Where(key => !listed.Contains(key)).Select(key => new BackupStep.Forget(key)),
         ];
     }
 
-    protected override object KeyOf(BackupStep step) => step is BackupStep.Make make ? (make.Schedule.Name, make.Vm) : step;
+    protected override object KeyOf(BackupStep step) => step is BackupStep.Make make ? (make.Schedule.Name, make.State.Vm) : step;
 
     protected override async Task<StepFailure?> DoAsync(BackupStep step, CancellationToken token)
     {
         switch (step)
         {
-            case BackupStep.Make(var schedule, var vm):
+            case BackupStep.Make(var schedule, var state):
                 DateTimeOffset begun = Time.GetUtcNow();
-                Func<BackupFact, BackupFact> result = await RunAsync(schedule, vm, begun, token);
-                await schedules.UpdateAsync(schedule.Name, [vm], result, token);
+                KctlEnd end = await kctl.RunAsync(CommandOf(schedule, state), token);
+                await schedules.UpdateAsync(schedule.Name, [state.Vm], ResultOf(end, begun, Time.GetUtcNow()), token);
                 break;
             case BackupStep.Forget(var key):
                 await cluster.PutAsync([LocalWrite.Remove(key, (ushort)FactKind.Backup)], token);
@@ -72,15 +72,17 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
         {
             if (end.Code == 0 && JsonNode.Parse(end.Output) is JsonArray and [JsonObject made])
             {
-                string? notMerged = (string?)made["notMerged"];
+                string? warning = (string?)made["damaged"] is { } damaged ? $"the new backup is whole, but older ones are damaged: {damaged}"
+                    : (string?)made["notMerged"] is { } notMerged ? $"older backups are not merged yet: {notMerged}"
+                    : null;
                 return fact => fact with
                 {
                     Made = begun,
                     Bytes = (long?)made["bytes"] ?? 0,
                     Count = (int?)made["backups"] ?? 0,
                     TotalBytes = (long?)made["totalBytes"] ?? 0,
-                    Failed = notMerged is null ? null : ended,
-                    Failure = notMerged is null ? null : VmFacts.Shortened($"older backups are not merged yet: {notMerged}"),
+                    Failed = warning is null ? null : ended,
+                    Failure = warning is null ? null : VmFacts.Shortened(warning),
                     Remedy = null,
                 };
             }
@@ -94,16 +96,20 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
         return fact => fact with { Failed = ended, Failure = VmFacts.Shortened(problem.Message), Remedy = problem.Next is { Length: <= 120 } next ? next : null };
     }
 
-    private async Task<Func<BackupFact, BackupFact>> RunAsync(BackupSchedule schedule, string vm, DateTimeOffset begun, CancellationToken token)
+    /// <summary>
+    /// A backup by hand belongs to no series, so it neither merges others nor is merged. Users often request it when the guest is already broken.
+    /// </summary>
+    internal static string[] CommandOf(BackupSchedule schedule, VmBackupState state)
     {
-        string[] command =
+        string[] command = ["backup", "vm", state.Vm, "--to", schedule.Spec.To!];
+        return state.IsByHand ? command :
         [
-            "backup", "vm", vm, "--to", schedule.Spec.To!,
+            .. command,
+            "--series", schedule.Name,
             .. Keep("--keep-daily", schedule.Spec.KeepDaily),
             .. Keep("--keep-weekly", schedule.Spec.KeepWeekly),
             .. Keep("--keep-monthly", schedule.Spec.KeepMonthly),
         ];
-        return ResultOf(await kctl.RunAsync(command, token), begun, Time.GetUtcNow());
     }
 
     private static string[] Keep(string option, int? count) => count is { } number ? [option, number.ToString(CultureInfo.InvariantCulture)] : [];
@@ -115,7 +121,7 @@ internal abstract record BackupStep
     {
     }
 
-    internal sealed record Make(BackupSchedule Schedule, string Vm) : BackupStep;
+    internal sealed record Make(BackupSchedule Schedule, VmBackupState State) : BackupStep;
 
     /// <summary>Withdraws what this node has published about a schedule or a VM that is gone.</summary>
     internal sealed record Forget(string Key) : BackupStep;

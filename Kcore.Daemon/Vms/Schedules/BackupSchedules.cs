@@ -72,7 +72,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         return Receipt("deleted", schedule.Name);
     }
 
-    /// <summary>Requests backups besides those of the schedule. They are made like these.</summary>
+    /// <summary>Requests backups besides those of the schedule. The schedule never merges them.</summary>
     /// <exception cref="RefusedException">NotFound, or Unavailable if no node can make them.</exception>
     public async Task<ChangeReceipt> RunAsync(string name, RunBackupRequest request, CancellationToken token)
     {

@@ -45,17 +45,21 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
             // Until a wrong clock is right again, its backups would count as newer than all that are due.
             BackupFact? made = byVm[vm].Where(b => b.Made is not null).MaxBy(b => (b.Made <= now + ClockError, b.Made));
             bool exists = created.TryGetValue(vm, out DateTimeOffset creation);
-            DateTimeOffset? due = scheduled.Contains(vm) && last > schedule.Since && last > creation ? last : null;
+            DateTimeOffset? regular = scheduled.Contains(vm) && last > schedule.Since && last > creation ? last : null;
 
             // A request from a node whose clock is ahead waits. Otherwise each backup would be older than the request, and would be repeated.
-            due = byVm[vm].Select(b => b.Requested).Where(r => r <= now).Append(due).Max();
-            if (!exists || due is null || (due <= made?.Made && made?.Made <= now + ClockError))
+            DateTimeOffset? due = byVm[vm].Select(b => b.Requested).Where(r => r <= now).Append(regular).Max();
+            bool IsMissing(DateTimeOffset? time) => time is not null && !(time <= made?.Made && made?.Made <= now + ClockError);
+            if (!exists || !IsMissing(due))
             {
                 return new VmBackupState(vm, exists, made, null, null);
             }
 
             bool HasFailed(string node) => byVm[vm].Any(b => b.Node == node && b.Failed >= due && (now - b.Failed)?.Duration() < Retry);
-            return new VmBackupState(vm, exists, made, due, schedule.Nodes.FirstOrDefault(node => live.Contains(node) && !HasFailed(node)));
+            return new VmBackupState(vm, exists, made, due, schedule.Nodes.FirstOrDefault(node => live.Contains(node) && !HasFailed(node)))
+            {
+                IsByHand = !IsMissing(regular),
+            };
         }
     }
 }
@@ -64,4 +68,8 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
 /// <param name="Latest">The latest backup of all nodes.</param>
 /// <param name="Missing">Since when another backup is due. Null if none is missing.</param>
 /// <param name="Node">The node that makes the missing backup now. Null if no node can.</param>
-internal sealed record VmBackupState(string Vm, bool Exists, BackupFact? Latest, DateTimeOffset? Missing, string? Node);
+internal sealed record VmBackupState(string Vm, bool Exists, BackupFact? Latest, DateTimeOffset? Missing, string? Node)
+{
+    /// <summary>Whether the backup is missing only because a user has requested it.</summary>
+    public bool IsByHand { get; init; }
+}

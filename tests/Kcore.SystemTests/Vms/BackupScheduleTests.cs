@@ -23,7 +23,7 @@ public sealed class BackupScheduleTests(VmNodes nodes, ITestOutputHelper output)
 
         await BackUpAsync(a, vm, b);
         await BackUpAsync(a, vm, b);
-        Assert.Single(Directory.GetFiles(Path.Combine(folder, vm.Name), "*.qcow2"));
+        Assert.Equal(2, Directory.GetFiles(Path.Combine(folder, vm.Name), "*.qcow2").Length);
 
         await b.KillAsync();
         await BackUpAsync(a, vm, c);

@@ -58,6 +58,27 @@ public sealed class ScheduleStateTests
     }
 
     [Fact]
+    public void A_requested_backup_merges_nothing_and_a_regular_one_only_those_of_its_schedule()
+    {
+        BackupSchedule weekly = _nightly with { Spec = _nightly.Spec with { KeepDaily = 7 } };
+        var request = new BackupFact("nightly", "web-01", "node-a") { Made = _start.AddHours(1), Requested = _start.AddHours(14) };
+        string CommandAt(int hour) => string.Join(' ', BackupLoop.CommandOf(weekly, StateOf(weekly, _start.AddHours(hour), request).Vms.Single()));
+
+        Assert.Equal("backup vm web-01 --to /mnt/backup", CommandAt(14));
+        Assert.Equal("backup vm web-01 --to /mnt/backup --series nightly --keep-daily 7", CommandAt(25));
+    }
+
+    [Fact]
+    public void Damaged_backups_are_published_as_a_failure_beside_the_new_backup()
+    {
+        var end = new KctlEnd(0, """[{"vm":"web-01","bytes":5,"damaged":"/b/x.qcow2 is truncated"}]""", "");
+
+        BackupFact fact = BackupLoop.ResultOf(end, _start, _start.AddHours(1))(new BackupFact("nightly", "web-01", "node-a"));
+
+        Assert.Equal((_start, "the new backup is whole, but older ones are damaged: /b/x.qcow2 is truncated"), (fact.Made, fact.Failure));
+    }
+
+    [Fact]
     public void A_node_whose_clock_was_years_ahead_does_not_stop_or_repeat_backups()
     {
         DateTimeOffset due = _start.AddHours(1), wrong = _start.AddYears(8);
