@@ -42,8 +42,8 @@ internal sealed record VmFiles(string Directory, string Sockets)
     /// <summary>The command line of the hypervisor and its requirements (<see cref="Starting.VmStart"/>).</summary>
     public string Start => Path.Combine(Directory, "start.json");
 
-    /// <summary>Exists if the VM was stopped through its systemd unit, and not by its guest or a user of Kcore.</summary>
-    public string StoppedByHost => Path.Combine(Directory, "stopped-by-host");
+    /// <summary>Exists if the guest has powered itself off since the last start (<see cref="Running.VmEnds"/>).</summary>
+    public string PoweredOff => Path.Combine(Directory, "powered-off");
 
     /// <summary>Socket on which the disk of a running guest can be read (<see cref="Backups.DiskExports"/>).</summary>
     public string Reading => Path.Combine(Directory, "reading");

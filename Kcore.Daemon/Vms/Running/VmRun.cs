@@ -20,6 +20,9 @@ internal enum VmEnd
 
     /// <summary>The hypervisor failed five times within five minutes. It is not restarted automatically any more.</summary>
     GivenUp = 4,
+
+    /// <summary>The systemd unit has not ended yet, so the reason is not known.</summary>
+    Pending = 5,
 }
 
 /// <summary>The observed state of a VM's hypervisor.</summary>
@@ -59,6 +62,7 @@ internal static class VmRules
         (not null, true) => vm.IsRestarting ? VmStep.Stop : VmStep.Nothing,
         (not null, false) => VmStep.Stop,
         (null, false) => VmStep.Nothing,
+        _ when run.End == VmEnd.Pending => VmStep.Nothing,
         _ when vm.IsRestarting => VmStep.AcceptRestart,
         _ when run.IsStarting => VmStep.Nothing,
         _ when isAsked => VmStep.Start,

@@ -15,19 +15,15 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     /// <summary>Whether systemd restarts VMs after a crash. If not, the daemon does.</summary>
     public bool Restarts => supervisor.Restarts;
 
-    public async Task<VmRun> LookAsync(VmRecord vm, VmFiles files, CancellationToken token)
+    /// <param name="reported">What the last hypervisor has reported about its end.</param>
+    public async Task<VmRun> LookAsync(VmRecord vm, VmFiles files, CancellationToken token, GuestEnd reported = GuestEnd.Unknown)
     {
         ProgramDescription program = ProgramOf(vm, null);
         ProgramState state = (await supervisor.ReadAsync([program], token)).GetValueOrDefault(program.Unit, ProgramState.Unknown);
         RunningProcess? process = state.Pid == 0 ? null : RunningProcess.Find(state.Pid, _ => true);
-        VmEnd end = (state.Activity, state.ExitStatus) switch
-        {
-            // Only systemd gives up by itself. Otherwise, this daemon counts the failures.
-            (ProgramActivity.Failed, _) => Restarts ? VmEnd.GivenUp : VmEnd.Failed,
-            (ProgramActivity.Stopped, 0) => File.Exists(files.StoppedByHost) ? VmEnd.HostStopped : VmEnd.GuestOff,
-            (ProgramActivity.Stopped, not null) => VmEnd.Failed,
-            _ => VmEnd.Unknown,
-        };
+        VmEnd end = process is not null ? VmEnd.Unknown
+            : Restarts ? VmEnds.OfUnit(files, state, reported)
+            : VmEnds.OfChild(vm.Hypervisor, state, reported);
         bool hasFailed = process is null && (end is VmEnd.GivenUp or VmEnd.Failed || (state.Activity == ProgramActivity.Starting && state.Restarts > 0) || !Restarts);
         return new VmRun(process, process is null && state.Activity == ProgramActivity.Starting, end, state.Restarts)
         {
@@ -73,7 +69,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     /// <exception cref="VmStartException">The hypervisor cannot be started.</exception>
     public async Task StartAsync(VmRecord vm, VmFiles files, VmStart start, CancellationToken token)
     {
-        OwnFiles.Delete(files.StoppedByHost);
+        VmEnds.Clear(files);
         if (!Restarts)
         {
             // A unit does this itself, because it also starts without the daemon.
@@ -159,6 +155,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
         // Without systemd, the supervisor would take the end of this hypervisor for that of the next VM with the same name.
         await supervisor.RemoveAsync(
             Restarts ? [units.Vm(vm), units.Tap(vm), .. vm.Nics.Where(n => !used.Contains(n.Network)).Select(n => units.Bridge(n.Network))] : [ProgramOf(vm, null)], TimeSpan.FromSeconds(10), token);
+        VmEnds.Clear(units.Directories.Of(vm.Name));
     }
 
     /// <summary>Removes the unit of a network that a VM leaves, unless another VM uses the network.</summary>

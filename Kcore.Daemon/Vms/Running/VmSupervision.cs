@@ -34,7 +34,9 @@ internal sealed partial class VmSupervision(
     private readonly StartBudget _budget = new();
     private readonly GuestDisks _disks = new(local, table, new DiskFiles(directories), time);
     private readonly GuestNics _nics = new(local, table, nics, runner, time);
-    private int _startsSeen = local.First.Starts;
+
+    /// <summary>Null for a new VM, which must start even if it continues with the files of a guest that has powered itself off.</summary>
+    private int? _startsSeen = local.First.Phase == VmPhase.Creating ? null : local.First.Starts;
     private int _startsTold = local.First.Starts;
     private VmRun? _run;
     private TimeSpan _lookAt;
@@ -95,6 +97,8 @@ internal sealed partial class VmSupervision(
                 local.Event("VmStopped", " was switched off by its guest");
                 return TimeSpan.Zero;
             case VmStep.AcceptRestart:
+                // Clear the old end first. Otherwise, it would cancel the requested start if the daemon restarts in between.
+                VmEnds.Clear(_files);
                 local.Report(s => s with { State = VmState.Starting, Reason = null });
                 table.Change(vm, r => r with { IsRestarting = false, Starts = r.Starts + 1 });
                 return TimeSpan.Zero;
@@ -107,7 +111,7 @@ internal sealed partial class VmSupervision(
                     await _nics.TurnAsync(vm, process, token);
                 }
 
-                return run.IsStarting ? Soon : GuestLook;
+                return run.IsStarting || run.End == VmEnd.Pending ? Soon : GuestLook;
         }
 
         bool IsPresent() => ReferenceEquals(table.Current.Current.Find(vm.Name), vm);
@@ -143,15 +147,21 @@ internal sealed partial class VmSupervision(
         }
 
         VmRun? before = _run;
-        VmRun run = await runner.LookAsync(vm, _files, token);
+        VmRun run = await runner.LookAsync(vm, _files, token, _lastEnd);
         if (run.Process is null && before?.Process is { IsAlive: false } && local.Monitor is { } monitor)
         {
             // The last message of the hypervisor says why it has ended, and may not have been read yet.
             await TimeLimit.TryAsync(monitor.Ended.WaitAsync, VmMonitors.Patience, time, token);
             await CloseAsync();
+            run = await runner.LookAsync(vm, _files, token, _lastEnd);
         }
 
-        run = Judge(run);
+        if (run is { Process: null, End: VmEnd.Unknown or VmEnd.Failed } && !runner.Restarts && _budget.IsSpent(Now))
+        {
+            // Without systemd, the daemon limits the automatic restarts.
+            run = run with { End = VmEnd.GivenUp };
+        }
+
         (_run, _lookAt) = (run, Now + FullLook);
         if (run.Process is { } process && process != before?.Process)
         {
@@ -166,16 +176,6 @@ internal sealed partial class VmSupervision(
 
         return run;
     }
-
-    /// <summary>Adds what the hypervisor reported about its end. On hosts without systemd, also applies the limit on automatic restarts.</summary>
-    private VmRun Judge(VmRun run) => run switch
-    {
-        { Process: not null } => run,
-        { End: VmEnd.GuestOff } when _lastEnd is GuestEnd.Stopped or GuestEnd.Panicked => run with { End = VmEnd.Failed },
-        { End: VmEnd.Unknown } when _lastEnd == GuestEnd.PoweredOff => run with { End = VmEnd.GuestOff },
-        { End: VmEnd.Unknown or VmEnd.Failed } when !runner.Restarts && _budget.IsSpent(Now) => run with { End = VmEnd.GivenUp },
-        _ => run,
-    };
 
     private async Task StartAsync(VmRecord vm, CancellationToken token)
     {
@@ -279,6 +279,7 @@ internal sealed partial class VmSupervision(
             (_, { Process: not null }) => await AskAsync(vm, now, token),
             (false, _) => now with { State = VmState.Stopped, Reason = null },
             (_, { IsStarting: true }) => now with { State = VmState.Starting, Reason = run.LastWords },
+            (_, { End: VmEnd.Pending }) => now with { State = VmState.Stopping, Reason = null },
             (_, { End: VmEnd.HostStopped }) => now with { State = VmState.Stopped, Reason = "its unit was stopped on the host" },
             _ => now with { State = VmState.Failed, Reason = run.LastWords ?? "the hypervisor ended unexpectedly" },
         };

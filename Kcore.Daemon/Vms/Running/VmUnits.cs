@@ -79,6 +79,9 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             $"ConditionPathExists={UnitText.Words(Directories.Of(vm.Name).Disk)}",
             .. vm.Disks.Where(d => !d.IsLeaving && (d.Storage is null || Directories.Storages.ContainsKey(d.Storage)))
                 .Select(d => $"ConditionPathExists={UnitText.Words(new DiskFiles(Directories).PathOf(vm.Name, d))}"),
+
+            // If the guest powers itself off while the daemon is down, the unit is still enabled at the next boot.
+            .. vm.Restart == VmRestart.Always ? (string[])[] : [$"ConditionPathExists=!{UnitText.Words(Directories.Of(vm.Name).PoweredOff)}"],
         ],
         ServiceLines =
         [

@@ -25,8 +25,8 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     {
         const int Failure = 1;
         VmDirectories usual = VmDirectories.Usual;
-        var programs = new UnitPrograms(
-            new VmDirectories(request.DataDirectory ?? usual.Data, request.RuntimeDirectory ?? usual.Runtime), TimeProvider.System, Console.Out);
+        var directories = new VmDirectories(request.DataDirectory ?? usual.Data, request.RuntimeDirectory ?? usual.Runtime);
+        var programs = new UnitPrograms(directories, TimeProvider.System, Console.Out);
         try
         {
             if (!ObjectName.IsValid(request.Name))
@@ -49,6 +49,8 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                     programs.Execute(request.Name);
                     break;
                 case UnitCommandLine.Shutdown:
+                    VmEnds.Note(
+                        directories.Of(request.Name), Environment.GetEnvironmentVariable("EXIT_CODE"), Environment.GetEnvironmentVariable("EXIT_STATUS"));
                     string? main = Environment.GetEnvironmentVariable("MAINPID");
                     await programs.ShutdownAsync(request.Name, int.TryParse(main, NumberStyles.None, CultureInfo.InvariantCulture, out int pid) && pid > 0 ? pid : null, token);
                     break;
@@ -58,7 +60,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
 
             return 0;
         }
-        catch (VmStartException e)
+        catch (Exception e) when (e is VmStartException or IOException)
         {
             await Console.Error.WriteLineAsync(e.Message);
             return Failure;
@@ -83,7 +85,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         }
 
         GuestTaps.Give(start.Devices);
-        OwnFiles.Delete(directories.Of(vm).StoppedByHost);
+        VmEnds.Clear(directories.Of(vm));
     }
 
     /// <summary>Replaces this process with the hypervisor. Returns only if this fails.</summary>
@@ -109,8 +111,6 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
             return;
         }
 
-        // Without this file, the daemon would assume that the guest shut down by itself, and would no longer start the VM at boot.
-        await File.WriteAllTextAsync(files.StoppedByHost, "", token);
         HypervisorKind hypervisor = VmStart.Read(files.Start).Hypervisor;
         long begun = time.GetTimestamp();
         var clock = new StopClock(TimeSpan.Zero);

@@ -316,7 +316,7 @@ public sealed class VmDisksTests : IDisposable
     private void Make(VmRecord vm, bool isLabelled = true)
     {
         VmDisks.MakeDirectory(Files);
-        foreach (string file in (string[])[Files.Seed, Files.FirmwareVariables, Files.ConsoleLog, Files.ConsoleLog + ".1", Files.HypervisorLog, Files.Start, Files.StoppedByHost, Files.Disk + ".part"])
+        foreach (string file in (string[])[Files.Seed, Files.FirmwareVariables, Files.ConsoleLog, Files.ConsoleLog + ".1", Files.HypervisorLog, Files.Start, Files.Disk + ".part"])
         {
             File.WriteAllText(file, "x");
         }

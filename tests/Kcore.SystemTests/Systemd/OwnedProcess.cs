@@ -13,8 +13,8 @@ internal sealed class OwnedProcess : IAsyncDisposable
 
     private readonly Process _process;
     private readonly StringBuilder _output = new();
-    private readonly TaskCompletionSource _cue = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly string _cueText;
+    private volatile TaskCompletionSource _cue = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private OwnedProcess(Process process, string cue)
     {
@@ -66,6 +66,13 @@ internal sealed class OwnedProcess : IAsyncDisposable
 
         Process process = Process.Start(start) ?? throw new InvalidOperationException("setsid was not started");
         return new OwnedProcess(process, cue);
+    }
+
+    /// <summary>Waits for <see cref="Cue"/>, which then stands for the next cue.</summary>
+    public async Task TakeCueAsync(TimeSpan within)
+    {
+        await Cue.WaitAsync(within);
+        _cue = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 
     /// <summary>Writes one line to the script's standard input.</summary>

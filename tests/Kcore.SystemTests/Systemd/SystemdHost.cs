@@ -80,7 +80,17 @@ internal sealed class SystemdHost : IAsyncDisposable
     /// <summary>Kills every process at once and removes the network namespace, as a power failure does.</summary>
     public Task PowerOffAsync() => _owner.OrderAsync(HostScripts.PowerOff);
 
-    /// <summary>Boots again from the same disk, after <see cref="PowerOffAsync"/>.</summary>
+    /// <summary>Shuts the host down in order and waits for its end. It also stays off after a reboot, because each boot needs a new namespace.</summary>
+    /// <param name="verb">The command of systemctl: <c>reboot</c> or <c>poweroff</c>.</param>
+    public async Task ShutDownAsync(string verb, TimeSpan within)
+    {
+        // The shutdown may end the command before it exits.
+        await TryAsync("systemctl", verb);
+        await _owner.TakeCueAsync(within);
+        await PowerOffAsync();
+    }
+
+    /// <summary>Boots again from the same disk, after <see cref="PowerOffAsync"/> or <see cref="ShutDownAsync"/>.</summary>
     public async Task PowerOnAsync(TimeSpan within)
     {
         using Socket socket = Listen(_notify);

@@ -41,8 +41,17 @@ public sealed class VmUnitsTests
 
         Assert.Equal(
             ["ConditionPathExists=/var/lib/kcore-vm/vms/web-01/disk0.raw", "ConditionPathExists=/srv/ssd/vms/web-01/attached-data.raw"],
-            new VmUnits("/usr/sbin/kcored", directories).Vm(vm).UnitLines.Where(l => l.StartsWith("Condition", StringComparison.Ordinal)));
+            new VmUnits("/usr/sbin/kcored", directories).Vm(vm).UnitLines.Where(l => l.StartsWith("ConditionPathExists=/", StringComparison.Ordinal)));
     }
+
+    [Theory]
+    [InlineData(VmRestart.OnFailure, true)]
+    [InlineData(VmRestart.Never, true)]
+    [InlineData(VmRestart.Always, false)]
+    public void A_booting_host_skips_a_guest_that_has_powered_itself_off(object restart, bool isSkipped) => Assert.Equal(
+        isSkipped,
+        new VmUnits("/usr/sbin/kcored", VmDirectories.Usual).Vm(VmSample.Record with { Restart = (VmRestart)restart }).UnitLines
+            .Contains("ConditionPathExists=!/var/lib/kcore-vm/vms/web-01/powered-off", StringComparer.Ordinal));
 
     [Fact]
     public void A_hypervisor_sees_only_its_files_of_the_home_directories()

@@ -1,0 +1,155 @@
+using System.Net.Sockets;
+using System.Text.Json;
+using Kcore.Contracts;
+using Kcore.SystemTests.Vms;
+using Kcore.TestKit;
+using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
+using Xunit.Abstractions;
+
+namespace Kcore.SystemTests.Systemd;
+
+/// <summary>Checks the table "When the host, the daemon or a unit stops" of docs/vms.md, with a plain and a protected VM on one host.</summary>
+[Collection(VmNodes.Name)]
+public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) : IClassFixture<VmHosts>
+{
+    private const string Plain = "web-01";
+    private const string Protected = "db-01";
+
+    private static readonly string[] Both = [Plain, Protected];
+    private static readonly string[] Units = [.. Both.Select(UnitOf)];
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+
+    /// <summary>Longer than another host waits before it takes a protected VM over.</summary>
+    private static readonly TimeSpan Takeover = TimeSpan.FromSeconds(25);
+
+    private SystemdHost Host => cluster.Hosts[0];
+
+    /// <summary>One test for all steps, because booting the hosts and their VMs takes most of the time.</summary>
+    [SkippableFact]
+    public async Task Only_the_user_or_the_guest_stops_a_VM_for_good()
+    {
+        await CreateAsync();
+        try
+        {
+            await DaemonRestartsAsync();
+            await UnitsStopAsync();
+            await HostShutsDownAsync();
+            await GuestPowersOffWithoutDaemonAsync();
+        }
+        catch
+        {
+            foreach (string unit in Units.Append("kcored"))
+            {
+                output.WriteLine(await Host.JournalAsync(unit));
+            }
+
+            throw;
+        }
+    }
+
+    private async Task CreateAsync()
+    {
+        File.Copy(await RequiresVms.TinyAsync(), Host.PathOf("/root/tiny.raw"));
+        await Until.SeenAsync(Patience, "three voters", async () =>
+            await Host.TryAsync("kctl", "status", "-o", "json") is var status
+            && JsonSerializer.Deserialize(status.Stdout, ApiJson.Default.StatusReport) is { Consensus.Voters.Length: 3 } ? null : status.ToString());
+        await RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
+        string[] small = ["--network", "private", "--image", "/root/tiny.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "--firmware", "bios"];
+        await RunAsync(["kctl", "create", "vm", Plain, .. small]);
+        await RunAsync(["kctl", "create", "vm", Protected, "--protect", .. small]);
+        await RunAgainAsync(boots: 1, Both);
+    }
+
+    private async Task DaemonRestartsAsync()
+    {
+        string processes = await ProcessesAsync(Host, Units);
+        foreach (string[] command in (string[][])[["systemctl", "restart", "kcored"], ["dpkg", "--install", InstalledCluster.PackageInHost]])
+        {
+            await RunAsync(command);
+            await RunAgainAsync(boots: 1, Both);
+            Assert.Equal(processes, await ProcessesAsync(Host, Units));
+        }
+    }
+
+    private async Task UnitsStopAsync()
+    {
+        await RunAsync(["systemctl", "stop", .. Units]);
+        await StoppedOnHostAsync();
+        await RunAsync("systemctl", "kill", "--kill-who=main", "--signal=KILL", "kcored");
+        await StoppedOnHostAsync();
+        await RunAsync("systemctl", "start", UnitOf(Protected));
+        await RunAsync("kctl", "start", "vm", Plain);
+        await RunAgainAsync(boots: 2, Both);
+
+        Task StoppedOnHostAsync() => Task.WhenAll(Both.Select(vm =>
+            SeenAsync(vm, "stopped by its unit", v => v.Summary is { State: "Stopped", Reason: "its unit was stopped on the host" })));
+    }
+
+    private async Task HostShutsDownAsync()
+    {
+        await Host.ShutDownAsync("reboot", Patience);
+        await Host.PowerOnAsync(Patience);
+        await RunAgainAsync(boots: 3, Both);
+
+        await Host.ShutDownAsync("poweroff", Patience);
+        await Task.Delay(Takeover);
+        foreach (SystemdHost other in cluster.Hosts.Skip(1))
+        {
+            Assert.Equal("0\n", await ProcessesAsync(other, UnitOf(Protected)));
+        }
+
+        await Host.PowerOnAsync(Patience);
+        await RunAgainAsync(boots: 4, Both);
+    }
+
+    /// <summary>The daemon observes neither the end of the plain guest nor the stop of the protected VM's unit.</summary>
+    private async Task GuestPowersOffWithoutDaemonAsync()
+    {
+        await RunAsync("systemctl", "stop", "kcored");
+        using (var console = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified))
+        {
+            await console.ConnectAsync(new UnixDomainSocketEndPoint(Host.PathOf($"/run/kcore-vm/{Plain}/console")));
+            await console.SendAsync("poweroff -f\n"u8.ToArray());
+            await Until.SeenAsync(Patience, "the guest is off", async () =>
+                (await Host.TryAsync("systemctl", "is-active", UnitOf(Plain))).Stdout is var state && state == "inactive\n" ? null : state);
+        }
+
+        await Host.ShutDownAsync("reboot", Patience);
+        await Host.PowerOnAsync(Patience);
+        await RunAgainAsync(boots: 5, Protected);
+        await SeenAsync(Plain, "off", v => v.Summary is { State: "Stopped", Reason: null });
+        await RunAsync("kctl", "start", "vm", Plain);
+        await SeenAsync(Plain, "running", v => v.Summary.State == "Running");
+    }
+
+    /// <summary>Waits until VMs run on their host, and the protected one has its copy. Each earlier guest must have obeyed the power button.</summary>
+    private async Task RunAgainAsync(int boots, params string[] vms)
+    {
+        foreach (string vm in vms)
+        {
+            await SeenAsync(vm, "running", v =>
+                v.Summary.State == "Running" && v.Summary.Node == Host.Name && (vm == Plain || v.Copy is { IsComplete: true }));
+            string[] lines = [];
+            await Until.SeenAsync(Patience, $"{vm} has booted {boots} times", async () =>
+            {
+                lines = (await RunAsync("cat", $"/var/lib/kcore-vm/vms/{vm}/console.log")).Split('\n');
+                return lines.Count(l => l.Contains(TestVm.ReadyLine, StringComparison.Ordinal)) == boots ? null : string.Join('\n', lines);
+            });
+            Assert.InRange(lines.Count(l => l.Contains("guest: power button pressed", StringComparison.Ordinal)), boots - 1, int.MaxValue);
+        }
+    }
+
+    private Task<TimeSpan> SeenAsync(string vm, string what, Func<VmDetail, bool> isSeen) => Until.SeenAsync(Patience, $"{vm} is {what}", async () =>
+    {
+        CommandResult answer = await Host.TryAsync("kctl", "describe", "vm", vm, "-o", "json");
+        return answer.ExitCode == 0 && isSeen(JsonSerializer.Deserialize(answer.Stdout, ApiJson.Default.VmDetail)!) ? null : answer.ToString();
+    });
+
+    private async Task<string> RunAsync(params string[] command) => (await Host.TryAsync(command, Patience)).OrThrow().Stdout;
+
+    private static Task<string> ProcessesAsync(SystemdHost host, params string[] units) =>
+        host.RunAsync(["systemctl", "show", "--value", "--property=MainPID", .. units]);
+
+    private static string UnitOf(string vm) => $"kcore-vm-{vm}";
+}
