@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Images;
@@ -18,7 +19,8 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Creates, changes, starts, stops and deletes the VMs of this node at the request of users.</summary>
 internal sealed class VmService(
-    LocalNode self, CatalogHub catalog, VmAdmission admission, VmTable table, VmLoop loop, VmReports reports, VmBuilder builder, VmDisks disks, IsoDrives drives, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health, TimeProvider time)
+    LocalNode self, CatalogHub catalog, VmAdmission admission, VmTable table, VmLoop loop, VmReports reports, VmBuilder builder, VmDisks disks, IsoDrives drives, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health,
+    DiskReader reader, TimeProvider time)
 {
     /// <summary>Time to wait in addition to the limit of a stop, so that the caller receives the result.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
@@ -100,6 +102,7 @@ internal sealed class VmService(
             difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) });
         }
 
+        using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
         ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun, token);
         return difference.Changed.IsEmpty || dryRun
             ? Receipt(difference.Changed.IsEmpty && protect.IsEmpty ? "unchanged" : "updated", vm, [.. protect, .. difference.Changed])
@@ -124,6 +127,7 @@ internal sealed class VmService(
             difference = Compare();
         }
 
+        using IDisposable? resize = await ReserveForResizeAsync(vm, difference, token);
         ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun: false, token);
         return difference.Changed.IsEmpty
             ? Receipt(protect.IsEmpty ? "unchanged" : "updated", vm, protect)
@@ -367,11 +371,20 @@ internal sealed class VmService(
         }
     }
 
+    /// <returns>Null if the size of the disk stays the same.</returns>
+    private async Task<IDisposable?> ReserveForResizeAsync(VmRecord vm, VmComparison difference, CancellationToken token) =>
+        difference.Changed.Contains("storageSizeBytes") ? await reader.ReserveForResizeAsync(CheckReady(vm), token) : null;
+
     /// <summary>Enlarges the disk, and tells a running guest.</summary>
     /// <returns>A warning if the guest does not notice.</returns>
     private async Task<string?> GrowAsync(VmRecord vm, LocalVm local, long bytes, CancellationToken token)
     {
-        builder.GrowDisk(vm, bytes);
+        // Check the phase and enlarge the file in one change, because a move may have begun meanwhile.
+        table.Change(vm, v =>
+        {
+            builder.GrowDisk(CheckReady(v), bytes);
+            return v with { DiskBytes = bytes };
+        });
         try
         {
             await (local.Monitor?.ResizeDiskAsync(bytes, token) ?? Task.CompletedTask);

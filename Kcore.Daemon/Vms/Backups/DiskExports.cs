@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
@@ -27,8 +28,7 @@ internal sealed class DiskExports(QmpMonitor guest, VmFiles files)
             _isServing = true;
         }
 
-        await guest.ExecuteAsync(
-            "block-export-add",
+        await guest.ExportAsync(
             new JsonObject
             {
                 ["type"] = "nbd",
@@ -39,6 +39,15 @@ internal sealed class DiskExports(QmpMonitor guest, VmFiles files)
                 ["bitmaps"] = record is null ? [] : new JsonArray(new JsonObject { ["node"] = recorded, ["name"] = record }),
             },
             token);
+    }
+
+    /// <summary>Ends all exports. Call this only after a start of the daemon, when no export has a client.</summary>
+    public async Task RemoveAllAsync(CancellationToken token)
+    {
+        foreach (JsonElement export in (await guest.ExecuteAsync("query-block-exports", null, token)).EnumerateArray())
+        {
+            await RemoveAsync(export.GetProperty("id").ToString(), token);
+        }
     }
 
     /// <summary>Ends an export and the connections of its clients. Idempotent.</summary>

@@ -25,8 +25,8 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(10);
 
-    /// <summary>The directories of the VMs that are being read, and the sockets on which files are served.</summary>
-    private readonly ConcurrentDictionary<string, bool> _used = new(StringComparer.Ordinal);
+    /// <summary>The directories of the VMs whose disks are being read or enlarged, and the sockets on which files are served.</summary>
+    private readonly ConcurrentDictionary<string, DiskUse> _used = new(StringComparer.Ordinal);
 
     /// <summary>The moments that clients hold, by the names that these have chosen.</summary>
     private readonly ConcurrentDictionary<(UInt128 Vm, string Name), DiskMoment> _moments = [];
@@ -79,13 +79,8 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
                 ErrorCode.FailedPrecondition, $"the disk of VM '{vm.Name}' cannot be read while it is {local.Status.Current.State}", ["the command can be repeated afterwards"], $"kctl get vm {vm.Name}");
         }
 
-        // The previous client has perhaps just disconnected.
         VmFiles files = directories.Of(vm.Name);
-        if (!await TimeLimit.TryAsync(t => EnterAsync(files.Directory, t), StartPatience, time, token))
-        {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the disk of VM '{vm.Name}' is being read already", ["the command can be repeated afterwards"]);
-        }
-
+        using IDisposable reserved = await ReserveAsync(vm, DiskUse.Reading, token);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
         try
         {
@@ -98,8 +93,31 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
         {
             // Some clients may still read a file.
             await ended.CancelAsync();
-            _used.TryRemove(files.Directory, out _);
         }
+    }
+
+    /// <summary>
+    /// Keeps readers and other resizes away from the disks of a VM until the result is disposed. The size of a disk must not change while it is read.
+    /// </summary>
+    /// <exception cref="RefusedException">FailedPrecondition: the disks are being read or enlarged.</exception>
+    public Task<IDisposable> ReserveForResizeAsync(VmRecord vm, CancellationToken token) => ReserveAsync(vm, DiskUse.Resizing, token);
+
+    private async Task<IDisposable> ReserveAsync(VmRecord vm, DiskUse use, CancellationToken token)
+    {
+        // Wait a moment, because the previous client has perhaps just disconnected.
+        string directory = directories.Of(vm.Name).Directory;
+        if (await TimeLimit.TryAsync(t => EnterAsync(directory, use, t), StartPatience, time, token))
+        {
+            return new Reservation(_used, directory);
+        }
+
+        string cause = (_used.GetValueOrDefault(directory), use) switch
+        {
+            (DiskUse.Resizing, _) => $"a disk of VM '{vm.Name}' is being enlarged",
+            (_, DiskUse.Resizing) => $"the disks of VM '{vm.Name}' cannot be enlarged while they are read for a backup, an export or a snapshot",
+            _ => $"the disk of VM '{vm.Name}' is being read already",
+        };
+        throw new RefusedException(ErrorCode.FailedPrecondition, cause, ["the command can be repeated afterwards"], $"kctl describe vm {vm.Name}");
     }
 
     private async Task CheckedAsync(VmRecord vm, Func<Task> work)
@@ -145,9 +163,9 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
         }
     }
 
-    private async Task EnterAsync(string path, CancellationToken token)
+    private async Task EnterAsync(string path, DiskUse use, CancellationToken token)
     {
-        while (!_used.TryAdd(path, true))
+        while (!_used.TryAdd(path, use))
         {
             await Task.Delay(Look, time, token);
         }
@@ -216,7 +234,7 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
             program, isWritable ? "--discard=unmap" : "--read-only", "--socket=" + files.ReadingFile, "--export-name=" + export, "--description=" + DiskConsistency.Stopped,
             "--image-opts", $"driver=raw,file.driver=file,file.locking=off,file.filename={QemuCommand.Escape(disk)}",
         ];
-        await EnterAsync(files.ReadingFile, token);
+        await EnterAsync(files.ReadingFile, DiskUse.Reading, token);
         try
         {
             OwnFiles.Delete(files.ReadingFile);
@@ -250,5 +268,16 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
                 await Task.Delay(Look, time, token);
             }
         }
+    }
+
+    private enum DiskUse
+    {
+        Reading = 0,
+        Resizing = 1,
+    }
+
+    private sealed class Reservation(ConcurrentDictionary<string, DiskUse> used, string directory) : IDisposable
+    {
+        public void Dispose() => used.TryRemove(directory, out _);
     }
 }

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
-using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
@@ -10,7 +10,8 @@ using Kcore.Daemon.Vms.Protection;
 namespace Kcore.Daemon.Vms.Disks;
 
 /// <summary>Attaches, enlarges and detaches further disks of this node's VMs, and deletes kept disks, at the request of users.</summary>
-internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, VmService vms, VmReports reports, ProtectionService protection, VmDisks disks, VmDirectories directories, TimeProvider time)
+internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, VmService vms, VmReports reports, ProtectionService protection, VmDisks disks, VmDirectories directories,
+    DiskReader reader, TimeProvider time)
 {
     /// <summary>How long a command waits for the guest. <see cref="GuestDisks"/> continues afterwards.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(12);
@@ -98,6 +99,7 @@ internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, Vm
         VmDisk found = Find(vm, disk);
         long bytes = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl get disks {name}")
             ?? throw new RefusedException(ErrorCode.InvalidArgument, "the new size is missing", next: $"kctl set disk {name} {disk} --size 200G");
+        using IDisposable resize = await reader.ReserveForResizeAsync(vm, token);
         string? reason = null;
         await ChangeAsync(
             vm,
@@ -113,7 +115,7 @@ internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, Vm
                 {
                     if (Describe(vm, disk).State == "Attached" && loop.Of(vm).Monitor is QmpMonitor guest)
                     {
-                        await guest.ExecuteAsync("block_resize", new JsonObject { ["node-name"] = found.Id, ["size"] = bytes }, token);
+                        await guest.ResizeDiskAsync(found.Id, bytes, token);
                     }
                 }
                 catch (IOException e)

@@ -15,6 +15,9 @@ internal sealed class QmpMonitor : IVmMonitor
     private readonly QmpReader _reader;
     private readonly TimeProvider _time;
     private readonly SemaphoreSlim _writing = new(1);
+
+    /// <summary>Prevents that an export begins between the check and the command of a resize.</summary>
+    private readonly SemaphoreSlim _resizing = new(1);
     private readonly CancellationTokenSource _closing = new();
 
     /// <summary>Commands that wait for an answer, by id. Null after the connection has ended. Guarded by <see cref="_lock"/>.</summary>
@@ -86,8 +89,32 @@ internal sealed class QmpMonitor : IVmMonitor
 
     public Task ContinueAsync(CancellationToken token) => ExecuteAsync("cont", null, token);
 
-    public Task ResizeDiskAsync(long bytes, CancellationToken token) =>
-        ExecuteAsync("block_resize", new JsonObject { ["node-name"] = QemuCommand.DiskNode, ["size"] = bytes }, token);
+    public Task ResizeDiskAsync(long bytes, CancellationToken token) => ResizeDiskAsync(QemuCommand.DiskNode, bytes, token);
+
+    /// <summary>Informs the guest that one of its disks has grown. The file must already have the new size.</summary>
+    /// <param name="node">The block node of the disk.</param>
+    /// <exception cref="MonitorRefusedException">An export or a job uses the disk.</exception>
+    public async Task ResizeDiskAsync(string node, long bytes, CancellationToken token)
+    {
+        using Turn turn = await Turn.TakeAsync(_resizing, token);
+
+        // QEMU refuses a resize during a job, but aborts if a bitmap is busy (bdrv_dirty_bitmap_truncate in block/dirty-bitmap.c).
+        JsonElement nodes = await ExecuteAsync("query-named-block-nodes", new JsonObject { ["flat"] = true }, token);
+        if (nodes.EnumerateArray().Any(n => n.GetProperty("node-name").ToString() == node && HasBusyBitmap(n)))
+        {
+            throw new MonitorRefusedException("the disk is being read for a backup or a copy");
+        }
+
+        await ExecuteAsync("block_resize", new JsonObject { ["node-name"] = node, ["size"] = bytes }, token);
+    }
+
+    /// <summary>Adds an export, whose bitmaps are busy until it ends.</summary>
+    /// <param name="export">The arguments of block-export-add.</param>
+    public async Task ExportAsync(JsonObject export, CancellationToken token)
+    {
+        using Turn turn = await Turn.TakeAsync(_resizing, token);
+        await ExecuteAsync("block-export-add", export, token);
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -109,6 +136,9 @@ internal sealed class QmpMonitor : IVmMonitor
         "shutdown" => (GuestState.Paused, "the guest shut down"),
         _ => (GuestState.Paused, $"QEMU reports '{status}'"),
     };
+
+    private static bool HasBusyBitmap(JsonElement node) =>
+        node.TryGetProperty("dirty-bitmaps", out JsonElement bitmaps) && bitmaps.EnumerateArray().Any(b => b.GetProperty("busy").GetBoolean());
 
     private static bool IsDiskFull(JsonElement devices) =>
         devices.ValueKind == JsonValueKind.Array

@@ -360,6 +360,9 @@ internal sealed partial class VmSupervision(
                 // A restart of the daemon may have interrupted a backup. The file systems of the guest would stay frozen, and the temporary file would grow.
                 await GuestAgent.ThawAsync(qemu, _files.Agent, time, token);
                 await new DiskPoint(qemu, _files, time, [.. SourceDisk.Further(vm.Name, vm.Disks, directories)]).EndAsync(token);
+
+                // An interrupted copy of a protected VM leaves an export too, which would prevent enlarging the disk.
+                await new DiskExports(qemu, _files).RemoveAllAsync(token);
                 _isCleared = true;
             }
 

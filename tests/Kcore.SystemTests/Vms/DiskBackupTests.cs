@@ -1,3 +1,5 @@
+using System.Net.Sockets;
+using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.TestKit;
@@ -58,7 +60,38 @@ public sealed class DiskBackupTests(VmNodes nodes, ITestOutputHelper output) : V
         var restored = new TestVm(b, vm.Created);
         VmSummary now = await restored.SummaryAsync();
         Assert.Equal((b.Name, "Running", vm.Address), (now.Node, now.State, now.Address));
+        await ResizeIsRefusedAsync(restored);
         await restored.DeleteAsync();
+        (await b.KctlAsync("delete", "disk", $"{vm.Name}-data")).OrThrow();
+    }
+
+    /// <summary>Holds a moment of the disks open, as a slow backup does, and tries to enlarge them.</summary>
+    private static async Task ResizeIsRefusedAsync(TestVm vm)
+    {
+        LanNode node = vm.Node;
+        (await node.KctlAsync("attach", "disk", vm.Name, "--size", "1", "--name", "data")).OrThrow();
+        string[][] resizes = [["set", "vm", vm.Name, "--disk", "2"], ["set", "disk", vm.Name, "data", "--size", "2"]];
+        string[] disks = Directory.GetFiles(Path.Combine(node.VmDirectory, "vms", vm.Name), "*.raw");
+        using (var backup = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified))
+        {
+            await backup.ConnectAsync(new UnixDomainSocketEndPoint(node.Socket));
+            await backup.SendAsync(Encoding.ASCII.GetBytes(
+                $"GET /v1/vms/{vm.Name}/disk?moment=0123abcd&disks=data HTTP/1.1\r\nHost: kcored\r\nConnection: Upgrade\r\nUpgrade: nbd\r\n\r\n"));
+            byte[] answer = new byte[4096];
+            Assert.StartsWith("HTTP/1.1 101", Encoding.ASCII.GetString(answer, 0, await backup.ReceiveAsync(answer)), StringComparison.Ordinal);
+
+            Assert.All(
+                await Task.WhenAll(resizes.Select(r => node.KctlAsync(r))),
+                refused => Assert.Contains("cannot be enlarged while they are read", refused.Stderr, StringComparison.Ordinal));
+            Assert.Equal([1L << 30, 1L << 30], disks.Select(d => new FileInfo(d).Length));
+        }
+
+        foreach (string[] resize in resizes)
+        {
+            (await node.KctlAsync(resize)).OrThrow();
+        }
+
+        Assert.Equal([2L << 30, 2L << 30], disks.Select(d => new FileInfo(d).Length));
     }
 
     /// <summary>Backs up the VM, whose node may have just started again.</summary>

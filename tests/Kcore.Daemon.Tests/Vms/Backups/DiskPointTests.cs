@@ -99,6 +99,22 @@ public sealed class DiskPointTests : IDisposable
     }
 
     [SkippableFact]
+    public async Task QEMU_survives_a_resize_while_it_exports_changes_and_accepts_it_when_the_exports_are_removed()
+    {
+        await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton);
+        await using var monitor = (QmpMonitor)await guest.ConnectAsync();
+        var exports = new DiskExports(monitor, new VmFiles(_directory, _directory));
+        await new DiskMarks(monitor).AddAsync("changes", 65536, isRecording: false, CancellationToken.None);
+        await exports.AddAsync("left", QemuCommand.DiskNode, "left", null, "changes", CancellationToken.None);
+
+        await Assert.ThrowsAsync<MonitorRefusedException>(() => monitor.ResizeDiskAsync(2 * QemuGuest.DiskBytes, CancellationToken.None));
+
+        await exports.RemoveAllAsync(CancellationToken.None);
+        await monitor.ResizeDiskAsync(2 * QemuGuest.DiskBytes, CancellationToken.None);
+        Assert.Equal(2 * QemuGuest.DiskBytes, new FileInfo(guest.Launch.Disk).Length);
+    }
+
+    [SkippableFact]
     public async Task Two_disks_are_read_as_they_are_at_the_same_moment()
     {
         var files = new VmFiles(_directory, _directory);

@@ -1,0 +1,74 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Backups;
+using Kcore.TestKit;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Kcore.Daemon.Tests.Vms.Backups;
+
+/// <summary>Reading and enlarging the disks of a VM exclude each other.</summary>
+public sealed class DiskReaderTests : IAsyncLifetime
+{
+    private readonly LoneNode _node = new();
+    private readonly TestDatabase _database = new();
+    private readonly SteppedTime _time = new();
+    private readonly VmRecord _vm = VmSample.Record with { Phase = VmPhase.Ready };
+    private readonly DiskReader _reader;
+
+    public DiskReaderTests()
+    {
+        var table = new VmTable(_database.Database);
+        table.Change(_ => _vm);
+        var loop = new VmLoop(table, null!, null!, null!, null!, null!, null!, _node.Self, _node.Events, _time, NullLogger.Instance);
+        loop.Of(_vm).Report(s => s with { State = VmState.Stopped });
+        _reader = new DiskReader(_node.Self, loop, VmDirectories.Usual, _time);
+    }
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync()
+    {
+        await _node.DisposeAsync();
+        _database.Dispose();
+    }
+
+    [Fact]
+    public async Task A_resize_is_refused_while_the_disks_are_read_and_possible_afterwards()
+    {
+        var read = new TaskCompletionSource();
+        Task reading = _reader.ReadAsync(_vm, null, null, _ => read.Task, CancellationToken.None);
+
+        Problem refusal = await RefusalAsync(_reader.ReserveForResizeAsync(_vm, CancellationToken.None));
+
+        Assert.Contains("cannot be enlarged while they are read", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal((ErrorCode.FailedPrecondition, "kctl describe vm web-01"), (refusal.Code, refusal.Next));
+        read.SetResult();
+        await reading;
+        using IDisposable resize = await _reader.ReserveForResizeAsync(_vm, CancellationToken.None);
+    }
+
+    [Fact]
+    public async Task A_backup_does_not_begin_during_a_resize()
+    {
+        int begun = 0;
+        using (await _reader.ReserveForResizeAsync(_vm, CancellationToken.None))
+        {
+            Assert.Contains("is being enlarged", (await RefusalAsync(ReadAsync())).Message, StringComparison.Ordinal);
+        }
+
+        await ReadAsync();
+        Assert.Equal(1, begun);
+
+        Task ReadAsync() => _reader.ReadAsync(_vm, null, null, _ => Task.FromResult(++begun), CancellationToken.None);
+    }
+
+    private async Task<Problem> RefusalAsync(Task waiting)
+    {
+        _time.Advance(TimeSpan.FromMinutes(1));
+        return (await Assert.ThrowsAsync<RefusedException>(() => waiting)).Problem;
+    }
+}
