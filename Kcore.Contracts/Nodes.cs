@@ -4,7 +4,7 @@ namespace Kcore.Contracts;
 
 /// <summary>One row of <c>kctl get nodes</c>.</summary>
 /// <param name="Status"><c>alive</c>, <c>suspect</c>, <c>dead</c> or <c>left</c>.</param>
-/// <param name="Drained">True if the node accepts no new NICs and does not vote, as set by <c>kctl node drain</c>.</param>
+/// <param name="Drained">True if the node accepts no new NICs and votes only if no other node can, as set by <c>kctl node drain</c>.</param>
 /// <param name="FeatureLevel">
 /// Feature level that the node's version supports. The cluster uses the lowest level of all its nodes. 0 for versions that do not report a level.
 /// </param>

@@ -17,7 +17,8 @@ internal static class DrainNode
         var move = new Option<bool>("--move") { Description = "move its VMs to other nodes; with --undo: bring back those that a drain has moved" };
         var command = new CommandWithExamples(
             "drain",
-            "Prepare a node for maintenance: it accepts no new guests, and stops being a voter (a node that keeps the log of the cluster). Its guests keep running, or move to other nodes with --move.",
+            "Prepare a node for maintenance: it accepts no new guests, and stops being a voter (a node that keeps the log of the cluster) "
+                + "if another node can take its place. Its guests keep running, or move to other nodes with --move.",
             "kctl node drain",
             "kctl node drain node-b --move",
             "kctl node drain node-b --undo --move") { node, undo, move };

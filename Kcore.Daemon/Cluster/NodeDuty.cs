@@ -5,10 +5,10 @@ internal enum Duty
 {
     Serving = 0,
 
-    /// <summary>The node accepts no new NICs and gives up its vote. Existing NICs keep working.</summary>
+    /// <summary>The node accepts no new NICs and passes its vote on if another node can take it. Existing NICs keep working.</summary>
     Drained = 1,
 
-    /// <summary>Like <see cref="Drained"/>, and the node is leaving the cluster.</summary>
+    /// <summary>The node is leaving the cluster. It accepts no new NICs and gives up its vote in any case.</summary>
     Leaving = 2,
 }
 

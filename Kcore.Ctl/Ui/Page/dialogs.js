@@ -113,7 +113,7 @@ export function moveVm(vm, isOn, nodes) {
 export async function drainHost(name, isOver) {
   const vms = (await get("/v1/vms")).filter(v => (isOver ? v.drainedFrom : v.node) === name);
   open(isOver ? `End the maintenance of ${name}` : `Prepare ${name} for maintenance`, [
-    !isOver && h("p", null, "The host accepts no new guests, and does not vote."),
+    !isOver && h("p", null, "The host accepts no new guests. It passes its vote on if another host can take it."),
     vms.length > 0 && choice(`Virtual machines (${vms.length})`, "move", isOver
       ? [{ value: "true", label: `return to ${name}` }, { value: "", label: "stay where they are" }]
       : [{ value: "true", label: "move to other hosts, and continue meanwhile" }, { value: "", label: "stay on the host" }], "true"),

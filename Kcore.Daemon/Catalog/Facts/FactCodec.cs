@@ -107,6 +107,7 @@ internal static partial class FactCodec
             DivergedAt = f.OptionalNumber(20, v?.DivergedAt),
             Level = (int)f.OptionalNumber(21, (ulong?)v?.Level, int.MaxValue),
             AnswersInMesh = f.OptionalFlag(22, v?.AnswersInMesh),
+            InMaintenance = f.OptionalFlag(23, v?.InMaintenance),
         };
     }
 

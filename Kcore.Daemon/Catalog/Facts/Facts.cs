@@ -36,7 +36,7 @@ internal enum FactKind : ushort
 /// <param name="Store">
 /// Id of the Raft store that the node has open and can write to, or 0 if there is none. A node without a store cannot receive the log.
 /// </param>
-/// <param name="Drained">The node accepts no new NICs and passes its vote on, because it is about to leave or needs maintenance.</param>
+/// <param name="Drained">The node accepts no new NICs, because it is about to leave or needs maintenance.</param>
 internal sealed record NodeFact(
     string Name, IPAddress Vtep, bool VxlanDisabled, string Version, int UnderlayMtu, string UnderlayInterface, bool Votes, UInt128 Store = default, bool Drained = false,
     ulong DivergedAt = 0)
@@ -51,6 +51,12 @@ internal sealed record NodeFact(
 
     /// <summary>The <see cref="FeatureLevel"/> of the node's software; 0 for versions that publish none.</summary>
     public int Level { get; init; }
+
+    /// <summary>
+    /// The node is drained but stays in the cluster, so it votes unless another node can take its place. A drained node without this flag loses its
+    /// vote in any case: it is leaving, or its version does not publish the difference.
+    /// </summary>
+    public bool InMaintenance { get; init; }
 }
 
 /// <summary>How other nodes reach this node through WireGuard, at its tunnel address.</summary>

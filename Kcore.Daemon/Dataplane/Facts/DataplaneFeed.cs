@@ -148,7 +148,7 @@ internal sealed partial class DataplaneFeed(
         }
 
         ImmutableArray<LocalWrite> writes = OwnFacts.Difference(
-            self, now.Link, now.Facts, now.Nics, now.Kernel, now.Refusals, now.Votes, now.Store, now.Services, now.Duty.Duty != Duty.Serving, ledger.DivergedAt,
+            self, now.Link, now.Facts, now.Nics, now.Kernel, now.Refusals, now.Votes, now.Store, now.Services, now.Duty.Duty, ledger.DivergedAt,
             now.Key.Key?.Public, now.Key.Failure is { } failure ? now.Mesh with { IsUp = false, Failure = failure } : now.Mesh, _nics);
         if (writes.IsEmpty)
         {

@@ -28,14 +28,14 @@ internal static class OwnFacts
         bool votes,
         UInt128 store,
         ServiceStatus? services = null,
-        bool drained = false,
+        Duty duty = Duty.Serving,
         ulong divergedAt = 0,
         WireguardKey? key = null,
         MeshStatus? mesh = null,
         OwnNicFacts? nics = null)
     {
         ImmutableArray<CatalogEntry> stated = catalog.View.Origins.GetValueOrDefault(self.Id)?.Entries ?? [];
-        Dictionary<string, LocalWrite> wanted = Wanted(self, underlay, catalog, kernel, votes, store, services ?? ServiceStatus.None, drained, divergedAt, key, mesh ?? MeshStatus.None);
+        Dictionary<string, LocalWrite> wanted = Wanted(self, underlay, catalog, kernel, votes, store, services ?? ServiceStatus.None, duty, divergedAt, key, mesh ?? MeshStatus.None);
         ImmutableArray<LocalWrite>.Builder writes = ImmutableArray.CreateBuilder<LocalWrite>();
         nics ??= new OwnNicFacts();
         foreach (CatalogEntry entry in nics.Note(stated))
@@ -62,18 +62,20 @@ internal static class OwnFacts
         bool votes,
         UInt128 store,
         ServiceStatus services,
-        bool drained,
+        Duty duty,
         ulong divergedAt,
         WireguardKey? key,
         MeshStatus mesh)
     {
         var wanted = new Dictionary<string, LocalWrite>(StringComparer.Ordinal);
         Add(new NodeFact(
-            self.Name, underlay.Advertised.Address, self.VxlanDisabled, self.Version, underlay.Mtu, underlay.Advertised.Interface, votes, store, drained, divergedAt)
+            self.Name, underlay.Advertised.Address, self.VxlanDisabled, self.Version, underlay.Mtu, underlay.Advertised.Interface, votes, store,
+            duty != Duty.Serving, divergedAt)
         {
             Wireguard = key is null ? null : new WireguardEndpoint(key, self.WireguardPort),
             Level = FeatureLevel.Current,
             AnswersInMesh = key is not null,
+            InMaintenance = duty == Duty.Drained,
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Home is null ? !self.VxlanDisabled && n.Spec.Type == NetworkType.Vxlan && n.Spec.Nodes.Contains(self.Id) : n.Home == self.Id))

@@ -61,6 +61,12 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
             _votersChanged is { } changed ? now - changed : TimeSpan.MaxValue);
         if (VoterPolicy.Decide(situation, rules) is not { } decision)
         {
+            if (VoterPolicy.Successor(situation, rules) is { } successor)
+            {
+                Log.HandingOver(Logger, successor);
+                await open.Loop.HandOverAsync(successor, QuorumMonitor.ElectionMax, token);
+            }
+
             return;
         }
 
@@ -107,16 +113,19 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
                 continue;
             }
 
-            // A drained node passes its vote on, like a node that has left.
+            // A node that is leaving counts as if it had left.
             NodeFact? fact = seen.View.Nodes.GetValueOrDefault(node);
-            if (fact is { Drained: true })
+            if (fact is { Drained: true, InMaintenance: false })
             {
                 continue;
             }
 
             TimeSpan silent = peers.TryGetValue(member, out PeerReport peer) ? peer.Healthy : TimeSpan.Zero;
             TimeSpan caughtUp = peers.ContainsKey(member) ? _clock.Observe(member, peer.Match, report.Status.LastIndex, silent, now) : TimeSpan.Zero;
-            yield return new VoterNode(member, IsReady(member, status, fact, level), silent, caughtUp, _tries.GetValueOrDefault(member));
+            yield return new VoterNode(member, IsReady(member, status, fact, level), silent, caughtUp, _tries.GetValueOrDefault(member))
+            {
+                InMaintenance = fact is { InMaintenance: true },
+            };
         }
     }
 
@@ -131,5 +140,8 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
     {
         [LoggerMessage(1240, LogLevel.Information, "Changing the members that hold the log: {Reason}")]
         public static partial void Changing(ILogger logger, string reason);
+
+        [LoggerMessage(1241, LogLevel.Information, "Transferring the leadership to {Successor}, because this node is drained")]
+        public static partial void HandingOver(ILogger logger, MemberId successor);
     }
 }

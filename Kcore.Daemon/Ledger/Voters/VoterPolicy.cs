@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Ledger.Voters;
 /// <summary>
 /// Decides which nodes vote. Pure: the input is the leader's view, and the output is at most one change. Calling it again after that change returns
 /// no further change. A failed node never reduces the number of voters. With a smaller majority, both sides of a partition could allocate the same
-/// address. Only nodes that left or were removed reduce the number.
+/// address. Only nodes that left or were removed reduce the number. A node in maintenance loses its vote only if another node takes it.
 /// </summary>
 internal static class VoterPolicy
 {
@@ -20,9 +20,10 @@ internal static class VoterPolicy
         Dictionary<MemberId, VoterNode> nodes = situation.Nodes.ToDictionary(n => n.Member);
         ImmutableArray<MemberId> now = situation.Configuration.Voters;
 
-        // Two cases cannot wait for the usual time. A node that left or was removed may be switched off at any moment, so replace its vote quickly.
+        // Two cases cannot wait for the usual time. A node that left, was removed or is in maintenance may be switched off at any
+        // moment, so replace its vote quickly.
         // With a single voter, the loss of one host would stop the allocation of all new addresses.
-        bool isUrgent = now.Length == 1 || now.Any(v => !nodes.ContainsKey(v));
+        bool isUrgent = now.Length == 1 || now.Any(v => !nodes.TryGetValue(v, out VoterNode? node) || node.InMaintenance);
         ImmutableArray<MemberId> voters = isUrgent || situation.SinceVoterChange >= rules.ChangePause
             ? Voters(situation, nodes, isUrgent ? rules.UrgentSteadyFor : rules.SteadyFor, rules)
             : now;
@@ -32,6 +33,14 @@ internal static class VoterPolicy
             ? null
             : new VoterDecision(target, Explain(situation.Configuration, target));
     }
+
+    /// <summary>Returns the voter that should lead instead of a leader in maintenance. Null if the leader stays.</summary>
+    public static MemberId? Successor(VoterSituation situation, VoterRules rules) =>
+        !situation.Configuration.IsJoint && situation.Nodes.Any(n => n.Member == situation.Self && n.InMaintenance)
+            ? situation.Nodes
+                .Where(n => !n.InMaintenance && situation.Configuration.IsVoter(n.Member) && IsPromotable(n, rules.SuccessorSteadyFor, rules))
+                .MinBy(n => n.SilentFor)?.Member
+            : null;
 
     private static ImmutableArray<MemberId> Voters(VoterSituation situation, Dictionary<MemberId, VoterNode> nodes, TimeSpan steadyFor, VoterRules rules)
     {
@@ -58,9 +67,11 @@ internal static class VoterPolicy
             size = Math.Max(size, odd);
         }
 
+        IEnumerable<MemberId> able = sound.Concat(spares).OrderBy(m => nodes[m].InMaintenance);
+
         // A voter without a replacement stays, even if it is silent or has left. The number of voters prevents both sides of a partition from
         // deciding.
-        ImmutableArray<MemberId> chosen = [.. sound.Concat(spares).Concat(now.Except(sound).OrderByDescending(nodes.ContainsKey).ThenBy(v => v)).Take(size)];
+        ImmutableArray<MemberId> chosen = [.. able.Concat(now.Except(sound).OrderByDescending(nodes.ContainsKey).ThenBy(v => v)).Take(size)];
         bool isHealthy = chosen.Count(v => v == situation.Self || (nodes.TryGetValue(v, out VoterNode? node) && node.SilentFor < rules.HealthyWithin)) > size / 2;
         return isHealthy ? chosen : now;
     }
@@ -81,7 +92,7 @@ internal static class VoterPolicy
             .Where(n => n.IsReady && !voters.Contains(n.Member) && !situation.Configuration.Members.Contains(n.Member))
             .OrderBy(n => n.Tries).ThenBy(n => n.Member)
             .Select(n => n.Member);
-        return [.. heard.Concat(fresh).Concat(holding.Except(heard)).Take(rules.SparesMax)];
+        return [.. heard.Concat(fresh).OrderBy(m => nodes[m].InMaintenance).Concat(holding.Except(heard)).Take(rules.SparesMax)];
     }
 
     private static string Explain(Configuration from, Configuration to)

@@ -15,6 +15,9 @@ internal sealed record VoterRules
     /// </summary>
     public TimeSpan UrgentSteadyFor { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long a voter must be caught up and healthy before a leader in maintenance transfers the leadership to it.</summary>
+    public TimeSpan SuccessorSteadyFor { get; init; } = TimeSpan.FromSeconds(1);
+
     /// <summary>A voter that was not healthy for this long is replaced by a learner, if one is available.</summary>
     public TimeSpan VoterSilenceMax { get; init; } = TimeSpan.FromMinutes(5);
 

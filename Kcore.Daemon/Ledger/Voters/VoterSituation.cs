@@ -16,7 +16,11 @@ internal sealed record VoterSituation(MemberId Self, Configuration Configuration
 /// <param name="SilentFor">Time since its last healthy answer as a member of the group.</param>
 /// <param name="CaughtUpFor">How long it has been caught up without interruption.</param>
 /// <param name="Tries">How often this leader has made it a learner.</param>
-internal sealed record VoterNode(MemberId Member, bool IsReady, TimeSpan SilentFor, TimeSpan CaughtUpFor, int Tries);
+internal sealed record VoterNode(MemberId Member, bool IsReady, TimeSpan SilentFor, TimeSpan CaughtUpFor, int Tries)
+{
+    /// <summary>The node is drained for maintenance. It votes and leads only if no other node can.</summary>
+    public bool InMaintenance { get; init; }
+}
 
 /// <summary>A change of the configuration.</summary>
 /// <param name="Target">The new configuration.</param>

@@ -68,6 +68,11 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
 
         (await leaver.KctlAsync("node", "drain")).OrThrow();
         await RefusedAsync(leaver, 4, "is drained", "attach", "nic", "px", "--network", network.Name);
+
+        // No other node can take its vote, so the drain moves only the leadership.
+        await Until.SeenAsync(TimeSpan.FromSeconds(60), "another node leads three voters", async () =>
+            await others[0].ClusterAsync() is { Source: "leader", Changing: false, Voters.Length: 3 } report
+            && others.Any(n => n.Name == report.Leader) ? null : "not yet");
         Assert.Contains("left Node", (await others[1].KctlAsync("node", "leave", leaver.Name)).OrThrow().Stdout, StringComparison.Ordinal);
         Assert.Contains("unchanged Node", (await leaver.KctlAsync("node", "leave")).OrThrow().Stdout, StringComparison.Ordinal);
         Assert.Equal("left", (await leaver.StatusAsync()).Phase);
@@ -179,10 +184,17 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         LanNode leader = await LeaderAsync();
         LanNode leaver = Lan.Nodes.Last(n => n != leader);
         string id = (await leaver.StatusAsync()).NodeId;
-        (await leaver.KctlAsync("node", "drain")).OrThrow();
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "the leader knows that the node is drained", async () =>
-            (await leader.KctlAsync("describe", "node", leaver.Name, "-o", "json")).OrThrow().Read(ApiJson.Default.NodeDetail).Summary.Drained ? null : "not yet");
+
+        // Without streams, the node announces its leave by gossip, but can neither complete it nor receive the log.
+        const string NoStreams = "add table inet streams; add chain inet streams in { type filter hook input priority 0; }; "
+            + "add rule inet streams in meta l4proto tcp drop";
+        (await Netns.ExecAsync(leaver.Namespace, "nft", NoStreams)).OrThrow();
+        Task<KctlResult> interrupted = leaver.KctlAsync("node", "leave");
+        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the leader knows that the node is leaving", async () =>
+            (await leader.KctlAsync("get", "nodes")).Stdout.Contains("drained", StringComparison.Ordinal) ? null : "not yet");
         await leaver.KillAsync();
+        await interrupted;
+        (await Netns.ExecAsync(leaver.Namespace, "nft", "delete table inet streams")).OrThrow();
         await Until.SeenAsync(TimeSpan.FromSeconds(20), "the stopped node is no longer a voter", async () => (await leader.ClusterAsync()).Voters.All(v => v.NodeId != id) ? null : "it is one");
 
         // The last configuration that this node received lists it as a voter, but no node leads that configuration any more.

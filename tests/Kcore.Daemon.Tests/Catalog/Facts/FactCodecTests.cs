@@ -102,6 +102,10 @@ public sealed class FactCodecTests
         Sample(FactKind.Protection, new ProtectionFact(UInt128.MaxValue, "web-01", TestFacts.B, TestFacts.A, false, true) { ChangedIndex = ulong.MaxValue }, FactCodec.Encode),
         Sample(FactKind.LogLevel, new LogLevelFact(3), FactCodec.Encode),
         Sample(FactKind.Dissolved, new DissolvedFact(UInt128.MaxValue), FactCodec.Encode),
+        Sample(
+            FactKind.Node,
+            new NodeFact("node-a", IPAddress.Parse("192.0.2.10"), false, "0.1.0", 1500, "eth0", true, Drained: true) { InMaintenance = true },
+            FactCodec.Encode),
     ];
 
     [Theory]

@@ -57,6 +57,34 @@ public sealed class VoterPolicyTests
     }
 
     [Fact]
+    public void Maintenance_keeps_three_voters_in_a_cluster_of_three()
+    {
+        Assert.Null(Decide("123", Node(1), Node(2), Drained(3)));
+        Assert.Null(Decide("123", Drained(1), Drained(2), Node(3)));
+        Assert.Null(Decide("123", Node(1), Node(2), Silent(3, 600) with { InMaintenance = true }));
+        Assert.Equal("123", Decide("1 +23", Node(1), Node(2), Drained(3)));
+    }
+
+    [Fact]
+    public void A_node_in_maintenance_passes_its_vote_only_to_a_node_that_can_take_it()
+    {
+        Assert.Equal("124 +3", Decide("123 +4", Node(1), Node(2), Drained(3), Node(4) with { CaughtUpFor = Rules.UrgentSteadyFor }));
+        Assert.Equal("234 +1", Decide("123 +4", Drained(1), Node(2), Node(3), Node(4)));
+        Assert.Equal("2 +1", Decide("1 +2", Drained(1), Node(2)));
+        Assert.Null(Decide("124 +3", Node(1), Node(2), Drained(3), Node(4)));
+        Assert.Null(Decide("123 +4", Node(1), Node(2), Drained(3), Silent(4, 10)));
+        Assert.Null(Decide("123 +4", Node(1), Node(2), Drained(3), Drained(4)));
+    }
+
+    [Fact]
+    public void A_leader_in_maintenance_hands_over_to_a_healthy_voter_that_is_not_drained()
+    {
+        Assert.Equal(Member(3), VoterPolicy.Successor(Situation("123", Drained(1), Drained(2), Node(3)), Rules));
+        Assert.Null(VoterPolicy.Successor(Situation("123 +4", Drained(1), Drained(2), Silent(3, 10), Node(4)), Rules));
+        Assert.Null(VoterPolicy.Successor(Situation("123", Node(1), Drained(2), Node(3)), Rules));
+    }
+
+    [Fact]
     public void No_more_than_two_spares_receive_the_log() =>
         Assert.Equal("1 +23", Decide("1", Node(1), Node(2), Node(3), Node(4), Node(5)));
 
@@ -228,6 +256,8 @@ public sealed class VoterPolicyTests
         new(new UInt128((ulong)node << 32, 0), new UInt128((ulong)store << 32, 0));
 
     private static VoterNode Node(int number, bool ready = true) => new(Member(number), ready, TimeSpan.Zero, Long, 0);
+
+    private static VoterNode Drained(int number) => Node(number) with { InMaintenance = true };
 
     private static VoterNode Silent(int number, int seconds) =>
         new(Member(number), IsReady: false, TimeSpan.FromSeconds(seconds), TimeSpan.Zero, 0);
