@@ -138,7 +138,8 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
                 {
                     foreach (DiskPair copy in copies)
                     {
-                        await CopyAsync(moment, copy, snapshot.Socket, part => report(new TransferProgress("disk", done + (long)(part * copy.DataBytes), total)), ended.Token);
+                        void Report(double part) => report(new TransferProgress("disk", done + (long)(part * copy.DataBytes), total));
+                        await CopyAsync(moment, copy.Name, copy.Path, snapshot.Socket, Report, ended.Token);
                         done += copy.DataBytes;
                     }
 
@@ -165,7 +166,8 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
 
     /// <param name="socket">Path of a socket for qemu-img.</param>
     /// <param name="report">Receives the completed part, from 0 to 1.</param>
-    private async Task CopyAsync(DiskMoment moment, DiskPair disk, string socket, Action<double> report, CancellationToken token)
+    /// <exception cref="OperationCanceledException">The moment has ended, for example because a disk was detached.</exception>
+    internal async Task CopyAsync(DiskMoment moment, string disk, string target, string socket, Action<double> report, CancellationToken token)
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
         using var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
@@ -177,15 +179,18 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
         try
         {
             await moment.ServeAsync(
-                disk.Name,
+                disk,
                 async () =>
                 {
-                    copy = new QemuImg(time).CopyAsync(socket, NbdClient.ExportOf(disk.Name), disk.Path, report, ended.Token);
+                    copy = new QemuImg(time).CopyAsync(socket, NbdClient.ExportOf(disk), target, report, ended.Token);
                     Task<Socket> client = listener.AcceptAsync(ended.Token).AsTask();
                     await await Task.WhenAny(copy, client);
                     return new NetworkStream(await client, ownsSocket: true);
                 },
                 ended.Token);
+
+            // qemu-img would only report the closed connection.
+            moment.Ended.ThrowIfCancellationRequested();
             await copy;
         }
         finally

@@ -1,0 +1,34 @@
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Snapshots;
+
+namespace Kcore.Daemon.Tests.Vms;
+
+public sealed class SnapshotCopyTests : IDisposable
+{
+    private readonly string _directory = Directory.CreateTempSubdirectory("kcore-copy-").FullName;
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    [SkippableFact]
+    public async Task A_copy_whose_moment_ends_is_cancelled_instead_of_failing_with_the_words_of_qemu_img()
+    {
+        Skip.IfNot(File.Exists("/usr/bin/qemu-img"), "needs qemu-img (./dev setup installs it)");
+
+        // qemu-img may run as another user.
+        File.SetUnixFileMode(_directory, File.GetUnixFileMode(_directory) | UnixFileMode.OtherExecute);
+        using var ended = new CancellationTokenSource();
+        var moment = new DiskMoment(
+            [new SourceDisk(VmDisk.Boot, "unread.raw")],
+            async (_, accept, _) =>
+            {
+                await using Stream client = await accept();
+                await ended.CancelAsync();
+            },
+            ended.Token);
+
+        await Assert.ThrowsAsync<OperationCanceledException>(() => new SnapshotCopy(null!, VmDirectories.Usual, TimeProvider.System).CopyAsync(
+            moment, VmDisk.Boot, Path.Combine(_directory, "copy.raw"), Path.Combine(_directory, "copying"), _ => { }, CancellationToken.None));
+    }
+}
