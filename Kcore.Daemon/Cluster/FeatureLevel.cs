@@ -16,12 +16,13 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>7</term><description>IPv6 addresses in routed networks; published ports at IPv6 addresses; moves of VMs with further disks.</description></item>
 /// <item><term>8</term><description>Changes of single settings and published ports of networks; copies of VMs with further disks.</description></item>
 /// <item><term>9</term><description>Moves of snapshots with further disks.</description></item>
+/// <item><term>10</term><description>Rows of protected VMs that outlast the protection and the VM; copies with labels.</description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 9;
+    public const int Current = 10;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>

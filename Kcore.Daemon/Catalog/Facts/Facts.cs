@@ -225,7 +225,7 @@ public sealed record MoveFact(MoveId Move, MovingNic Nic, ulong Begun, ulong Han
 
 /// <summary>
 /// A protected VM: a second host has a copy of its disk and starts the VM if the first host fails. The catalog includes <see cref="CommittedFact.ChangedIndex"/>,
-/// because commands that change the row need it.
+/// because commands that change the row need it. The row stays for ever, so that a former owner always learns that it was replaced.
 /// </summary>
 /// <param name="Vm">The id of the VM.</param>
 /// <param name="Name">The name of the VM.</param>
@@ -233,7 +233,29 @@ public sealed record MoveFact(MoveId Move, MovingNic Nic, ulong Begun, ulong Han
 /// <param name="Copy">The node that has the copy of the disk.</param>
 /// <param name="IsComplete">The copy contains every write that the guest saw completed. False if the VM may write without the copy.</param>
 /// <param name="IsClaimed">The copy host wants to take the VM over. The owner gets no new lease until it has removed the claim.</param>
-public sealed record ProtectionFact(UInt128 Vm, string Name, NodeId Owner, NodeId Copy, bool IsComplete, bool IsClaimed) : CommittedFact;
+public sealed record ProtectionFact(UInt128 Vm, string Name, NodeId Owner, NodeId Copy, bool IsComplete, bool IsClaimed) : CommittedFact
+{
+    /// <summary>Why the VM needs no copy any more. <see cref="Copy"/> then names the node that had the last one.</summary>
+    public CopyEnding Ending { get; init; }
+
+    /// <summary>Whether the row is the tombstone of a deleted VM.</summary>
+    public bool IsDeleted => Ending is CopyEnding.Deleted or CopyEnding.DeletedKeepingDisks;
+}
+
+/// <summary>Why a VM that was protected needs no copy any more. The numbers are stored, so they must not change.</summary>
+public enum CopyEnding
+{
+    None = 0,
+
+    /// <summary>A user has ended the protection.</summary>
+    Unprotected = 1,
+
+    /// <summary>A user has deleted the VM with its disk.</summary>
+    Deleted = 2,
+
+    /// <summary>A user has deleted the VM, and the copy may be the last one of a disk that has to stay.</summary>
+    DeletedKeepingDisks = 3,
+}
 
 /// <summary>A node that the cluster has admitted.</summary>
 /// <param name="Store">The id of its Raft store.</param>

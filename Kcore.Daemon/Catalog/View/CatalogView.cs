@@ -113,7 +113,7 @@ internal sealed record CatalogView
     public required FrozenDictionary<UInt128, ProtectionFact> Protections { get; init; }
 
     /// <summary>Whether the node is the one that starts a protected VM if the VM's own node fails.</summary>
-    public bool HasCopyOf(string vm, NodeId node) => Protections.Values.Any(p => p.Copy == node && p.Name == vm);
+    public bool HasCopyOf(string vm, NodeId node) => Protections.Values.Any(p => p.Copy == node && p.Name == vm && p.Ending == CopyEnding.None);
 
     /// <summary>NICs that the target node of a move publishes already, although the source node still owns them. Each attachment occurs once.</summary>
     public required FrozenDictionary<AttachmentId, HostedNic> Arriving { get; init; }

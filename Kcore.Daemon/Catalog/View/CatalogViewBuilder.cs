@@ -91,12 +91,13 @@ internal sealed class CatalogViewBuilder
         };
     }
 
-    /// <summary>Removes VMs that another node has taken over. Their former node is probably off, so it cannot withdraw them itself.</summary>
+    /// <summary>Removes VMs that another node has taken over or deleted. Their former node is probably off, so it cannot withdraw them itself.</summary>
     private static ImmutableArray<HostedVm> WithoutLost(ImmutableArray<HostedVm> vms, FrozenDictionary<UInt128, ProtectionFact> protections)
     {
         return protections.Count == 0 ? vms : vms.RemoveAll(IsLost);
 
-        bool IsLost(HostedVm vm) => protections.TryGetValue(vm.Fact.Id, out ProtectionFact? row) && row.Owner != vm.Node && vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Fact.Id);
+        bool IsLost(HostedVm vm) => protections.TryGetValue(vm.Fact.Id, out ProtectionFact? row) && row.Owner != vm.Node
+            && (row.IsDeleted || vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Fact.Id));
     }
 
     /// <summary>Updates the leases by attachment id. Only the log grants leases, and there may be one for each NIC of the cluster.</summary>

@@ -73,6 +73,8 @@ public static class CommandCodec
         Of<PutProtection>(69, 4, "protected VMs", static (ref f, c) => new(ProtectionTable.RowFields(ref f, c?.Row), f.U64(c?.Seen))),
         Of<EndProtection>(70, 4, "ending the protection of VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen))),
         Of<TakeOver>(71, 4, "taking over protected VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen), MovesFields(ref f, c?.Moves))),
+        Of<EndCopy>(72, EndCopy.Level, "rows that outlast the protection of a VM", static (ref f, c) =>
+            new(f.Id(c?.Vm), f.U64(c?.Seen), (CopyEnding)f.U8((byte?)c?.Ending))),
     ];
 
     /// <exception cref="ArgumentException">An address is not IPv4, a MAC not six bytes, or a bound is exceeded.</exception>

@@ -36,6 +36,23 @@ public sealed partial class LedgerState
         return row is null ? Unchanged : Change(new LedgerChange.Removed(row));
     }
 
+    private Outcome Apply(ulong index, LedgerCommand.EndCopy end)
+    {
+        if (RejectChanged(end.Vm, end.Seen) is { } refused)
+        {
+            return new Outcome(refused, []);
+        }
+
+        if (_tables.Protections.Find(end.Vm) is not { } row || !ProtectionTable.IsEnding(end.Ending))
+        {
+            return Refuse(ErrorCode.InvalidArgument, $"VM {end.Vm:x32} has no row, or the reason for the end of its copy is unknown.");
+        }
+
+        row = row with { IsComplete = false, IsClaimed = false, Ending = end.Ending, ChangedIndex = index };
+        _tables.Protections.Put(row);
+        return Change(Announce(row));
+    }
+
     private Outcome Apply(ulong index, LedgerCommand.TakeOver take)
     {
         if (RejectChanged(take.Vm, take.Seen) is { } refused)
@@ -64,8 +81,9 @@ public sealed partial class LedgerState
         return moved with { Changes = [.. moved.Changes, Announce(row)] };
     }
 
-    private LedgerResult.Refused? RejectChanged(UInt128 vm, ulong seen) => _tables.Protections.IsUnchanged(vm, seen)
-        ? null
+    private LedgerResult.Refused? RejectChanged(UInt128 vm, ulong seen) =>
+        _tables.Protections.Find(vm) is { IsDeleted: true } ? new LedgerResult.Refused(ErrorCode.FailedPrecondition, $"VM {vm:x32} was deleted.")
+        : _tables.Protections.IsUnchanged(vm, seen) ? null
         : new LedgerResult.Refused(ErrorCode.FailedPrecondition, $"The protection of VM {vm:x32} has changed since log index {seen}.");
 
     private LedgerResult.Refused? RejectRow(ProtectionFact row)

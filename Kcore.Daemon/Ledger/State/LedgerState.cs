@@ -155,6 +155,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
             LedgerCommand.AcknowledgeMove known => Apply(index, known),
             LedgerCommand.PutProtection put => Apply(index, put),
             LedgerCommand.EndProtection end => Apply(index, end),
+            LedgerCommand.EndCopy end => Apply(index, end),
             LedgerCommand.TakeOver take => Apply(index, take),
             _ => Refuse(ErrorCode.InvalidArgument, "The command is of no known kind."),
         });

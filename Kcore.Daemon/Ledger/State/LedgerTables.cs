@@ -11,8 +11,8 @@ namespace Kcore.Daemon.Ledger.State;
 /// </summary>
 internal sealed class LedgerTables
 {
-    private const byte Version = 11;
-    private const byte LevellessVersion = 8, NamelessVersion = 9, UnprotectedVersion = 10;
+    private const byte Version = 12;
+    private const byte LevellessVersion = 8, NamelessVersion = 9, UnprotectedVersion = 10, EndlessVersion = 11;
     private const int RowsMax = 16_000_000;
 
     public UInt128 ClusterId { get; set; }
@@ -71,7 +71,14 @@ internal sealed class LedgerTables
     }
 
     /// <summary>Returns the newest version that all nodes of the log's level can read, because each of them may receive the snapshot.</summary>
-    private static byte VersionOf(int level) => level switch { 0 => LevellessVersion, < 3 => NamelessVersion, 3 => UnprotectedVersion, _ => Version };
+    private static byte VersionOf(int level) => level switch
+    {
+        0 => LevellessVersion,
+        < 3 => NamelessVersion,
+        3 => UnprotectedVersion,
+        < LedgerCommand.EndCopy.Level => EndlessVersion,
+        _ => Version,
+    };
 
     /// <exception cref="InvalidDataException">The bytes are not a snapshot, or their content is inconsistent.</exception>
     /// <exception cref="NewerVersionException">A newer version wrote the snapshot.</exception>
@@ -143,9 +150,14 @@ internal sealed class LedgerTables
             LastNameFields(ref f);
         }
 
-        if (version == Version)
+        if (version >= EndlessVersion)
         {
             Protections.Fields(ref f);
+        }
+
+        if (version == Version)
+        {
+            Protections.EndingFields(ref f);
         }
 
         // Every node that has a reserve must also have a registered record.

@@ -49,10 +49,32 @@ internal sealed class ProtectionTable
             row => !_rows.ContainsKey(row.Key) && _ended.TryAdd(row.Key, row.Value));
     }
 
+    /// <summary>The endings of the rows. Snapshots of older versions have none.</summary>
+    /// <inheritdoc cref="Fields"/>
+    public void EndingFields(ref LedgerFields fields) => fields.Rows(
+        _rows.Values.Where(row => row.Ending != CopyEnding.None).Select(row => KeyValuePair.Create(row.Vm, row.Ending)).ToList(),
+        RowsMax,
+        17,
+        static (ref f, row) => KeyValuePair.Create(f.Id(row.Key), (CopyEnding)f.U8((byte)row.Value)),
+        row => TryEnd(row.Key, row.Value));
+
+    public static bool IsEnding(CopyEnding ending) => ending != CopyEnding.None && Enum.IsDefined(ending);
+
     /// <summary>The fields of a row without its log index.</summary>
     public static ProtectionFact RowFields(ref LedgerFields f, ProtectionFact? row) =>
         new(f.Id(row?.Vm), f.Text(row?.Name), f.Node(row?.Owner), f.Node(row?.Copy), f.Flag(row?.IsComplete), f.Flag(row?.IsClaimed));
 
     /// <summary>Only a complete copy can be claimed, and it is on another node than the VM.</summary>
     public static bool IsConsistent(ProtectionFact row) => row.Vm != 0 && row.Name.Length > 0 && row.Owner != row.Copy && (row.IsComplete || !row.IsClaimed);
+
+    private bool TryEnd(UInt128 vm, CopyEnding ending)
+    {
+        if (!IsEnding(ending) || Find(vm) is not { Ending: CopyEnding.None, IsComplete: false } row)
+        {
+            return false;
+        }
+
+        _rows[vm] = row with { Ending = ending };
+        return true;
+    }
 }

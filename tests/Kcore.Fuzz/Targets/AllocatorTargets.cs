@@ -34,6 +34,7 @@ internal static class AllocatorTargets
         new LedgerCommand.HandOverAll([new MoveId(Uid(21)), new MoveId(Uid(20))]),
         new LedgerCommand.PutProtection(new ProtectionFact(Uid(30), "web-03", new NodeId(RaftTargets.Id(2).NodeUid), new NodeId(RaftTargets.Id(3).NodeUid), true, true), 0),
         new LedgerCommand.PutProtection(new ProtectionFact(Uid(31), "web-04", new NodeId(RaftTargets.Id(3).NodeUid), new NodeId(RaftTargets.Id(2).NodeUid), true, false), 0),
+        new LedgerCommand.EndCopy(Uid(30), 20, CopyEnding.Unprotected),
         new LedgerCommand.TakeOver(Uid(30), 20, [new MoveId(Uid(20))]),
         new LedgerCommand.EndProtection(Uid(32), 20),
         new LedgerCommand.MarkOrphaned(new AttachmentId(Uid(5)), new NodeId(RaftTargets.Id(2).NodeUid)),

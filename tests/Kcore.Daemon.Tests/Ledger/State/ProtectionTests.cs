@@ -51,6 +51,26 @@ public sealed class ProtectionTests
         Assert.Single(state.Do(Put(Copying, 13), 14).Changes);
     }
 
+    [Theory]
+    [InlineData(CopyEnding.Unprotected)]
+    [InlineData(CopyEnding.Deleted)]
+    [InlineData(CopyEnding.DeletedKeepingDisks)]
+    public void The_row_outlasts_the_protection_and_a_tombstone_never_changes(CopyEnding ending)
+    {
+        LedgerState state = Group();
+        state.Do(Put(Complete, 0), 10);
+        Assert.Empty(state.Do(new LedgerCommand.EndCopy(Vm, 9, ending), 11).Changes.Facts<ProtectionFact>());
+        Assert.Equal(ErrorCode.InvalidArgument, state.Do(new LedgerCommand.EndCopy(Vm, 10, CopyEnding.None), 11).Refusal().Code);
+        state.Do(new LedgerCommand.EndCopy(Vm, 10, ending), 12);
+        state.Restore(state.TakeSnapshot());
+        Assert.Equal([Copying with { Ending = ending, ChangedIndex = 12 }], state.EnumerateAll().Facts<ProtectionFact>());
+
+        state.Do(Put(Copying, 12), 13);
+        state.Do(new LedgerCommand.EndProtection(Vm, 12), 14);
+        ProtectionFact expected = ending == CopyEnding.Unprotected ? Copying with { ChangedIndex = 13 } : Copying with { Ending = ending, ChangedIndex = 12 };
+        Assert.Equal([expected], state.EnumerateAll().Facts<ProtectionFact>());
+    }
+
     [Fact]
     public void After_a_recovery_no_copy_counts_until_its_owner_says_so_again()
     {
