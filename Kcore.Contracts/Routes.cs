@@ -50,6 +50,7 @@ namespace Kcore.Contracts;
 /// <item><c>PATCH /v1/vms/{name}</c> <see cref="SetVmRequest"/> → <see cref="VmReceipt"/></item>
 /// <item><c>POST /v1/vms/{name}/start</c>, <c>POST /v1/vms/{name}/stop</c> <see cref="StopVmRequest"/>, <c>POST /v1/vms/{name}/restart</c>
 /// <see cref="StopVmRequest"/> → <see cref="VmReceipt"/></item>
+/// <item><c>POST /v1/vms/{name}/failover?force=true</c> → <see cref="VmReceipt"/></item>
 /// <item><c>POST /v1/vms/{name}/move</c> <see cref="MoveVmRequest"/> → lines of <see cref="VmProgress"/></item>
 /// <item><c>DELETE /v1/vms/{name}[?force=true][&amp;keepDisk=true]</c> → <see cref="VmReceipt"/></item>
 /// <item><c>GET /v1/snapshots[?vm=NAME]</c> → <see cref="SnapshotReport"/> with the snapshots of all VMs. With <c>local=true</c>, only those of the serving node</item>
@@ -119,6 +120,9 @@ public static class Routes
 
     /// <inheritdoc cref="Start"/>
     public const string Restart = "/restart";
+
+    /// <inheritdoc cref="Start"/>
+    public const string Failover = "/failover";
 
     /// <inheritdoc cref="Start"/>
     public const string Ping = "/ping";

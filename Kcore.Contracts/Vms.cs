@@ -243,8 +243,8 @@ public sealed record VmDetail
 
 /// <summary>The copy of the disks of a protected VM.</summary>
 /// <param name="Node">The node with the copy. Null until Kcore has chosen one.</param>
-/// <param name="IsComplete">Whether the VM starts there if its own node fails.</param>
-/// <param name="Reason">Why the copy is not complete. Null while it is being made.</param>
+/// <param name="IsComplete">Whether the VM would start there with all flushed writes if its own node failed now.</param>
+/// <param name="Reason">Why it would not. Null while the copy is being made.</param>
 public sealed record VmCopyInfo(string? Node, bool IsComplete, string? Reason)
 {
     public TransferProgress? Progress { get; init; }

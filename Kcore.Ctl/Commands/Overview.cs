@@ -11,7 +11,8 @@ internal static class Overview
     public static readonly ImmutableArray<(string Title, ImmutableArray<string> Commands)> Groups =
     [
         ("Virtual machines and networks", ["create", "apply", "get", "describe", "set", "delete", "wait"]),
-        ("Virtual machines", ["start", "stop", "restart", "console", "logs", "ssh", "move", "snapshot", "rollback", "backup", "restore", "export", "pull"]),
+        ("Virtual machines",
+            ["start", "stop", "restart", "console", "logs", "ssh", "move", "failover", "snapshot", "rollback", "backup", "restore", "export", "pull"]),
         ("Disks, addresses and network interfaces of guests (NICs)", ["attach", "detach", "publish", "unpublish", "reserve", "unreserve", "network"]),
         ("Hosts and the cluster", ["node", "cluster", "discover", "confirm"]),
         ("Health", ["status", "doctor", "plan", "top", "events"]),

@@ -8,7 +8,7 @@ namespace Kcore.Ctl.Commands;
 internal static class UsageError
 {
     /// <summary>Commands that delete or interrupt something.</summary>
-    private static readonly string[] Interrupting = ["delete", "detach", "move", "restart", "rollback", "set", "stop", "unreserve"];
+    private static readonly string[] Interrupting = ["delete", "detach", "failover", "move", "restart", "rollback", "set", "stop", "unreserve"];
 
     /// <param name="args">The words that <paramref name="parsed"/> is the result of.</param>
     public static CommandFailure Explain(ParseResult parsed, IReadOnlyList<string> args)

@@ -121,6 +121,24 @@ internal static class VmCommands
         });
     }
 
+    public static Command BuildFailover(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = Name();
+        var force = new Option<bool>("--force") { Description = "use the copy even if it may lack the latest writes of the guest" };
+        var command = new CommandWithExamples(
+            "vm",
+            "Continue a protected VM with its copy on another node, because its own disk is lost or unreadable. A running guest is switched off at once.",
+            "kctl failover vm db-01")
+        {
+            name, force,
+        };
+        return command.Does(open, (parsed, session) =>
+        {
+            string path = Paths.With(Paths.Vm(parsed.Required(name)) + Routes.Failover, "force", parsed.GetValue(force) ? "true" : null);
+            VmReceipts.Print(session, session.Client.Post(path, Grace));
+        });
+    }
+
     /// <summary>Moves a VM and shows the progress. Returns the receipt in the JSON of the daemon.</summary>
     public static byte[] Move(Session session, string vm, MoveVmRequest request) => LongRequest.Run(
         session, Paths.Vm(vm) + Routes.Move, request, Replies.Json.MoveVmRequest, $"VM '{vm}'", ($"the move of VM '{vm}' may go on", Next: $"kctl get vm {vm}"));

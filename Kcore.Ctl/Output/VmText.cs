@@ -153,9 +153,10 @@ internal static class VmText
 
     private static string ProtectionOf(VmCopyInfo copy) =>
         copy.IsComplete ? $"yes: node {copy.Node} starts the VM if its node fails"
-        : copy.Reason is { } reason ? $"not at present: {reason}"
-        : copy.Progress is { TotalBytes: { } total } progress ? $"not yet: the disk is copied to node {copy.Node} ({ByteSize.Text(progress.DoneBytes, total)})"
-        : "not yet: the disk is copied while the VM runs";
+        : copy.Reason is { } reason ? $"no: {reason}"
+        : copy.Progress is { TotalBytes: { } total } progress
+            ? $"no: the disk is being copied to node {copy.Node} ({ByteSize.Text(progress.DoneBytes, total)})"
+        : "no: its copy is not complete yet";
 
     private static string AssignmentOf(VmNicInfo nic) => nic.Assignment == "static" ? "static vxlan assignment" : nic.Assignment ?? "";
 

@@ -69,7 +69,7 @@ internal static partial class ApiServer
     /// </summary>
     internal static async Task AnswerAsync(HttpContext context, RequestDelegate next, ILogger logger)
     {
-        if (!HttpMethods.IsGet(context.Request.Method))
+        if (!HttpMethods.IsGet(context.Request.Method) && !CopyEndpoints.IsRoutine(context.Request.Path))
         {
             Log.Change(logger, context.Request.Method, context.Request.Path.ToUriComponent(), ApiCaller.Of(context)?.ToString() ?? "unknown");
         }

@@ -1,7 +1,4 @@
-using System.Buffers.Binary;
-using System.Collections.Immutable;
 using System.Globalization;
-using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
@@ -14,69 +11,65 @@ using Microsoft.AspNetCore.Routing;
 
 namespace Kcore.Daemon.Api;
 
-/// <summary>Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>).</summary>
-internal sealed class CopyEndpoints(LocalNode self, VmStandby standby) : IApiEndpoints
+/// <summary>
+/// Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>), and the route of <c>kctl failover vm</c>.
+/// </summary>
+internal sealed class CopyEndpoints(
+    LocalNode self, CopyIntake intake, CopyStore store, VmOwnership ownership, VmFailover failover, VmService vms, VmRoutes vmRoutes) : IApiEndpoints
 {
-    /// <summary>The verb of the answer if this node had the copy already.</summary>
-    public const string Kept = "kept";
+    public const string Announcement = "/announcement";
+    public const string Report = "/report";
 
     private const string Root = "/v1/copies";
     private const string Copy = "/{copy}";
     private const string Further = "/disks/";
-    private const string Complete = "/complete";
 
     /// <summary>Limit in bytes for the record and the packed UEFI variables.</summary>
-    private const long MaxRecord = 2 * ArrivalEndpoints.MaxRecord;
+    private const long MaxRecord = 3 * ArrivalEndpoints.MaxRecord;
+    private const long MaxReport = 64 * 1024;
 
-    public static string PathOf(VmRecord vm) => string.Create(CultureInfo.InvariantCulture, $"{Root}/{vm.Id:x32}/{vm.Protection?.Copy:x32}");
+    public static string PathOf(UInt128 vm) => string.Create(CultureInfo.InvariantCulture, $"{Root}/{vm:x32}");
 
-    /// <summary>Returns where a disk is copied. Nodes that know no further disks have no such route for them.</summary>
+    public static string PathOf(VmRecord vm) => string.Create(CultureInfo.InvariantCulture, $"{PathOf(vm.Id)}/{vm.Protection?.Copy:x32}");
+
+    /// <summary>Returns where a disk is copied.</summary>
     public static string PathOf(VmRecord vm, string disk) => PathOf(vm) + (disk == VmDisk.Boot ? "" : Further + disk);
 
-    /// <summary>Returns the end of the path that completes a copy. It names the further disks, because a delayed announcement may have changed the list of the other node.</summary>
-    public static string CompletionOf(VmRecord vm) => Complete + (vm.Disks.IsEmpty ? "" : $"?disks={string.Join(',', vm.Disks.Select(d => d.Name))}");
+    /// <summary>Whether other nodes send this request every few seconds, so that it does not belong into the log.</summary>
+    public static bool IsRoutine(PathString path) =>
+        path.StartsWithSegments(Root, StringComparison.Ordinal) && path.Value!.EndsWith(Report, StringComparison.Ordinal);
 
     public void Map(IEndpointRouteBuilder routes)
     {
-        NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, AnnounceAsync);
+        vmRoutes.Map(routes.MapPost, Routes.Failover, async (context, name) =>
+            await ApiMessage.Reply(
+                context, await failover.RunAsync(vms.FindReady(name), context.Request.Query["force"] == "true"), ApiJson.Default.VmReceipt));
+        NodeRoutes.Map(routes.MapGet, Root, "", 0, (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), CopyJson.Default.VmHolding));
+        NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapGet, Root, Copy, 0, (context, id) => ServeAsync(context, id, VmDisk.Boot));
         NodeRoutes.Map(routes.MapGet, Root, Copy + Further + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
-        NodeRoutes.Map(routes.MapPost, Root, Copy + Complete, 0, (context, id) =>
+        NodeRoutes.Map(routes.MapPost, Root, Copy + Report, MaxReport, async (context, id) =>
         {
-            standby.Complete(id, NodeRoutes.NumberOf(context, "copy"), NamesIn(context, "disks"));
-            return ReplyAsync(context, "completed", id);
+            CopyReport report = await ApiMessage.Body(context, CopyJson.Default.CopyReport);
+            await ApiMessage.Reply(context, store.Accept(id, NodeRoutes.NumberOf(context, "copy"), report), CopyJson.Default.CopyAnswer);
         });
+
+        // The announcement of older versions. They send no history, so nothing here may be overwritten for them.
+        NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, (_, _) => throw new RefusedException(
+            ErrorCode.Unavailable, $"node {self.Name} keeps the copy only after an upgrade of kcored on the node of the VM", next: "kctl get nodes -o wide"));
     }
 
     private Task ServeAsync(HttpContext context, UInt128 id, string disk) =>
-        standby.ServeAsync(id, NodeRoutes.NumberOf(context, "copy"), disk, () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
+        store.ServeAsync(id, NodeRoutes.NumberOf(context, "copy"), disk, () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
 
-    private static string[] NamesIn(HttpContext context, string parameter) => ((string?)context.Request.Query[parameter] ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries);
-
-    /// <summary>The body consists of the length of the record, the record, and the UEFI variables.</summary>
     private async Task AnnounceAsync(HttpContext context, UInt128 id)
     {
-        using var body = new MemoryStream();
-        await context.Request.Body.CopyToAsync(body, context.RequestAborted);
-        byte[] bytes = body.ToArray();
-        int length = bytes.Length < sizeof(int) ? -1 : BinaryPrimitives.ReadInt32LittleEndian(bytes);
-        if (length < 0
-            || length > bytes.Length - sizeof(int)
-            || VmJson.Read(bytes.AsSpan(sizeof(int), length)) is not { } vm
-            || vm.Id != id
-            || !NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from)
-            || !Enum.TryParse(context.Request.Query["architecture"], out Architecture architecture))
+        CopyAnnouncement announcement = await ApiMessage.Body(context, CopyJson.Default.CopyAnnouncement);
+        if (VmJson.Read(announcement.Record) is not { } vm || vm.Id != id || !NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions", next: "kctl get nodes");
         }
 
-        // Older nodes do not send the numbers.
-        long[] sent = [.. NamesIn(context, "data").Select(n => long.TryParse(n, NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : 0)];
-        ImmutableArray<long> dataBytes = [.. Enumerable.Range(0, vm.Disks.Length + 1).Select(i => sent.ElementAtOrDefault(i))];
-        bool isKept = await standby.ReceiveAsync(from, vm, dataBytes, NamesIn(context, "bases"), bytes[(sizeof(int) + length)..], architecture, context.RequestAborted);
-        await ReplyAsync(context, isKept ? Kept : "created", id);
+        await ApiMessage.Reply(context, await intake.ReceiveAsync(from, vm, announcement, context.RequestAborted), CopyJson.Default.CopyBases);
     }
-
-    private Task ReplyAsync(HttpContext context, string verb, UInt128 vm) =>
-        ApiMessage.Reply(context, new ChangeReceipt(verb, "Copy", vm.ToString("x32", CultureInfo.InvariantCulture), self.Name), ApiJson.Default.ChangeReceipt);
 }

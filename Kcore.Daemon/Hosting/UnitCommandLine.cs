@@ -3,7 +3,7 @@ using System.CommandLine;
 namespace Kcore.Daemon.Hosting;
 
 /// <summary>A command that a systemd unit runs with the kcored program.</summary>
-/// <param name="Verb"><c>ensure</c>, <c>vm-check</c>, <c>vm-exec</c> or <c>vm-shutdown</c>.</param>
+/// <param name="Verb"><c>ensure</c>, <c>vm-check</c>, <c>vm-exec</c>, <c>vm-shutdown</c> or <c>vm-guard</c>.</param>
 /// <param name="Kind"><c>network</c> or <c>nics</c>; only for <c>ensure</c>.</param>
 /// <param name="Name">The name of the network or VM.</param>
 /// <param name="DataDirectory">Null for the default one.</param>
@@ -18,9 +18,12 @@ internal static class UnitCommandLine
     public const string Execute = "vm-exec";
     public const string Shutdown = "vm-shutdown";
 
+    /// <summary>Runs only on hosts without systemd, in place of its watchdog.</summary>
+    public const string Guard = "vm-guard";
+
     public static IEnumerable<Command> Commands(Func<UnitRequest, CancellationToken, Task<int>> run)
     {
-        foreach (string verb in (string[])[Ensure, Check, Execute, Shutdown])
+        foreach (string verb in (string[])[Ensure, Check, Execute, Shutdown, Guard])
         {
             var data = new Option<string?>("--vm-data-dir");
             var runtime = new Option<string?>("--vm-runtime-dir");

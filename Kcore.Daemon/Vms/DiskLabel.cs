@@ -6,8 +6,26 @@ using Kcore.Daemon.Vms.Disks;
 
 namespace Kcore.Daemon.Vms;
 
+/// <summary>What a file is to its VM. The names are stored, so they must not change.</summary>
+[JsonConverter(typeof(JsonStringEnumConverter<DiskRole>))]
+internal enum DiskRole
+{
+    /// <summary>The guest of this node writes it, or has written it last.</summary>
+    Disk,
+
+    /// <summary>A copy that had every write of the guest at its last flush.</summary>
+    Copy,
+
+    /// <summary>A copy that is being made or updated. It may mix several times.</summary>
+    OutdatedCopy,
+
+    /// <summary>A move writes it. The VM is still on the other node.</summary>
+    Arriving,
+}
+
 /// <summary>
-/// States to which VM a disk belongs. The label is stored beside the disk, so a disk that survives the loss of the daemon's database can be recognised.
+/// States to which VM a disk belongs, and what it holds. The label is stored beside the disk, so it stays true if the database or the file system goes back
+/// in time.
 /// </summary>
 /// <param name="Vm">Id of the VM, as 32 hexadecimal digits.</param>
 /// <param name="Image">The image as the user wrote it. Null if the disk had no label, because an older version created it.</param>
@@ -17,6 +35,21 @@ internal sealed record DiskLabel(
     string Vm, DateTimeOffset CreatedAt, string? Image = null, string? Sha256 = null, string? Source = null, bool? IsRestored = null, VmDisk[]? Further = null)
 {
     private const int ShownDigits = 8;
+
+    /// <summary>Null in labels of older versions, and for disks that a restore writes.</summary>
+    public DiskRole? Role { get; init; }
+
+    /// <summary>Null if <see cref="Role"/> is. Written after the flush that it names.</summary>
+    public DiskHistory? History { get; init; }
+
+    /// <summary>
+    /// Of a copy, by the name of the disk: the state that was flushed last. It is the name of the record in QEMU that has all later changes, or a
+    /// <see cref="Protection.DiskStamp"/> if the VM is off.
+    /// </summary>
+    public SortedDictionary<string, string>? Bases { get; init; }
+
+    /// <summary>When a copy was last known to be complete and flushed. Null if it never was.</summary>
+    public DateTimeOffset? FlushedAt { get; init; }
 
     /// <summary>The part of the id that names of kept disks contain.</summary>
     public string ShortId => Vm[..ShownDigits];
@@ -37,9 +70,13 @@ internal sealed record DiskLabel(
         }
     }
 
-    public void Write(string path) => DurableFile.Write(path, JsonSerializer.SerializeToUtf8Bytes(this, DiskLabelContext.Default.DiskLabel));
+    public void Write(string path) => DurableFile.Write(path, Bytes());
+
+    public bool IsSame(DiskLabel? other) => other is not null && Bytes().AsSpan().SequenceEqual(other.Bytes());
 
     public bool IsOf(UInt128 vm) => Vm == IdOf(vm);
+
+    private byte[] Bytes() => JsonSerializer.SerializeToUtf8Bytes(this, DiskLabelContext.Default.DiskLabel);
 
     private static string IdOf(UInt128 vm) => vm.ToString("x32", CultureInfo.InvariantCulture);
 }

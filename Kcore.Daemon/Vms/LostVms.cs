@@ -22,7 +22,8 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
                        let files = directories.Of(directory.Name)
 
                        // A disk that is alone in its directory was kept by a user of an older version.
-                       where known.Find(directory.Name) is null && File.Exists(files.Disk) && (File.Exists(files.Label) || File.Exists(files.Start))
+                       where known.Find(directory.Name.Split('.')[0]) is null && File.Exists(files.Disk)
+                           && (File.Exists(files.Label) || File.Exists(files.Start))
                        orderby directory.Name
                        select Describe(directory.Name, files),
                 ];

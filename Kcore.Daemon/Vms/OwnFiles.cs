@@ -30,8 +30,18 @@ internal static partial class OwnFiles
         }
     }
 
-    /// <summary>Deletes a kept disk that the user has named, one that came from a backup for a VM that was not created, or a further disk that another node has.</summary>
-    public static void Delete(DiskFile disk) => File.Delete(disk.Path);
+    /// <summary>Deletes a further disk, or a kept one with its note.</summary>
+    /// <param name="label">The label in the directory of the disk. Kept disks have none.</param>
+    /// <exception cref="InvalidOperationException">The warrant is not sufficient.</exception>
+    public static void Delete(DiskFile disk, DiskWarrant warrant, DiskLabel? label = null)
+    {
+        DiskRules.Demand(warrant, label, wasStarted: false, disk.Path);
+        File.Delete(disk.Path);
+        DeleteNote(disk);
+    }
+
+    /// <summary>Deletes the note beside a kept disk. Does nothing if there is none.</summary>
+    public static void DeleteNote(DiskFile disk) => File.Delete(KeptNote.PathOf(disk));
 
     /// <summary>Deletes a file of a snapshot that is deleted. Does nothing if it does not exist.</summary>
     /// <exception cref="InvalidOperationException">The file is not part of a snapshot.</exception>
@@ -60,6 +70,9 @@ internal static partial class OwnFiles
     /// <summary>Whether there is a disk or a snapshot, which Kcore cannot create again.</summary>
     public static bool HasData(VmFiles files) => File.Exists(files.Disk) || !SnapshotFiles.Of(files).IsEmpty;
 
+    /// <summary>Whether a guest may have run with the disk in this directory. The copy of a protected VM has none of these files.</summary>
+    public static bool WasStarted(VmFiles files) => File.Exists(files.Start) || File.Exists(files.Seed);
+
     /// <summary>Whether the disk and the snapshots of this name, if there are any, belong to the VM. Older versions wrote no label.</summary>
     public static bool Owns(VmFiles files, UInt128 vm) => !HasData(files) || DiskLabel.Read(files.Label) is not { } label || label.IsOf(vm);
 
@@ -80,11 +93,17 @@ internal static partial class OwnFiles
     /// Deletes all files of a VM with its disk and its snapshots. Does nothing if they belong to another VM. Files of users remain, with their directory.
     /// </summary>
     /// <exception cref="IOException">The files cannot be read or deleted.</exception>
-    public static void Delete(VmFiles files, UInt128 vm)
+    /// <exception cref="InvalidOperationException">There is a disk or a snapshot, and the warrant is not sufficient.</exception>
+    public static void Delete(VmFiles files, UInt128 vm, DiskWarrant warrant)
     {
         if (!Owns(files, vm))
         {
             return;
+        }
+
+        if (HasData(files))
+        {
+            DiskRules.Demand(warrant, DiskLabel.Read(files.Label), WasStarted(files), files.Disk);
         }
 
         if (Directory.Exists(files.Directory))
@@ -125,7 +144,7 @@ internal static partial class OwnFiles
     private static partial Regex OverwrittenNames();
 
     [GeneratedRegex(
-        @"^((disk0\.raw|uefi-vars\.fd)\.part(\.new)?|(disk0\.json|uefi-vars\.fd)\.new|(seed\.iso|start\.json)(\.new)?|console\.log(\.1)?|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory)|mirror(-[0-9]{1,2})?|reading(-file)?|copying|overwritten\.tmp|tpm\.state|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?)\z",
+        @"^((disk0\.raw|uefi-vars\.fd)\.part(\.new)?|(disk0\.json|uefi-vars\.fd)\.new|(seed\.iso|start\.json)(\.new)?|console\.log(\.1)?|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory)|mirror(-[0-9]{1,2})?|reading(-file)?|copying|kcore-guard\.[0-9A-Za-z_-]{1,63}|overwritten\.tmp|tpm\.state|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?)\z",
         RegexOptions.ExplicitCapture,
         matchTimeoutMilliseconds: 1000)]
     private static partial Regex ReplaceableNames();

@@ -48,7 +48,10 @@ internal sealed class VmBuilder(
         catch (RefusedException e)
         {
             local.Report(s => s with { State = VmState.Deleting, Refusal = e.Problem, Progress = null });
-            table.Change(vm, r => r with { Phase = VmPhase.Deleting });
+
+            // A guest has used the disk if the record is from an older copy of the database.
+            bool wasUsed = disks.Owns(vm) && File.Exists(directories.Of(vm.Name).Start);
+            table.Change(vm, r => r with { Phase = VmPhase.Deleting, KeepDisk = r.KeepDisk || wasUsed });
         }
 
         return TimeSpan.Zero;
@@ -92,6 +95,11 @@ internal sealed class VmBuilder(
         {
             Array.ForEach([.. vm.Disks.Where(d => !d.IsLeaving)], d => _further.CheckStorage(d.Storage, table.Current.Current));
             throw new VmStartException($"its disk {lost.Path} is missing (kctl detach disk {vm.Name} {lost.Serial})");
+        }
+
+        if (DiskLabel.Read(files.Label)?.Role is not (null or DiskRole.Disk))
+        {
+            throw new VmStartException($"its disk is labelled as a copy of the disk on another node; if it is the right disk: rm {files.Label}");
         }
 
         // Older versions wrote no label.

@@ -23,6 +23,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     private const UnixFileMode OwnerAndGroup = Owner | UnixFileMode.GroupRead | UnixFileMode.GroupExecute;
 
     private readonly DiskFiles _further = new(directories);
+    private readonly DiskLabels _labels = new(directories);
     private readonly SnapshotDisks _snapshots = new(directories);
 
     /// <summary>
@@ -66,7 +67,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             {
                 // What an earlier VM has left is of no use without its disk.
                 _further.KeepAll(vm.Name);
-                OwnFiles.Delete(files, vm.Id);
+                OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
             }
 
             return (vm, Kept());
@@ -82,7 +83,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             {
                 Keep(vm.Name, files, label);
                 _further.KeepAll(vm.Name);
-                OwnFiles.Delete(files, vm.Id);
+                OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
             }
 
             return (vm, [$"VM '{vm.Name}' has a new disk; the disk of an earlier VM '{vm.Name}' is kept as {kept}{snapshots}", .. Kept()]);
@@ -122,8 +123,11 @@ internal sealed partial class VmDisks(VmDirectories directories)
         var disk = new FileInfo(files.Disk);
 
         // Older versions wrote no labels. They left only the disk if the user kept it, and a backup names the exact size of the disk.
-        return disk.Exists
-            && (DiskLabel.Read(files.Label) is { } known ? known.Image == image.Asked || (known.Sha256 is { } sha && sha == image.Sha256) : File.Exists(files.Start) && disk.Length == bytes);
+        DiskLabel? known = DiskLabel.Read(files.Label);
+        return disk.Exists && known?.Role is not (DiskRole.OutdatedCopy or DiskRole.Arriving)
+            && (known is not null
+                ? known.Image == image.Asked || (known.Sha256 is { } sha && sha == image.Sha256)
+                : File.Exists(files.Start) && disk.Length == bytes);
     }
 
     /// <summary>Moves a disk without a VM to the kept disks, because a VM of the same name arrives with a disk of its own.</summary>
@@ -137,7 +141,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             Keep(vm.Name, files, DiskLabel.Read(files.Label) ?? Unlabelled(new FileInfo(files.Disk)));
         }
 
-        OwnFiles.Delete(files, vm.Id);
+        OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
         return true;
     });
 
@@ -154,34 +158,52 @@ internal sealed partial class VmDisks(VmDirectories directories)
         DirectorySync.Flush(Path.GetDirectoryName(parent)!);
     }
 
-    /// <summary>Makes a VM the owner of the disk in its directory. From then on, the disk is deleted with the VM.</summary>
-    public void Claim(VmRecord vm)
+    /// <summary>Makes a VM the owner of the disks in its directories. From then on, the boot disk is deleted with the VM.</summary>
+    /// <returns>The history of the disks.</returns>
+    public DiskHistory Claim(VmRecord vm) => _labels.Own(vm);
+
+    /// <summary>Returns why the VM cannot run with the files of this node. Null if all its disks are there and are its own.</summary>
+    public string? FaultOf(VmRecord vm)
     {
-        string path = directories.Of(vm.Name).Label;
-        if (DiskLabel.Read(path)?.IsOf(vm.Id) != true)
+        try
         {
-            DiskLabel.Of(vm).Write(path);
+            VmFiles files = directories.Of(vm.Name);
+            string[] paths = [files.Disk, .. vm.Disks.Where(d => !d.IsLeaving).Select(d => _further.PathOf(vm.Name, d))];
+            return paths.Select(FaultOf).FirstOrDefault(f => f is not null)
+                ?? (!Owns(vm) ? $"its disk {files.Disk} belongs to another VM"
+                    : _labels.Of(vm)?.Role is not (null or DiskRole.Disk) ? $"its disk {files.Disk} is labelled as a copy"
+                    : null);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or RefusedException)
+        {
+            return $"its disk cannot be read: {e.Message}";
         }
     }
 
-    /// <summary>Makes a VM the owner of all its disks, also of the further ones, so that <see cref="RemoveCopy"/> deletes them.</summary>
-    public void ClaimAll(VmRecord vm)
+    /// <summary>Whether a warrant is sufficient to delete or overwrite all disks that this node has of a VM.</summary>
+    public bool Permit(VmRecord vm, DiskWarrant warrant)
     {
-        Claim(vm);
-        _further.Claim(vm);
+        VmFiles files = directories.Of(vm.Name);
+        bool wasStarted = OwnFiles.WasStarted(files);
+        return Owns(vm) && _labels.InStorages(vm).Append(DiskLabel.Read(files.Label)).All(label => DiskRules.Permit(warrant, label, wasStarted));
     }
 
-    /// <summary>Deletes the files of a VM that another node has, with all disks that <see cref="ClaimAll"/> has given to the VM. Keeps further disks that its record does not name.</summary>
-    public void RemoveCopy(VmRecord vm)
+    /// <summary>
+    /// Deletes the files of a VM that another node has. Keeps further disks that its record does not name, or whose label does not name the VM.
+    /// </summary>
+    /// <param name="warrant">One that <see cref="Permit"/> has accepted.</param>
+    public void RemoveCopy(VmRecord vm, DiskWarrant warrant)
     {
-        _further.DeleteCopies(vm);
-        Remove(vm);
+        _further.DeleteCopies(vm, warrant);
+        RemoveFiles(vm with { KeepDisk = false }, warrant);
     }
 
     /// <summary>
     /// Deletes the files of a VM, except further disks, and a disk that the user wants to keep, with its snapshots. Does nothing if the files belong to another VM.
     /// </summary>
-    public void Remove(VmRecord vm)
+    public void Remove(VmRecord vm) => RemoveFiles(vm, DiskWarrant.Named);
+
+    private void RemoveFiles(VmRecord vm, DiskWarrant warrant)
     {
         VmFiles files = directories.Of(vm.Name);
         if (Owns(vm))
@@ -203,7 +225,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             _further.KeepAll(vm.Name);
         }
 
-        OwnFiles.Delete(files, vm.Id);
+        OwnFiles.Delete(files, vm.Id, warrant);
     }
 
     /// <summary>Moves the snapshots of a VM that runs on another node to the kept disks. The rest of its files is only a copy, which Kcore may delete.</summary>
@@ -252,6 +274,12 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
     /// <summary>Returns the path of a file that does not exist yet. A node may keep several disks of a protected VM, whose copy returns to it.</summary>
     private static string Unused(string path) => Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? path + ".raw" : $"{path}-{i}.raw").First(p => !File.Exists(p));
+
+    private static string? FaultOf(string path)
+    {
+        using FileStream? disk = HypervisorFile.OpenRead(path);
+        return disk is null ? $"its disk {path} is missing" : null;
+    }
 
     private static VmDisk ExistingOf(DiskFile file) => new(file.Name, new FileInfo(file.Path).Length, Port: 0) { Storage = file.Storage };
 

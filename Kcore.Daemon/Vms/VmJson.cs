@@ -23,11 +23,12 @@ internal static class VmJson
             RowOf(r.Image),
             [.. r.Nics.Select(n => new NicRow(n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage))],
             [.. r.SshKeys], r.UserData, (int)r.Restart, r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
-            r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive, m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm) : null,
+            r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
+                m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History) : null,
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
-            (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested),
+            (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString()),
         VmRowContext.Default.Row);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
@@ -79,6 +80,7 @@ internal static class VmJson
                 Continued = row.Continued,
                 RollbackSnapshot = row.RollbackSnapshot,
                 DrainedFrom = NodeOf(row.DrainedFrom),
+                Predecessor = NodeOf(row.Predecessor),
                 Protection = row.Protection is { } protection
                     ? new VmProtection(NodeOf(protection.Peer), UInt128.Parse(protection.Copy, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture))
                     {
@@ -97,6 +99,7 @@ internal static class VmJson
                         IsReceived = move.IsReceived,
                         IsShutDown = move.IsShutDown,
                         HasTpm = move.HasTpm,
+                        History = move.History,
                     }
                     : null,
             };
@@ -156,13 +159,16 @@ internal static class VmJson
         string? UserData, int Restart, bool IsWanted, int Phase, bool KeepDisk, DateTimeOffset CreatedAt, int Starts = 0, MoveRow? Move = null,
         bool IsRestarting = false, string? InstanceId = null, int? StopSeconds = null, string? Machine = null, int? Firmware = null, string? DrainedFrom = null, ContinuedGuest? Continued = null,
         string? RollbackSnapshot = null, ProtectionRow? Protection = null, VmDisk[]? Disks = null, bool HasPorts = false,
-        int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsFirmwareRequested = false);
+        int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsFirmwareRequested = false,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Predecessor = null);
 
     internal sealed record ImageRow(string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source);
 
     internal sealed record MoveRow(
         string Attempt, string Peer, int Stage, bool IsLive = false, string? Decision = null, string? DrainedFrom = null, LiveGuest? Guest = null, bool IsReceived = false, bool IsShutDown = false,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] DiskHistory? History = null);
 
     internal sealed record ProtectionRow(string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot);
 

@@ -25,7 +25,8 @@ namespace Kcore.Daemon.Vms;
 /// </code>
 /// </summary>
 internal sealed class VmLoop(
-    VmTable table, VmBuilder builder, Func<LocalVm, VmSupervision> supervise, VmDeparture departure, VmArrivals arrivals, VmRollback rollback, VmStandby standby, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
+    VmTable table, VmBuilder builder, Func<LocalVm, VmSupervision> supervise, VmDeparture departure, VmArrivals arrivals, VmRollback rollback,
+    VmStandby standby, VmOwnership ownership, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
     : Upkeep<LocalVm>("the virtual machines", time, logger)
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
@@ -83,8 +84,8 @@ internal sealed class VmLoop(
                 // Keeps a copy of the disk, and starts the VM if its node fails.
                 VmPhase.Standby => standby.TurnAsync(record, step, token),
 
-                // Ends the hypervisor, releases the addresses, and deletes the files and then the record.
-                VmPhase.Deleting => supervision.DeleteAsync(record, token),
+                // Tells the log if the VM has a row. Ends the hypervisor, releases the addresses, and deletes the files and then the record.
+                VmPhase.Deleting => DeleteAsync(record),
                 _ => throw new StorageException("its record in the database cannot be read; deleting the VM deletes its disk too, unless --keep-disk is given, and keeps its NICs"),
             },
             token);
@@ -95,5 +96,11 @@ internal sealed class VmLoop(
         }
 
         return null;
+
+        async Task<TimeSpan> DeleteAsync(VmRecord record)
+        {
+            await ownership.RecordDeletionAsync(record, token);
+            return await supervision.DeleteAsync(record, token);
+        }
     }
 }

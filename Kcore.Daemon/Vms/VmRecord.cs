@@ -98,6 +98,11 @@ internal sealed record VmRecord
     /// <summary>Null unless another node keeps a copy of the disks, or this one in the phase <see cref="VmPhase.Standby"/>.</summary>
     public VmProtection? Protection { get; init; }
 
+    /// <summary>
+    /// The node from which the VM has moved here, until the row of the VM in the log names this node. Null for VMs that were never protected.
+    /// </summary>
+    public NodeId? Predecessor { get; init; }
+
     /// <summary>Name of the snapshot that the present disk becomes. Null unless the phase is <see cref="VmPhase.RollingBack"/>.</summary>
     public string? RollbackSnapshot { get; init; }
 

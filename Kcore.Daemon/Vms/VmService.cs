@@ -19,7 +19,8 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Creates, changes, starts, stops and deletes the VMs of this node at the request of users.</summary>
 internal sealed class VmService(
-    LocalNode self, CatalogHub catalog, VmAdmission admission, VmTable table, VmLoop loop, VmReports reports, VmBuilder builder, VmDisks disks, IsoDrives drives, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health,
+    LocalNode self, CatalogHub catalog, VmAdmission admission, VmTable table, VmLoop loop, VmReports reports, VmBuilder builder, VmDisks disks,
+    IsoDrives drives, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health,
     DiskReader reader, TimeProvider time)
 {
     /// <summary>Time to wait in addition to the limit of a stop, so that the caller receives the result.</summary>
@@ -38,7 +39,10 @@ internal sealed class VmService(
         admission.Check(request);
         disks.CheckMounted(table.Current.Current);
         ImmutableArray<string> keys = request.SshKeys ?? (request.UserData is null ? SshKeys.OfNode() : []);
-        VmRecord asked = NewRecord(request, choice.Kind, keys) with { Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn, hasFurtherDisks: !request.Disks.IsEmpty) };
+        VmRecord asked = NewRecord(request, choice.Kind, keys) with
+        {
+            Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn),
+        };
         CheckProtected(asked, host);
         if (!asked.Disks.IsEmpty)
         {
@@ -293,7 +297,8 @@ internal sealed class VmService(
             CheckProtected(vm with { Protection = new VmProtection(null, 0) }, await hypervisors.CapabilitiesAsync(token));
         }
 
-        return await protection.ChangeAsync(vm, protect, copyOn, token, dryRun);
+        // The target of a move has the record from the beginning of the move, so a later change would be lost.
+        return await protection.ChangeAsync(vm, protect, copyOn, CheckStays, dryRun, token);
     }
 
     private static void CheckProtected(VmRecord vm, HostCapabilities host)

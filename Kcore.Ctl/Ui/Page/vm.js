@@ -49,8 +49,8 @@ function login(name, more) {
 }
 
 const protectionOf = copy => copy.isComplete ? ["yes: ", link("hosts", copy.node), " starts it if its host fails"]
-  : copy.reason ? h("span", { class: "warn" }, `not at present: ${copy.reason}`)
-  : `not yet: the disk is being copied${copy.progress?.totalBytes ? `, ${size(copy.progress.doneBytes)} of ${size(copy.progress.totalBytes)}` : ""}`;
+  : copy.reason ? h("span", { class: "warn" }, `no: ${copy.reason}`)
+  : `no: the disk is being copied${copy.progress?.totalBytes ? `, ${size(copy.progress.doneBytes)} of ${size(copy.progress.totalBytes)}` : ""}`;
 
 /** The page of one VM. */
 export function vm(data, address, { redraw }) {

@@ -59,7 +59,9 @@ internal sealed class NodeDepartures(
             identity.Duty = wanted;
             events.Add(
                 request.Undo ? "NodeUndrained" : "NodeDrained",
-                request.Undo ? $"the maintenance of node {self.Name} has ended: it accepts new NICs again" : $"node {self.Name} is prepared for maintenance: it accepts no new NICs",
+                request.Undo
+                    ? $"the maintenance of node {self.Name} has ended: it accepts new NICs again"
+                    : $"node {self.Name} is prepared for maintenance: it accepts no new NICs",
                 self.Id.ToString());
         }
 

@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using System.Globalization;
-using System.Net.Http.Headers;
-using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
@@ -14,15 +10,9 @@ namespace Kcore.Daemon.Api.Forwarding;
 /// <summary>Writes copies of disks on other nodes, by calling the routes of <see cref="CopyEndpoints"/> there.</summary>
 internal sealed class CopyHost(LocalNode self, NodeProxy proxy) : ICopyHost
 {
-    public async Task<bool> AnnounceAsync(NodeId node, VmRecord vm, ImmutableArray<long> dataBytes, ImmutableArray<string> bases, byte[] uefiVariables, CancellationToken token)
-    {
-        byte[] record = VmJson.Write(vm);
-        using var body = new ByteArrayContent([.. BitConverter.GetBytes(record.Length), .. record, .. uefiVariables]);
-        body.Headers.ContentType = new MediaTypeHeaderValue("application/octet-stream");
-        string path = CopyEndpoints.PathOf(vm) + string.Create(CultureInfo.InvariantCulture, $"?from={self.Id}&architecture={RuntimeInformation.OSArchitecture}&data={string.Join(',', dataBytes)}")
-            + (vm.Disks.IsEmpty ? "" : $"&bases={string.Join(',', bases)}");
-        return (await proxy.SendAsync(node, HttpMethod.Post, path, body, ApiJson.Default.ChangeReceipt, null, token)).Verb == CopyEndpoints.Kept;
-    }
+    public Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token) => proxy.SendAsync(
+        node, HttpMethod.Post, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Announcement}?from={self.Id}", announcement, CopyJson.Default.CopyAnnouncement,
+        CopyJson.Default.CopyBases, null, token);
 
     public async Task<GuestLine> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token)
     {
@@ -30,6 +20,10 @@ internal sealed class CopyHost(LocalNode self, NodeProxy proxy) : ICopyHost
         return new GuestLine(answer.Body, answer);
     }
 
-    public Task CompleteAsync(NodeId node, VmRecord vm, CancellationToken token) =>
-        proxy.SendAsync(node, HttpMethod.Post, CopyEndpoints.PathOf(vm) + CopyEndpoints.CompletionOf(vm), null, ApiJson.Default.ChangeReceipt, null, token);
+    public Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token) =>
+        proxy.SendAsync(node, HttpMethod.Post, CopyEndpoints.PathOf(vm) + CopyEndpoints.Report, report, CopyJson.Default.CopyReport,
+            CopyJson.Default.CopyAnswer, null, token);
+
+    public Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token) =>
+        proxy.SendAsync(node, HttpMethod.Get, CopyEndpoints.PathOf(vm), null, CopyJson.Default.VmHolding, null, token);
 }

@@ -8,6 +8,7 @@ using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Paths;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 
@@ -15,7 +16,8 @@ namespace Kcore.Daemon.Api.Metrics;
 
 /// <summary>Exports what this node knows as metrics. Names of nodes, networks and NICs are labels; addresses never are.</summary>
 internal sealed class NodeMetrics(
-    LocalNode self, StatusReports status, CatalogHub catalog, GossipReports gossip, DataplaneReports kernel, PathObservationSets paths, VmTable vms, VmReports reports, BackupSchedules backups, TimeProvider time)
+    LocalNode self, StatusReports status, CatalogHub catalog, GossipReports gossip, DataplaneReports kernel, PathObservationSets paths, VmTable vms,
+    VmReports reports, ProtectionService protection, BackupSchedules backups, TimeProvider time)
 {
     /// <summary>Number of hexadecimal digits of the digest that a double represents exactly (52 bits).</summary>
     private const int DigestDigits = 13;
@@ -38,7 +40,8 @@ internal sealed class NodeMetrics(
         text.Gauge(
             "kcore_vm_copy_complete",
             "1 if another node starts this protected VM when this node fails, otherwise 0.",
-            vms.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: not null }).Select(v => new Sample(v.Protection!.IsAlone ? 0 : 1, ("vm", v.Name))));
+            vms.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: not null })
+                .Select(v => new Sample(protection.Describe(v)!.IsComplete ? 1 : 0, ("vm", v.Name))));
         text.Gauge(
             "kcore_backup_last_success_timestamp_seconds",
             "Each VM of a backup schedule has a backup that is at least as new; 0 if a VM has none.",

@@ -48,9 +48,14 @@ internal sealed class CatalogViewBuilder
         OriginFacts[] present = others.Removals.Count == 0 ? said : [.. said.Where(o => !others.Removals.ContainsKey(o.Origin))];
         NetworkNames names = _names.Of([.. Parts(said, o => o.Claims), .. others.Removals.Values], _ => Name(said, others.Removals));
         names = Apart(names, others.Pools);
+        ImmutableArray<HostedVm> vms = ImmutableCollectionsMarshal.AsImmutableArray(
+            _vms.Of([.. Parts(present, o => o.Vms)], _ => Sorted(present.SelectMany(o => o.Vms))));
+        HostedVm[] deleted = others.Protections.Count == 0
+            ? []
+            : [.. vms.Where(v => others.Protections.GetValueOrDefault(v.Fact.Id) is { IsDeleted: true } row && row.Owner != v.Node)];
         NetworkNics nics = _nics.Of(
-            [.. Parts(present, o => o.Nics), leases, .. others.Moves],
-            _ => _resolver.Resolve(present, leases, others.Moves));
+            [.. Parts(present, o => o.Nics), leases, .. others.Moves, .. deleted],
+            _ => _resolver.Resolve(present.ToDictionary(o => o.Origin, o => NicsOf(o, deleted)), leases, others.Moves));
         var nodes = new Dictionary<NodeId, NodeFact>(present.Length);
         foreach (OriginFacts origin in present)
         {
@@ -71,7 +76,7 @@ internal sealed class CatalogViewBuilder
             Participants = _participants.Of([.. Parts(present, o => o.Participations)], last => TakePart(present, last)),
             NicsByNetwork = nics.Here,
             Macs = nics.Macs,
-            Vms = WithoutLost(ImmutableCollectionsMarshal.AsImmutableArray(_vms.Of([.. Parts(present, o => o.Vms)], _ => Sorted(present.SelectMany(o => o.Vms)))), others.Protections),
+            Vms = WithoutLost(vms, others.Protections),
             Moves = others.Moves,
             Protections = others.Protections,
             Arriving = nics.Arriving,
@@ -99,6 +104,11 @@ internal sealed class CatalogViewBuilder
         bool IsLost(HostedVm vm) => protections.TryGetValue(vm.Fact.Id, out ProtectionFact? row) && row.Owner != vm.Node
             && (row.IsDeleted || vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Fact.Id));
     }
+
+    /// <summary>Returns the NICs of a node without those of VMs that another node has taken over and deleted. Their names and addresses are free.</summary>
+    private static ImmutableArray<HostedNic> NicsOf(OriginFacts origin, HostedVm[] deleted) => deleted.Any(v => v.Node == origin.Origin)
+        ? origin.Nics.RemoveAll(n => deleted.Any(v => v.Node == n.Node && v.Fact.Attachments.Contains(n.Fact.AttachmentId)))
+        : origin.Nics;
 
     /// <summary>Updates the leases by attachment id. Only the log grants leases, and there may be one for each NIC of the cluster.</summary>
     private ImmutableDictionary<AttachmentId, LeaseFact> Leases(ImmutableArray<LeaseFact> before, ImmutableArray<LeaseFact> now)

@@ -37,7 +37,9 @@ internal sealed class NicResolver
     private HashSet<NetworkUid> _contested = [];
     private ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>> _here = ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>>.Empty;
 
-    public NetworkNics Resolve(IEnumerable<OriginFacts> present, IReadOnlyDictionary<AttachmentId, LeaseFact> leases, ImmutableArray<MoveFact> moves)
+    /// <param name="present">The NICs that each node publishes.</param>
+    public NetworkNics Resolve(
+        Dictionary<NodeId, ImmutableArray<HostedNic>> present, IReadOnlyDictionary<AttachmentId, LeaseFact> leases, ImmutableArray<MoveFact> moves)
     {
         // Lease and move change with the same log entry, but their facts can arrive one after the other. The lease decides.
         HashSet<(NetworkUid, AttachmentId, NodeId)> expected =
@@ -45,7 +47,7 @@ internal sealed class NicResolver
             .. moves.Where(m => m.IsPending && leases.GetValueOrDefault(m.Nic.Attachment)?.Node != m.Nic.To).Select(m => (m.Nic.Network, m.Nic.Attachment, m.Nic.To)),
         ];
         HashSet<NetworkUid> changed = [.. _contested, .. expected.Select(e => e.Item1)];
-        Update(present.ToDictionary(o => o.Origin, o => o.Nics), changed);
+        Update(present, changed);
 
         List<HostedNic> arriving = [];
         ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>>.Builder here = _here.ToBuilder();

@@ -35,7 +35,8 @@ internal static class OwnFacts
         OwnNicFacts? nics = null)
     {
         ImmutableArray<CatalogEntry> stated = catalog.View.Origins.GetValueOrDefault(self.Id)?.Entries ?? [];
-        Dictionary<string, LocalWrite> wanted = Wanted(self, underlay, catalog, kernel, votes, store, services ?? ServiceStatus.None, duty, divergedAt, key, mesh ?? MeshStatus.None);
+        Dictionary<string, LocalWrite> wanted = Wanted(
+            self, underlay, catalog, kernel, votes, store, services ?? ServiceStatus.None, duty, divergedAt, key, mesh ?? MeshStatus.None);
         ImmutableArray<LocalWrite>.Builder writes = ImmutableArray.CreateBuilder<LocalWrite>();
         nics ??= new OwnNicFacts();
         foreach (CatalogEntry entry in nics.Note(stated))

@@ -273,7 +273,8 @@ public abstract record LedgerCommand
     public sealed record PutProtection(ProtectionFact Row, ulong Seen) : LedgerCommand;
 
     /// <summary>
-    /// Removes the row of a protected VM. Only older versions propose this. Refused if the row has changed since the proposer read it. If there is no row, the command succeeds, and a
+    /// Removes the row of a protected VM. Only older versions propose this. Refused if the row has changed since the proposer read it. If there is no row,
+    /// the command succeeds, and a
     /// <see cref="PutProtection"/> from before it no longer adds one.
     /// </summary>
     /// <param name="Vm">The id of the VM.</param>
@@ -281,8 +282,8 @@ public abstract record LedgerCommand
     public sealed record EndProtection(UInt128 Vm, ulong Seen) : LedgerCommand;
 
     /// <summary>
-    /// Records that a VM needs no copy any more. Its row stays and keeps its owner. The row of a deleted VM never changes again. Refused if the row has changed since
-    /// the proposer read it.
+    /// Records that a VM needs no copy any more. Its row stays and keeps its owner. The row of a deleted VM never changes again. Refused if the row has
+    /// changed since the proposer read it.
     /// </summary>
     /// <param name="Vm">The id of the VM.</param>
     /// <param name="Seen">As in <see cref="PutProtection"/>.</param>

@@ -154,10 +154,10 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
             {
                 // While the received file has its unfinished name, another one belongs to a user.
                 string unfinished = UnfinishedOf(vm, disk);
-                OwnFiles.Delete(new DiskFile(disk.Name, disk.Storage, File.Exists(unfinished) ? unfinished : _further.PathOf(vm, disk)));
+                OwnFiles.Delete(new DiskFile(disk.Name, disk.Storage, File.Exists(unfinished) ? unfinished : _further.PathOf(vm, disk)), DiskWarrant.Unused);
             }
 
-            OwnFiles.Delete(files, IdOf(id));
+            OwnFiles.Delete(files, IdOf(id), DiskWarrant.Unused);
         }
     }
 
@@ -204,7 +204,7 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
             OwnFiles.Delete(unfinished);
         }
 
-        OwnFiles.Delete(files, IdOf(label.Vm));
+        OwnFiles.Delete(files, IdOf(label.Vm), DiskWarrant.Unused);
     }
 
     /// <summary>Returns the further disks in a label. Their names become parts of paths, and the hypervisor can write to the directory of the label.</summary>

@@ -22,6 +22,10 @@ internal sealed record SourceDisk(string Name, string Path)
     /// <summary>Returns the name of something in QEMU that exists for each disk. That of the boot disk is the same as in older versions.</summary>
     public string Own(string prefix) => IsBoot ? prefix : $"{prefix}-{Name}";
 
+    /// <summary>Returns the boot disk of a VM, and then <see cref="Further"/>.</summary>
+    public static IEnumerable<SourceDisk> All(VmRecord vm, VmDirectories directories) =>
+        Further(vm.Name, vm.Disks, directories).Prepend(new SourceDisk(VmDisk.Boot, directories.Of(vm.Name).Disk));
+
     /// <summary>Returns the further disks of a VM, without those in storages that this node does not have.</summary>
     public static IEnumerable<SourceDisk> Further(string vm, IEnumerable<VmDisk> disks, VmDirectories directories)
     {

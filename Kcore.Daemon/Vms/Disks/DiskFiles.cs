@@ -176,17 +176,19 @@ internal sealed partial class DiskFiles(VmDirectories directories)
         return disk with { Storage = isMissing ? null : chosen, MissingStorage = isMissing ? chosen : null };
     }
 
-    /// <summary>Makes a VM the owner of its further disks, so that <see cref="DeleteCopies"/> deletes them.</summary>
-    public void Claim(VmRecord vm)
-    {
-        foreach (string folder in vm.Disks.Where(d => d.Storage is not null).Select(d => FolderOf(vm.Name, d.Storage)).Distinct())
-        {
-            VmDisks.MakeDirectory(folder);
-            DiskLabel.Of(vm).Write(Path.Combine(folder, Label));
-        }
-    }
+    /// <summary>Returns the directories that a VM can have, beginning with the usual one.</summary>
+    public IEnumerable<string> FoldersOf(string vm) => Storages.Select(s => FolderOf(vm, s));
 
-    /// <summary>Whether <see cref="Claim"/> has given the directory of a disk to this VM. A file system that is mounted late may have that of an earlier VM of the same name.</summary>
+    /// <summary>Whether a file is a further disk, or the label in a storage.</summary>
+    public static bool IsDiskOrLabel(string path) => Path.GetFileName(path) is var name && (name == Label || DiskName().IsMatch(name));
+
+    /// <summary>Returns the paths of the labels in the storages in which a VM has disks. Skips storages that this node does not have.</summary>
+    public IEnumerable<string> LabelsOf(VmRecord vm) =>
+        directories.Storages.Keys.Where(s => vm.Disks.Any(d => d.Storage == s)).Select(s => LabelOf(vm.Name, s));
+
+    /// <summary>
+    /// Whether the label in the directory of a disk names this VM. A file system that is mounted late may have that of an earlier VM of the same name.
+    /// </summary>
     public bool IsClaimed(VmRecord vm, VmDisk disk) =>
         (disk.Storage is null || directories.Storages.ContainsKey(disk.Storage)) && DiskLabel.Read(LabelOf(vm.Name, disk.Storage))?.IsOf(vm.Id) == true;
 
@@ -197,7 +199,8 @@ internal sealed partial class DiskFiles(VmDirectories directories)
     /// Deletes the further disks of a VM that another node has with all its disks. Leaves disks that the record does not name, and disks in a directory whose label does not name
     /// this VM.
     /// </summary>
-    public void DeleteCopies(VmRecord vm)
+    /// <exception cref="InvalidOperationException">The warrant is not sufficient.</exception>
+    public void DeleteCopies(VmRecord vm, DiskWarrant warrant)
     {
         // A storage whose file system has failed must not prevent that other VMs leave this node.
         foreach (string? storage in Storages.Where(s => vm.Disks.Any(d => d.Storage == s) && DiskLabel.Read(LabelOf(vm.Name, s))?.IsOf(vm.Id) == true))
@@ -205,7 +208,7 @@ internal sealed partial class DiskFiles(VmDirectories directories)
             foreach (VmDisk disk in vm.Disks.Where(d => d.Storage == storage))
             {
                 OwnFiles.Delete(PathOf(vm.Name, disk) + Unfinished);
-                OwnFiles.Delete(new DiskFile(disk.Name, storage, PathOf(vm.Name, disk)));
+                OwnFiles.Delete(new DiskFile(disk.Name, storage, PathOf(vm.Name, disk)), warrant, DiskLabel.Read(LabelOf(vm.Name, storage)));
             }
         }
     }
@@ -218,6 +221,7 @@ internal sealed partial class DiskFiles(VmDirectories directories)
         VmDisks.MakeDirectory(FolderOf(vm, disk.Storage));
         SystemUser.Find(VmUnits.User)?.Give(kept.Path);
         Move(kept.Path, PathOf(vm, disk));
+        OwnFiles.DeleteNote(kept);
     }
 
     /// <summary>Enlarges a disk. The VM may be running.</summary>

@@ -10,8 +10,8 @@ using Kcore.Daemon.Vms.Protection;
 namespace Kcore.Daemon.Vms.Disks;
 
 /// <summary>Attaches, enlarges and detaches further disks of this node's VMs, and deletes kept disks, at the request of users.</summary>
-internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, VmService vms, VmReports reports, ProtectionService protection, VmDisks disks, VmDirectories directories,
-    DiskReader reader, TimeProvider time)
+internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, VmService vms, VmReports reports, ProtectionService protection, VmDisks disks,
+    VmDirectories directories, DiskReader reader, TimeProvider time)
 {
     /// <summary>How long a command waits for the guest. <see cref="GuestDisks"/> continues afterwards.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(12);
@@ -44,7 +44,6 @@ internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, Vm
 
         disks.CheckMounted(table.Current.Current);
         _files.CheckStorage(storage, table.Current.Current);
-        protection.CheckFurtherDisks(vm);
 
         // A disk that was missing may be back, for example with its file system. A new disk of the same name must not get its data.
         await ChangeAsync(vm, _files.WithUnknown, token);
@@ -133,7 +132,7 @@ internal sealed class DiskService(LocalNode self, VmTable table, VmLoop loop, Vm
         DiskFile kept = _files.FindKept(name);
         Checked(() =>
         {
-            OwnFiles.Delete(kept);
+            OwnFiles.Delete(kept, DiskWarrant.Named);
             return true;
         });
         return new ChangeReceipt("deleted", "Disk", kept.Name, self.Name);

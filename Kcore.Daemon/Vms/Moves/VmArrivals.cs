@@ -26,7 +26,9 @@ namespace Kcore.Daemon.Vms.Moves;
 
 /// <summary>Receives VMs from other nodes. All calls are idempotent.</summary>
 internal sealed class VmArrivals(
-    LocalNode self, NodeIdentity identity, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, VmRunner runner, HypervisorHost hypervisors, GuestReceiver guests, AttachmentTable attachments, MoveService nics, EventLog events, TimeProvider time)
+    LocalNode self, NodeIdentity identity, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal,
+    HeldCopy held, CopyStore copies, VmOwnership ownership, VmRunner runner, HypervisorHost hypervisors, GuestReceiver guests, AttachmentTable attachments,
+    MoveService nics, EventLog events, TimeProvider time)
     : IDisposable
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
@@ -35,6 +37,7 @@ internal sealed class VmArrivals(
     private readonly ConcurrentDictionary<UInt128, Reception> _receptions = [];
     private readonly SemaphoreSlim _taking = new(1, 1);
     private readonly DiskFiles _further = new(directories);
+    private readonly DiskLabels _labels = new(directories);
 
     /// <summary>When the other node last sent something.</summary>
     private readonly ConcurrentDictionary<UInt128, long> _heardAt = [];
@@ -90,11 +93,11 @@ internal sealed class VmArrivals(
         ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_further.Place)];
         CheckSpace(vm, placed, dataBytes);
         _heardAt[vm.Id] = time.GetTimestamp();
-        table.Change(now =>
+        VmRecord? arriving = table.Change(now =>
         {
             if (now.Find(vm.Name) is not { } present)
             {
-                disks.SetAside(vm);
+                disposal.SetAside(vm);
             }
             else if (present.Id == vm.Id && present is { Phase: VmPhase.Standby } or { Phase: VmPhase.Arriving, Move.IsBegun: true } && vm.Move is { IsBegun: false })
             {
@@ -106,9 +109,14 @@ internal sealed class VmArrivals(
                 throw new RefusedException(
                     ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{vm.Name}'", ["--to can name another node"], $"kctl describe vm {vm.Name}@{self.Name}");
             }
+            else if (present.Phase == VmPhase.Standby)
+            {
+                held.Hold(present);
+            }
 
             return vm with { Phase = VmPhase.Arriving, Hypervisor = kind, Disks = placed, DrainedFrom = vm.Move?.DrainedFrom, Move = (vm.Move ?? new VmMove(0, from, MoveStage.Copying)) with { Peer = from, Stage = MoveStage.Copying } };
         });
+        await (arriving is null ? Task.CompletedTask : copies.CloseAsync(vm.Id));
         return [.. placed.Where(d => d.MissingStorage is not null).Select(d => $"disk '{d.Name}' is in {directories.Data}, because node {self.Name} has no storage '{d.MissingStorage}'")];
     }
 
@@ -123,7 +131,7 @@ internal sealed class VmArrivals(
 
     private async Task ReceiveAsync(UInt128 id, Func<VmRecord, CancellationToken, Task> store, CancellationToken token)
     {
-        VmRecord vm = Find(id);
+        VmRecord vm = Announced(id);
         if (!MayReplace(vm))
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} has VM '{vm.Name}' already", next: $"kctl get vm {vm.Name}");
@@ -219,7 +227,7 @@ internal sealed class VmArrivals(
     /// <exception cref="RefusedException">NotFound: the VM or its disk is not on this node.</exception>
     public async Task<VmRecord> TakeOverAsync(UInt128 id, UInt128? attempt, CancellationToken token)
     {
-        VmRecord vm = Find(id);
+        VmRecord vm = Announced(id);
         if (vm.Phase != VmPhase.Arriving)
         {
             return vm;
@@ -269,12 +277,18 @@ internal sealed class VmArrivals(
             }
 
             ImmutableArray<MoveId> prepared = PreparedFor(vm);
-            disks.RemoveCopy(vm);
-            table.Remove(vm);
+            DiscardReceived(vm);
+            if (held.Exists(vm))
+            {
+                var protection = new VmProtection(vm.Move?.Peer, vm.Protection?.Copy ?? 0);
+                table.Change(vm, v => v with { Phase = VmPhase.Standby, Move = null, Continued = null, Protection = protection });
+            }
+
+            table.Remove(vm, VmPhase.Arriving);
             _heardAt.TryRemove(id, out _);
 
             // The other node cannot end the moves of the NICs while it is cut off from the log.
-            await Task.WhenAll(prepared.Select(nics.TryAbortAsync));
+            await Task.WhenAll(prepared.Select(move => nics.TryAbortAsync(move)));
         }
     }
 
@@ -343,7 +357,7 @@ internal sealed class VmArrivals(
     {
         // The other node asks for this, and the loop of the VM may notice at the same time that it belongs to this node.
         using Turn turn = await Turn.TakeAsync(_taking, token);
-        if (Find(vm.Id) is { Phase: not VmPhase.Arriving } taken)
+        if (Announced(vm.Id) is { Phase: not VmPhase.Arriving } taken)
         {
             return taken;
         }
@@ -353,7 +367,10 @@ internal sealed class VmArrivals(
             await guests.ContinueAsync(vm, token);
         }
 
-        VmRecord ready = table.Change(vm, v => v with { Phase = VmPhase.Ready, Move = null, Protection = ProtectionAfter(v) }) ?? throw Missing(vm.Id);
+        held.Discard(vm, _labels.Own(vm, _ => (vm.Move?.History ?? DiskHistory.New()).Closed().NextEpoch()));
+        NodeId? predecessor = ownership.MayHaveRow(vm) ? vm.Move?.Peer : null;
+        VmRecord ready = table.Change(vm, v => v with { Phase = VmPhase.Ready, Move = null, Predecessor = predecessor, Protection = ProtectionAfter(v) })
+            ?? throw Missing(vm.Id);
         events.Add("VmArrived", $"VM {vm.Name} moved to node {self.Name}", self.Id.ToString(), null, ("vm", vm.Name));
         return ready;
     }
@@ -361,15 +378,17 @@ internal sealed class VmArrivals(
     /// <summary>If this node had the copy of a protected VM, the copy is made on the previous node of the VM.</summary>
     private VmProtection? ProtectionAfter(VmRecord vm) => vm.Protection is { } protection && protection.Peer == self.Id ? new VmProtection(vm.Move?.Peer, Uid.NewRandom()) { IsAlone = true } : vm.Protection;
 
+    private void DiscardReceived(VmRecord vm) => disposal.Discard(vm, DiskWarrant.Unused, "its label does not say that it is left from a move that failed");
+
     private async Task StoreAsync(VmRecord vm, Stream body, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
         string disk = files.Disk + ".part", variables = files.FirmwareVariables + ".part";
 
         // Delete what an earlier transfer of this VM has left.
-        disks.RemoveCopy(vm);
+        DiscardReceived(vm);
         VmDisks.MakeDirectory(files);
-        disks.ClaimAll(vm);
+        _labels.Write(vm, DiskLabel.Of(vm) with { Role = DiskRole.Arriving, History = vm.Move?.History ?? DiskHistory.New() });
 
         bool hasVariables;
         SparseFile[] others = [.. files.Others.Select(f => new SparseFile(f))];
@@ -425,6 +444,9 @@ internal sealed class VmArrivals(
     }
 
     private VmRecord Arriving(UInt128 id) => Find(id) is { Phase: VmPhase.Arriving } vm ? vm : throw Missing(id);
+
+    /// <summary>The copy of a protected VM has a record, too, but nothing of it was received by a move.</summary>
+    private VmRecord Announced(UInt128 id) => Find(id) is { Phase: not VmPhase.Standby } vm ? vm : throw Missing(id);
 
     private VmRecord Find(UInt128 id) => table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id) ?? throw Missing(id);
 

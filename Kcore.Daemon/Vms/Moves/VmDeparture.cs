@@ -13,6 +13,7 @@ using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Daemon.Vms.Starting;
@@ -25,7 +26,8 @@ namespace Kcore.Daemon.Vms.Moves;
 /// node exactly one of them has a usable VM. <see cref="DepartureRules"/> chooses the next stage.
 /// </summary>
 internal sealed class VmDeparture(
-    LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, VmRunner runner, VmNics own, MoveService nics, CatalogHub catalog, ConfirmedCatalog log, IVmDestination destination, ConsoleHub consoles, TimeProvider time)
+    LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, VmOwnership ownership, VmRunner runner, VmNics own,
+    MoveService nics, CatalogHub catalog, ConfirmedCatalog log, IVmDestination destination, ConsoleHub consoles, TimeProvider time)
 {
     private static readonly TimeSpan Again = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(5);
@@ -44,12 +46,6 @@ internal sealed class VmDeparture(
             switch (move.Stage)
             {
                 case MoveStage.Copying:
-                    // A protected VM gets a new copy from its new node.
-                    if ((await catalog.Current.WhenAsync(s => !s.View.Protections.ContainsKey(vm.Id), NewsPatience, time, token)).View.Protections.ContainsKey(vm.Id))
-                    {
-                        return TimeSpan.Zero;
-                    }
-
                     local.Report(s => new VmStatus(VmState.Moving) { Process = s.Process, StartedAt = s.StartedAt, Size = s.Size, HypervisorVersion = s.HypervisorVersion });
                     await CopyAsync(vm, local, move, token);
                     break;
@@ -150,15 +146,33 @@ internal sealed class VmDeparture(
     }
 
     /// <summary>
-    /// Announces the VM and remembers what the user should know. The disks then belong to the VM, so they can be deleted after the move. Those of another VM stay on this node.
+    /// Announces the VM and remembers what the user should know. Stores the history of the disks, because only disks with this history may be deleted after
+    /// the move.
     /// </summary>
     private async Task BeginAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
-        ImmutableArray<string> warnings = await AnnounceAsync(vm, move, token);
+        CheckDisks(vm);
+        await ownership.CheckMoveAsync(vm, move.Peer, token);
+        DiskHistory history = disks.Claim(vm);
+        table.Change(vm, v => v.Move is { } m ? v with { Move = m with { History = history } } : v);
+        ImmutableArray<string> warnings = await AnnounceAsync(vm, move with { History = history }, token);
         local.Report(s => s with { MoveWarnings = warnings });
-        if (disks.Owns(vm))
+    }
+
+    /// <summary>Refuses to move a VM whose disks are not there.</summary>
+    /// <exception cref="RefusedException">The error names the way to the copy, if the VM has one.</exception>
+    public void CheckDisks(VmRecord vm)
+    {
+        if (disks.FaultOf(vm) is { } fault)
         {
-            disks.ClaimAll(vm);
+            if (vm.Protection is null)
+            {
+                // The refusal for a further disk names the command that detaches it.
+                _further.AllOf(vm);
+            }
+
+            string next = vm.Protection?.Peer is null ? $"kctl describe vm {vm.Name}" : $"kctl failover vm {vm.Name}";
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move: {fault}", next: next);
         }
     }
 
@@ -297,6 +311,19 @@ internal sealed class VmDeparture(
             // The other node deletes its copy later, when it sees that the VM is usable on this node.
         }
 
+        try
+        {
+            // The other node may keep what it has received. Later writes must not count as a part of it.
+            if (move.History is not null && disks.FaultOf(vm) is null)
+            {
+                new DiskLabels(directories).Own(vm, h => h.NextEpoch());
+            }
+        }
+        catch (IOException)
+        {
+            // The disk of this node is full or broken. The VM must be usable again nevertheless, for example to fail over to its copy.
+        }
+
         // A new start ends a shutdown for the move. It also counts if systemd has given up, because kcored held the VM back.
         table.Change(vm, v => (v.IsWanted ? v.Started() : v) with { Phase = VmPhase.Ready, Move = null, IsRestarting = v.IsWanted && move.IsShutDown });
         Problem reason = local.Status.Current.MoveProblem ?? new Problem(ErrorCode.FailedPrecondition, $"the move of VM '{vm.Name}' was cancelled", [], "kctl get vms");
@@ -376,6 +403,8 @@ internal sealed class VmDeparture(
 
     private async Task RemoveAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
+        await (ownership.MayHaveRow(vm) ? ownership.HandOverAsync(vm, self.Id, move.Peer, token) : Task.CompletedTask);
+
         // Wait until the catalog shows the VM on its new node. The next command may be sent to this node, which must know where to forward it.
         await catalog.Current.WhenAsync(s => s.View.Vms.Any(v => v.Node == move.Peer && v.Fact.Id == vm.Id), NewsPatience, time, token);
         consoles.Forget(vm.Name);
@@ -384,7 +413,7 @@ internal sealed class VmDeparture(
         // The hypervisor of a guest that moved while it ran has nothing left to write.
         await runner.KillAsync(vm, directories.Of(vm.Name), token);
         await runner.RemoveAsync(vm, table.Current.Current.Records.Values, token);
-        disks.RemoveCopy(vm);
+        disposal.Discard(vm, new DiskWarrant.Moved(move.History), $"it is not the disk that has moved to node {NameOf(move)}");
         local.Event("VmMoved", $" moved from node {self.Name} to node {NameOf(move)}");
         table.Remove(vm);
         local.Report(s => s with { MoveEnd = new VmMoveEnd(move.Attempt, null, s.MoveReceipt) });

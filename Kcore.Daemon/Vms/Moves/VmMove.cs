@@ -62,6 +62,9 @@ internal sealed record VmMove(UInt128 Attempt, NodeId Peer, MoveStage Stage)
     /// <summary>Whether the VM has a TPM, so that only a node with swtpm can run it. Used on the target node only.</summary>
     public bool HasTpm { get; init; }
 
+    /// <summary>The history of the disks that are sent. Null before the transfer begins, and from older nodes.</summary>
+    public DiskHistory? History { get; init; }
+
     /// <summary>The running guest, on the target node only. Null if the VM is stopped.</summary>
     public LiveGuest? Guest { get; init; }
 

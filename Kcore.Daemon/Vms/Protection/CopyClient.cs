@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
@@ -45,10 +47,12 @@ internal sealed class CopyClient
     }
 
     /// <summary>Returns when the copy has everything that was sent, and it survives a power failure.</summary>
-    public async Task FlushAsync(CancellationToken token)
+    /// <param name="state">Names the content of the copy in its label.</param>
+    public async Task MarkAsync(string state, CancellationToken token)
     {
+        byte[] name = Encoding.UTF8.GetBytes(state);
         await SettleAsync(token);
-        await SendAsync(CopyCommand.Flush, 0, 0, default, token);
+        await SendAsync(CopyCommand.Mark, 0, (uint)name.Length, name, token);
         await SettleAsync(token);
     }
 

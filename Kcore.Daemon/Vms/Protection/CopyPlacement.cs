@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Gossip;
 
@@ -12,12 +13,6 @@ internal static class CopyPlacement
 {
     /// <summary>With fewer nodes, the cluster's log cannot decide which node has the VM when one of them fails.</summary>
     private const int MinNodes = 3;
-
-    /// <summary>The <see cref="Cluster.FeatureLevel"/> that all nodes need.</summary>
-    private const int Level = 4;
-
-    /// <summary>The level that nodes need to copy further disks. Older ones would accept the VM, and copy only the disk from which it boots.</summary>
-    private const int FurtherDisksLevel = 8;
 
     /// <summary>Refuses what can never be protected.</summary>
     /// <param name="networks">The networks of the VM.</param>
@@ -35,7 +30,7 @@ internal static class CopyPlacement
                 "kctl cluster token");
         }
 
-        CheckVersions(vm, hasFurtherDisks: false, now);
+        CheckVersions(vm, now);
         foreach (Network network in networks.Select(n => now.View.Find(n, self)))
         {
             bool isElsewhere = network.Home is null || now.View.LocalNetworks.Any(n => n.Name == network.Name && n.Home != self && n.Spec.Type == NetworkType.Bridge);
@@ -50,15 +45,18 @@ internal static class CopyPlacement
         }
     }
 
-    /// <summary>Refuses to protect a VM while a node of the cluster is too old for it.</summary>
+    /// <summary>
+    /// Refuses to make a copy while a node of the cluster is too old for it. Such a node deletes or overwrites its disk of the VM because of the row in the
+    /// log, without a proof that a newer one exists.
+    /// </summary>
     /// <exception cref="RefusedException">The error names the node.</exception>
-    public static void CheckVersions(string vm, bool hasFurtherDisks, CatalogSnapshot now)
+    public static void CheckVersions(string vm, CatalogSnapshot now)
     {
-        if (OlderNodes.Below(hasFurtherDisks ? FurtherDisksLevel : Level, now) is { } older)
+        if (OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is { } older)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot be protected{(hasFurtherDisks ? " with further disks" : "")}: node {older.Name} runs version {older.Version}, which {(hasFurtherDisks ? "cannot copy them" : "does not know protected VMs")}",
+                $"VM '{vm}' cannot be protected: node {older.Name} runs version {older.Version}, which keeps copies without labels",
                 ["the command can be repeated after an upgrade"],
                 "kctl get nodes -o wide");
         }
@@ -69,8 +67,7 @@ internal static class CopyPlacement
     /// <exception cref="RefusedException">No node can keep the copy, or the one that the user has chosen cannot.</exception>
     public static NodeId Choose(VmRecord vm, NodeId self, ISet<NodeId> refused, CatalogSnapshot now)
     {
-        // The copy does not need a NIC that has no address yet, although the VM cannot move before it has one.
-        vm = vm with { Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Joining)] };
+        CheckVersions(vm.Name, now);
         if (vm.Protection is { IsChosen: true, Peer: { } chosen })
         {
             CheckNode(vm, self, chosen, now);
@@ -84,11 +81,6 @@ internal static class CopyPlacement
         }
 
         able = [.. able.Except(refused)];
-        if (able.Length == 0)
-        {
-            CheckVersions(vm.Name, !vm.Disks.IsEmpty, now);
-        }
-
         return able.Contains(vm.Protection?.Peer ?? self)
             ? vm.Protection!.Peer!.Value
             : able.OrderBy(n => now.View.Protections.Values.Count(p => p.Copy == n)).ThenBy(now.NameOf, StringComparer.Ordinal).Select(n => (NodeId?)n).FirstOrDefault()
@@ -97,17 +89,15 @@ internal static class CopyPlacement
 
     /// <summary>Whether the node with the copy is being emptied for maintenance, and another node can keep the copy.</summary>
     public static bool IsLeaving(VmRecord vm, NodeId self, CatalogSnapshot now) =>
-        vm.Protection is { IsChosen: false, Peer: { } peer } && now.View.Nodes.GetValueOrDefault(peer) is { Drained: true } && Able(vm, self, now).Any();
+        vm.Protection is { IsChosen: false, Peer: { } peer } && now.View.Nodes.GetValueOrDefault(peer) is { Drained: true }
+        && OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is null && Able(vm, self, now).Any();
 
     /// <summary>Checks whether a node can keep the copies of all disks of a VM.</summary>
     /// <exception cref="RefusedException">It cannot.</exception>
     private static void CheckNode(VmRecord vm, NodeId self, NodeId node, CatalogSnapshot now)
     {
-        VmPlacement.Check(vm, self, node, now);
-        if (!vm.Disks.IsEmpty && now.View.Nodes.GetValueOrDefault(node) is { Level: < FurtherDisksLevel })
-        {
-            CheckVersions(vm.Name, hasFurtherDisks: true, now);
-        }
+        // A move needs the ISO files, and an address for each NIC. The copy needs neither.
+        VmPlacement.Check(vm with { Isos = [], Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Joining)] }, self, node, now);
     }
 
     private static IEnumerable<NodeId> Able(VmRecord vm, NodeId self, CatalogSnapshot now)

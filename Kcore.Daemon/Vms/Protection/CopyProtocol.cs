@@ -12,6 +12,9 @@ internal enum CopyCommand : ushort
     Flush = 3,
     Trim = 4,
     WriteZeroes = 6,
+
+    /// <summary>Not part of NBD. Flushes the copy, and then stores the data of the request in its label, as the name of the flushed state.</summary>
+    Mark = 0x4b43,
 }
 
 /// <summary>The header of a request. The data of a write follows it.</summary>
@@ -23,7 +26,7 @@ internal readonly record struct CopyRequest(CopyCommand Command, ushort Flags, u
     private const uint Magic = 0x25609513;
 
     /// <summary>The number of bytes that follow the header.</summary>
-    public uint DataLength => Command == CopyCommand.Write ? Length : 0;
+    public uint DataLength => Command is CopyCommand.Write or CopyCommand.Mark ? Length : 0;
 
     /// <exception cref="InvalidDataException">The header is not one of a request, or the data is longer than <see cref="CopyProtocol.DataMax"/>.</exception>
     public static CopyRequest Read(ReadOnlySpan<byte> header)
@@ -108,10 +111,10 @@ internal static class CopyProtocol
 
     /// <summary>Offers a copy to a client, and refuses all options except NBD_OPT_GO, NBD_OPT_INFO and NBD_OPT_ABORT.</summary>
     /// <param name="isSound">Whether to offer it as <see cref="Continued"/> also.</param>
-    /// <returns>False if the client does not want the copy.</returns>
+    /// <returns>The name under which the client has chosen the copy. Null if it does not want the copy.</returns>
     /// <exception cref="InvalidDataException">The client does not speak the protocol.</exception>
     /// <exception cref="IOException">The connection has ended.</exception>
-    public static async Task<bool> OfferAsync(Stream client, long bytes, bool isSound, CancellationToken token)
+    public static async Task<string?> OfferAsync(Stream client, long bytes, bool isSound, CancellationToken token)
     {
         byte[] greeting = new byte[18];
         BinaryPrimitives.WriteUInt64BigEndian(greeting, Greeting);
@@ -141,14 +144,14 @@ internal static class CopyProtocol
             if (option == ExportName)
             {
                 // This option has no reply for errors.
-                return false;
+                return null;
             }
 
             uint answer = isDisk || option == Abort ? Acknowledged : option is Go or Information ? Unknown : Unsupported;
             await SendAsync(client, Reply(option, answer, []), token);
             if (option == Abort || (isDisk && option == Go))
             {
-                return option == Go;
+                return option == Go ? NameIn(data) : null;
             }
         }
 

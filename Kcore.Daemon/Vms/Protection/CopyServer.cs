@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Images;
@@ -22,6 +23,8 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
 {
     private const int PieceBytes = 256 * 1024;
 
+    private const int StateBytesMax = 255;
+
     /// <summary>NBD_CMD_FLAG_NO_HOLE.</summary>
     private const ushort KeepsSpace = 2;
 
@@ -32,6 +35,12 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
 
     /// <summary>Why the copy lacks something that was written. Null if it lacks nothing.</summary>
     private IOException? _failure;
+
+    /// <summary>Called before a client begins to make the copy equal to the disk. Until it is done, the copy may mix several times.</summary>
+    public Action? BeforeUpdate { get; init; }
+
+    /// <summary>Stores the name of the state that was just flushed (<see cref="CopyCommand.Mark"/>).</summary>
+    public Action<string>? AfterFlush { get; init; }
 
     /// <summary>Serves a client until it disconnects or sends something unknown.</summary>
     /// <exception cref="IOException">
@@ -44,21 +53,32 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
         try
         {
             byte[] header = new byte[CopyRequest.HeaderBytes];
-            bool isServed = await CopyProtocol.OfferAsync(client, bytes, isSound, end.Token);
+            string? export = await CopyProtocol.OfferAsync(client, bytes, isSound, end.Token);
+            if (export == CopyProtocol.Synchronized)
+            {
+                Use(() => BeforeUpdate?.Invoke());
+            }
+
+            bool isServed = export is not null;
             while (isServed)
             {
                 await client.ReadExactlyAsync(header, end.Token);
                 CopyRequest request = CopyRequest.Read(header);
-                if (request.At > (ulong)bytes || request.Length > (ulong)bytes - request.At)
+                if (request.Command == CopyCommand.Mark
+                    ? request.Length > StateBytesMax
+                    : request.At > (ulong)bytes || request.Length > (ulong)bytes - request.At)
                 {
                     throw new InvalidDataException("the request exceeds the disk");
                 }
 
-                if (request.Command == CopyCommand.Flush)
+                if (request.Command is CopyCommand.Flush or CopyCommand.Mark)
                 {
+                    byte[] state = new byte[request.DataLength];
+                    await client.ReadExactlyAsync(state, end.Token);
+
                     // Writes that come later do not wait for it.
                     await flushing;
-                    flushing = FlushAsync(client, request, end);
+                    flushing = FlushAsync(client, request, Encoding.UTF8.GetString(state), end);
                 }
                 else
                 {
@@ -167,17 +187,26 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
         return _piece = _piece.Length < length ? new byte[length] : _piece;
     }
 
-    private async Task FlushAsync(Stream client, CopyRequest request, CancellationTokenSource end)
+    private async Task FlushAsync(Stream client, CopyRequest request, string state, CancellationTokenSource end)
     {
         try
         {
-            await Task.Factory.StartNew(() => Use(() => FileSync.FlushData(disk)), end.Token, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
+            await Task.Factory.StartNew(() => Use(Flush), end.Token, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
             await ReplyAsync(client, request, end.Token);
         }
         catch (IOException)
         {
             await end.CancelAsync();
             throw;
+        }
+
+        void Flush()
+        {
+            FileSync.FlushData(disk);
+            if (request.Command == CopyCommand.Mark)
+            {
+                AfterFlush?.Invoke(state);
+            }
         }
     }
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Net.Sockets;
 using Kcore.Contracts;
+using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Monitors;
 using Microsoft.Win32.SafeHandles;
@@ -15,11 +16,11 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <param name="copy">Names the copy. Its records are part of no other copy.</param>
 internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy, SourceDisk disk)
 {
-    /// <summary>The first record of a new copy. As long as it exists, the copy lacks older data, and the other records are not enough.</summary>
+    /// <summary>The first record of a new copy. It is never the base of a copy, which lacks older data until its first flush.</summary>
     private const string Unfinished = DiskMarks.Mirrored + "unfinished";
 
     /// <summary>The size of the blocks in the records. Smaller ones mean less to copy after small writes, and more memory: now 8 MB for each TiB of disk.</summary>
-    private const int BlockBytes = 16 * 1024;
+    public const int BlockBytes = 16 * 1024;
 
     /// <summary>How long QEMU may take to read a part of the disk.</summary>
     private static readonly TimeSpan ReadPatience = TimeSpan.FromSeconds(30);
@@ -41,7 +42,7 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         string next = await BeginAsync(token);
         long size = await CopyAsync(since, to, report, token);
         await EndReadingAsync(token);
-        await to.FlushAsync(token);
+        await to.MarkAsync(next, token);
         await KeepAsync(1, token);
         return (next, size);
     }
@@ -54,16 +55,15 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         FileSync.FlushData(file);
     }
 
-    /// <summary>Whether QEMU has records from which an earlier copy can be completed.</summary>
-    public async Task<bool> HasBaseAsync(CancellationToken token) => BaseIn(await _marks.AllAsync(token)) is not null;
-
     /// <summary>Returns the record of what must be copied next. If there is none, copies the whole disk first.</summary>
-    public async Task<string> FirstAsync(bool hasBase, CopyClient to, Action<TransferProgress> report, CancellationToken token)
+    /// <param name="stored">The name that the other node has stored after the last flush of the copy. Null if there is none.</param>
+    public async Task<string> FirstAsync(string? stored, CopyClient to, Action<TransferProgress> report, CancellationToken token)
     {
         DiskMark[] all = await _marks.AllAsync(token);
-        if (hasBase && BaseIn(all) is { } oldest)
+        string? since = stored is not null && DiskStamp.Is(stored) ? DiskStamp.RecordOf(stored) : RecordsIn(all).FirstOrDefault(r => r == stored);
+        if (since is not null && all.Any(m => m.Name == since))
         {
-            return oldest;
+            return since;
         }
 
         foreach (DiskMark old in all.Where(m => m.Name.StartsWith(DiskMarks.Mirrored, StringComparison.Ordinal)))
@@ -137,11 +137,15 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     /// <summary>Begins a new record beside the present ones.</summary>
     public async Task<string> BeginAsync(CancellationToken token)
     {
-        long last = RecordsIn(await _marks.AllAsync(token)).Select(NumberOf).LastOrDefault();
+        // The first number is random, because a copy that has gone back in time may name a record of an earlier hypervisor.
+        long last = RecordsIn(await _marks.AllAsync(token)).Select(NumberOf).LastOrDefault((long)(Uid.NewRandom() & (long.MaxValue >> 1)));
         string mark = string.Create(CultureInfo.InvariantCulture, $"{_name}.{last + 1}");
         await _marks.AddAsync(mark, BlockBytes, isRecording: true, token);
         return mark;
     }
+
+    /// <summary>Returns the record before the newest one.</summary>
+    public async Task<string> PreviousAsync(CancellationToken token) => RecordsIn(await _marks.AllAsync(token)).TakeLast(2).First();
 
     /// <summary>Removes all records except the newest ones. The copy must be flushed.</summary>
     public async Task KeepAsync(int newest, CancellationToken token)
@@ -153,9 +157,6 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
             await _marks.RemoveAsync(old.Name, token);
         }
     }
-
-    /// <summary>Returns the record of everything that the copy lacks. Null if the whole disk must be copied.</summary>
-    private string? BaseIn(DiskMark[] all) => all.All(m => m.Name != Unfinished) ? RecordsIn(all).FirstOrDefault() : null;
 
     /// <summary>Returns the records of this copy, beginning with the oldest. Each has all changes since it began.</summary>
     private IEnumerable<string> RecordsIn(IEnumerable<DiskMark> all) => all.Select(m => m.Name).Where(n => n.StartsWith(_name + ".", StringComparison.Ordinal)).OrderBy(NumberOf);

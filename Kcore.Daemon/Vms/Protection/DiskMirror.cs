@@ -41,6 +41,9 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
 
     public UInt128 Copy => copy;
 
+    /// <summary>Whether the mirrors of all disks are connected with their copies.</summary>
+    public bool IsConnected => disks.All(d => d.IsConnected);
+
     /// <summary>The further disks of the VM that are copied.</summary>
     public ImmutableArray<VmDisk> Further { get; init; } = [];
 
@@ -67,13 +70,12 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// Makes the copies equal to the disks, and mirrors each later write. Copies only what has changed since they were last flushed, if QEMU has recorded it. Otherwise it
     /// copies everything except holes. At the end, the guest stands still for some milliseconds.
     /// </summary>
-    /// <param name="hasBase">
-    /// Whether the other node still has the copies of this name. False for new files, which must have the sizes of the disks. A disk without records is always copied completely.
-    /// </param>
+    /// <param name="bases">As <see cref="DiskLabel.Bases"/>. A disk is copied completely unless QEMU still has the record that its copy names.</param>
     /// <param name="pause">Runs a step during which nobody else may continue the paused guest.</param>
     /// <exception cref="IOException">The disks were not copied. The guest goes on without a copy.</exception>
     /// <exception cref="Catalog.RefusedException">As from the connections of the disks.</exception>
-    public async Task SynchronizeAsync(bool hasBase, Func<Func<Task>, Task> pause, Action<TransferProgress> report, CancellationToken token)
+    public async Task SynchronizeAsync(
+        IReadOnlyDictionary<string, string> bases, Func<Func<Task>, Task> pause, Action<TransferProgress> report, CancellationToken token)
     {
         await ReleaseAsync(token);
         _isCopying = true;
@@ -81,7 +83,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         try
         {
             await EachAsync(d => d.ConnectAsync(limit.Token));
-            await CopyRunningAsync(hasBase, progress =>
+            await CopyRunningAsync(bases, progress =>
             {
                 limit.Restart();
                 report(progress);
@@ -201,22 +203,13 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// <exception cref="IOException">A copy does not answer. Nothing that it lacks is forgotten.</exception>
     public Task CheckpointAsync(CancellationToken token) => EachAsync(d => d.CheckpointAsync(Patience, token));
 
-    /// <summary>Ends the mirrors, and returns the names of the disks of which only the recorded changes must be copied again.</summary>
-    /// <exception cref="IOException">As for <see cref="ReleaseAsync"/>, or the guest does not have all disks.</exception>
-    public async Task<ImmutableArray<string>> ReleasedBasesAsync(CancellationToken token)
-    {
-        await ReleaseAsync(token);
-        var bases = ImmutableArray.CreateBuilder<string>();
-        foreach (MirroredDisk disk in disks)
-        {
-            if (await disk.HasBaseAsync(token))
-            {
-                bases.Add(disk.Disk.Name);
-            }
-        }
-
-        return bases.ToImmutable();
-    }
+    /// <summary>Returns how many reads, writes and flushes of the guest have failed on the disks of this node.</summary>
+    /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
+    public async Task<long> FailedRequestsAsync(CancellationToken token) => (await guest.ExecuteAsync("query-blockstats", null, token)).EnumerateArray()
+        .Where(device => device.TryGetProperty("node-name", out JsonElement node) && disks.Any(d => d.Disk.Node == node.ToString()))
+        .SelectMany(device => device.GetProperty("stats").EnumerateObject())
+        .Where(counter => counter.Name is "failed_rd_operations" or "failed_wr_operations" or "failed_flush_operations")
+        .Sum(counter => counter.Value.GetInt64());
 
     /// <summary>Ends the connections with the copies. The mirrors stay in QEMU, and the writes of the guest wait for the next object of this class.</summary>
     public async ValueTask DisposeAsync() => await EachAsync(async d => await d.DisposeAsync());
@@ -230,9 +223,9 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     }
 
     /// <summary>Copies the disks while the guest uses them. All are copied in the same rounds, so that little is left of each of them at the end.</summary>
-    private async Task CopyRunningAsync(bool hasBase, Action<TransferProgress> report, CancellationToken token)
+    private async Task CopyRunningAsync(IReadOnlyDictionary<string, string> bases, Action<TransferProgress> report, CancellationToken token)
     {
-        await EachAsync(d => d.CopyBaseAsync(hasBase, report, token));
+        await EachAsync(d => d.CopyBaseAsync(bases.GetValueOrDefault(d.Disk.Name), report, token));
         long last, size = long.MaxValue;
         do
         {

@@ -1,31 +1,73 @@
-using System.Collections.Immutable;
+using System.Runtime.InteropServices;
+using System.Text.Json.Serialization;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Requests that the node of a protected VM sends to the node that keeps the copies of its disks. All of them are idempotent.</summary>
+/// <summary>
+/// Requests between the node of a protected VM and the node that keeps the copies of its disks. All of them are idempotent, and throw a
+/// <see cref="RefusedException"/>
+/// if the node cannot be reached or refuses. NotFound means that the node does not have the copy that the request assumes.
+/// </summary>
 internal interface ICopyHost
 {
-    /// <summary>
-    /// Tells the node how the VM is configured at present, so that it can start it. If it does not have a copy with this id, it makes empty disks, which replace every
-    /// earlier copy.
-    /// </summary>
+    /// <summary>Tells the node how the VM is configured at present, so that it can start it. With a history, it also prepares files for all disks.</summary>
     /// <param name="vm">Its protection names the copy.</param>
-    /// <param name="dataBytes">How much of each disk has data. The VM boots from the first one.</param>
-    /// <param name="bases">The names of the disks of which the node must have an earlier state. Nodes get it only for VMs with further disks.</param>
-    /// <param name="uefiVariables">As from <see cref="UefiVariables.Pack"/>.</param>
-    /// <returns>Whether the node has an earlier state of this copy.</returns>
-    /// <exception cref="RefusedException">The node cannot be reached, or cannot keep a copy of this VM. NotFound: it lacks an earlier state of a disk, and has changed nothing.</exception>
-    Task<bool> AnnounceAsync(NodeId node, VmRecord vm, ImmutableArray<long> dataBytes, ImmutableArray<string> bases, byte[] uefiVariables, CancellationToken token);
+    Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token);
 
     /// <summary>Opens a connection on which the copy of a disk can be written (<see cref="CopyServer"/>).</summary>
     /// <param name="disk">As <see cref="Backups.SourceDisk.Name"/>.</param>
-    /// <exception cref="RefusedException">The node cannot be reached, or does not have this copy.</exception>
     Task<GuestLine> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token);
 
-    /// <summary>Tells the node that the copies equal the disks. It flushes them, and may start the VM from now on if the log allows it.</summary>
-    /// <exception cref="RefusedException">The node cannot be reached, or the copy is damaged.</exception>
-    Task CompleteAsync(NodeId node, VmRecord vm, CancellationToken token);
+    /// <summary>Tells the node what its copy is. It flushes the copy if necessary, and stores this in the labels.</summary>
+    Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token);
+
+    /// <summary>Asks any node what it has of a VM.</summary>
+    Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token);
 }
+
+/// <param name="Record">As from <see cref="VmJson.Write"/>.</param>
+/// <param name="DataBytes">How much of each disk has data. The VM boots from the first one.</param>
+/// <param name="UefiVariables">As from <see cref="Vms.UefiVariables.Pack"/>.</param>
+/// <param name="History">That of the disks, which are about to be copied. Null if only the configuration has changed.</param>
+internal sealed record CopyAnnouncement(byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null);
+
+/// <param name="Bases">As <see cref="DiskLabel.Bases"/>. A disk without a base must be copied completely.</param>
+internal sealed record CopyBases(SortedDictionary<string, string> Bases);
+
+/// <summary>What the node of a VM knows about the copy. The numbers are sent, so they must not change.</summary>
+internal enum CopyNews
+{
+    /// <summary>The copy has just become equal to the disks.</summary>
+    Complete = 0,
+
+    /// <summary>The copy is still equal to the disks, if its node has lost nothing.</summary>
+    Unchanged = 1,
+
+    /// <summary>The copy is out of date, and a user wants to use it nevertheless.</summary>
+    Chosen = 2,
+}
+
+/// <param name="Further">The names of all further disks, because a delayed announcement may have changed the list of the other node.</param>
+/// <param name="History">That of the disks. Null if they cannot be read.</param>
+/// <param name="Stamps">The <see cref="DiskStamp"/> of each disk by its name. Null unless the VM is off.</param>
+internal sealed record CopyReport(CopyNews News, string[] Further, DiskHistory? History = null, SortedDictionary<string, string>? Stamps = null);
+
+/// <param name="Obstacle">Why the node could not start the VM now, although its copy is good. Null if it could.</param>
+internal sealed record CopyAnswer(string? Obstacle);
+
+/// <summary>What a node has of a VM.</summary>
+/// <param name="Phase">Null if it has no record of the VM.</param>
+/// <param name="History">Null unless the VM is ready on the node, and all its disks are there.</param>
+/// <param name="FlushedAt">As <see cref="DiskLabel.FlushedAt"/>.</param>
+internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt);
+
+[JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(CopyAnnouncement))]
+[JsonSerializable(typeof(CopyBases))]
+[JsonSerializable(typeof(CopyReport))]
+[JsonSerializable(typeof(CopyAnswer))]
+[JsonSerializable(typeof(VmHolding))]
+internal sealed partial class CopyJson : JsonSerializerContext;

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Text;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
@@ -56,6 +57,9 @@ internal sealed class MirrorRelay : IAsyncDisposable
         }
     }
 
+    /// <summary>Whether QEMU writes the copy now. The other node accepts a connection only while its copy is sound.</summary>
+    public bool IsConnected => Volatile.Read(ref _server) is not null;
+
     private long? Oldest => _waiting.Values.Min(r => r.SentAt);
 
     /// <param name="path">The socket for QEMU. An old one of this name is replaced.</param>
@@ -79,12 +83,13 @@ internal sealed class MirrorRelay : IAsyncDisposable
     public Task ReleaseAsync() => _release.CancelAsync();
 
     /// <summary>Returns when every write that was complete before the call survives a power failure of the other node.</summary>
+    /// <param name="state">As for <see cref="CopyClient.MarkAsync"/>.</param>
     /// <param name="patience">The longest <see cref="Silence"/> meanwhile. The flush itself may take longer.</param>
     /// <exception cref="IOException">There is no connection, it ends, or the other node is silent.</exception>
-    public async Task FlushAsync(TimeSpan patience, CancellationToken token)
+    public async Task MarkAsync(string state, TimeSpan patience, CancellationToken token)
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await SendOwnAsync(CopyCommand.Flush, new Request(null, 0, done)).WaitAsync(patience, _time, token);
+        await SendOwnAsync(CopyCommand.Mark, new Request(null, 0, done), Encoding.UTF8.GetBytes(state)).WaitAsync(patience, _time, token);
         while (await Task.WhenAny(done.Task, Task.Delay(Pause, _time, token)) != done.Task)
         {
             token.ThrowIfCancellationRequested();
@@ -111,7 +116,8 @@ internal sealed class MirrorRelay : IAsyncDisposable
         }
 
         // If the connection is lost, the relay opens the next one.
-        await SendOwnAsync(CopyCommand.Trim, new Request(_time.GetTimestamp(), 0, new TaskCompletionSource())).WaitAsync(Pause, _time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await SendOwnAsync(CopyCommand.Trim, new Request(_time.GetTimestamp(), 0, new TaskCompletionSource()), [])
+            .WaitAsync(Pause, _time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public async ValueTask DisposeAsync()
@@ -192,7 +198,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
     private async Task ForwardAsync(Socket listener, Stream server, CancellationToken token)
     {
         await using var qemu = new NetworkStream(await listener.AcceptAsync(token), ownsSocket: true);
-        if (!await CopyProtocol.OfferAsync(qemu, _bytes, isSound: true, token))
+        if (await CopyProtocol.OfferAsync(qemu, _bytes, isSound: true, token) is null)
         {
             return;
         }
@@ -229,7 +235,9 @@ internal sealed class MirrorRelay : IAsyncDisposable
         {
             await qemu.ReadExactlyAsync(buffer.AsMemory(0, CopyRequest.HeaderBytes), token);
             CopyRequest request = CopyRequest.Read(buffer);
-            if (request.Command == CopyCommand.Disconnect)
+
+            // Only this daemon may name the state of the copy.
+            if (request.Command is CopyCommand.Disconnect or CopyCommand.Mark)
             {
                 return;
             }
@@ -293,9 +301,9 @@ internal sealed class MirrorRelay : IAsyncDisposable
     }
 
     /// <summary>Sends a request of the relay itself. Callers that do not want to wait must not interrupt it, because the rest of the connection would then be misread.</summary>
-    private async Task SendOwnAsync(CopyCommand command, Request request)
+    private async Task SendOwnAsync(CopyCommand command, Request request, byte[] data)
     {
-        byte[] header = new byte[CopyRequest.HeaderBytes];
+        byte[] message = [.. new byte[CopyRequest.HeaderBytes], .. data];
         Stream server;
         lock (_waiting)
         {
@@ -306,13 +314,13 @@ internal sealed class MirrorRelay : IAsyncDisposable
             {
             }
 
-            new CopyRequest(command, 0, _lastOwn, 0, 0).Write(header);
+            new CopyRequest(command, 0, _lastOwn, 0, (uint)data.Length).Write(message);
         }
 
         using Turn turn = await Turn.TakeAsync(_sending);
         try
         {
-            await server.WriteAsync(header);
+            await server.WriteAsync(message);
             await server.FlushAsync();
         }
         catch (ObjectDisposedException e)
@@ -324,7 +332,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
     private async Task RefuseAsync(Socket listener, CancellationToken token)
     {
         await using var qemu = new NetworkStream(await listener.AcceptAsync(token), ownsSocket: true);
-        bool isServed = await CopyProtocol.OfferAsync(qemu, _bytes, isSound: true, token);
+        bool isServed = await CopyProtocol.OfferAsync(qemu, _bytes, isSound: true, token) is not null;
         byte[] buffer = new byte[PieceBytes];
         while (isServed)
         {

@@ -37,6 +37,9 @@ internal sealed class MirroredDisk(
     /// <summary>Whether this object connects the mirror with the copy.</summary>
     public bool IsRelayed => _relay is not null;
 
+    /// <inheritdoc cref="MirrorRelay.IsConnected"/>
+    public bool IsConnected => _relay is { IsConnected: true };
+
     /// <summary>As <see cref="MirrorRelay.Silence"/>. Connects a mirror that QEMU still has from an earlier process of the daemon.</summary>
     public TimeSpan Silence => (_relay ??= Relay(null)).Silence;
 
@@ -47,7 +50,9 @@ internal sealed class MirroredDisk(
     }
 
     /// <summary>Copies the whole disk, unless only the changes since an earlier copy are missing.</summary>
-    public async Task CopyBaseAsync(bool hasBase, Action<TransferProgress> report, CancellationToken token) => _since = await _changes.FirstAsync(hasBase, _to!, report, token);
+    /// <param name="stored">As for <see cref="DiskChanges.FirstAsync"/>.</param>
+    public async Task CopyBaseAsync(string? stored, Action<TransferProgress> report, CancellationToken token) =>
+        _since = await _changes.FirstAsync(stored, _to!, report, token);
 
     /// <summary>Copies what the guest has changed meanwhile.</summary>
     /// <returns>The number of copied bytes.</returns>
@@ -113,18 +118,15 @@ internal sealed class MirroredDisk(
 
     public Task EndReadingAsync(CancellationToken token) => _changes.EndReadingAsync(token);
 
-    /// <summary>Whether QEMU knows all changes since the copy was last flushed.</summary>
-    public Task<bool> HasBaseAsync(CancellationToken token) => _changes.HasBaseAsync(token);
-
     /// <summary>As <see cref="DiskMirror.CheckpointAsync"/>.</summary>
-    /// <param name="patience">As for <see cref="MirrorRelay.FlushAsync"/>.</param>
+    /// <param name="patience">As for <see cref="MirrorRelay.MarkAsync"/>.</param>
     public async Task CheckpointAsync(TimeSpan patience, CancellationToken token)
     {
         MirrorRelay relay = _relay ?? throw new IOException("the disk has no mirror");
         await _changes.BeginAsync(token);
-        await relay.FlushAsync(patience, token);
 
         // A write is recorded when it is on this node. On its way to the other one, it may be later than the flush, so the previous record is still needed.
+        await relay.MarkAsync(await _changes.PreviousAsync(token), patience, token);
         await _changes.KeepAsync(2, token);
     }
 

@@ -8,10 +8,17 @@ using Kcore.Netlink.Virtualization;
 
 namespace Kcore.Daemon.Vms.Protection;
 
+/// <summary>The last answer of the other node that its copy is good.</summary>
+/// <param name="At">When the request was sent (<see cref="BootTime"/>).</param>
+/// <param name="PeerEpoch">The <see cref="Member.Epoch"/> of that node at this time. After its next start, the answer says nothing any more.</param>
+/// <param name="Obstacle">As <see cref="CopyAnswer.Obstacle"/>.</param>
+internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstacle);
+
 /// <summary>What this node has learned about one of its protected VMs since the start of the daemon. Never stored.</summary>
 internal sealed class ProtectedVm
 {
     private readonly Lock _lock = new();
+    private int _suspensions;
 
     /// <summary>Ends the copy that is being made. Null if there is none.</summary>
     private CancellationTokenSource? Copying { get; set; }
@@ -30,12 +37,40 @@ internal sealed class ProtectedVm
     public TimeSpan FlushedAt { get; set; }
 
     /// <summary>Whether the disk or the protection is about to change, so that no copy may count.</summary>
-    public bool IsSuspended { get; set; }
+    public bool IsSuspended => Volatile.Read(ref _suspensions) > 0;
+
+    /// <summary>Whether a user is ending the protection. This is the only consent with which a VM without a row goes on alone.</summary>
+    public bool IsUnprotecting { get; set; }
+
+    /// <summary>Whether a user has asked the node with the copy to take the VM over.</summary>
+    public bool IsYielding { get; set; }
+
+    public Confirmation Confirmation { get; set; } = new(BootTime.Now - ProtectionVerdict.Recent, null, null);
+
+    public TimeSpan CheckedAt { get; set; }
+
+    /// <summary>Whether the VM was off at the last check.</summary>
+    public bool WasOff { get; set; }
+
+    /// <summary>Why the copy must not count any more, although the log says that it does. Null if nothing is wrong.</summary>
+    public string? Loss { get; set; }
+
+    /// <summary>As <see cref="VmDisks.FaultOf(VmRecord)"/> at the last check.</summary>
+    public string? DiskFault { get; set; }
+
+    /// <summary>How many requests of a hypervisor to the disks of this node had failed when it was last asked.</summary>
+    public (TimeSpan At, RunningProcess? Hypervisor, long Count) Failures { get; set; }
+
+    /// <summary>The hypervisor whose guard was armed last.</summary>
+    public RunningProcess? Guarded { get; set; }
 
     public TransferProgress? Progress { get; set; }
 
     /// <summary>The nodes that have refused the copy since one accepted it.</summary>
     public HashSet<NodeId> Refused { get; } = [];
+
+    /// <summary>Since when the chosen node has answered that it is not ready for the copy.</summary>
+    public TimeSpan? UnreadySince { get; set; }
 
     /// <summary>Why the copy does not count at present. Null while it is being made.</summary>
     public string? Problem { get; set; }
@@ -67,7 +102,7 @@ internal sealed class ProtectedVm
         using CancellationTokenSource own = CancellationTokenSource.CreateLinkedTokenSource(token);
         lock (_lock)
         {
-            if (IsSuspended)
+            if (IsSuspended || IsYielding)
             {
                 return;
             }
@@ -92,14 +127,36 @@ internal sealed class ProtectedVm
         }
     }
 
-    /// <summary>Sets <see cref="IsSuspended"/>, and cancels a copy that is being made.</summary>
+    /// <summary>Sets <see cref="IsSuspended"/> until <see cref="Resume"/>, and cancels a copy that is being made.</summary>
     public Task SuspendAsync()
     {
         lock (_lock)
         {
-            IsSuspended = true;
+            Interlocked.Increment(ref _suspensions);
             return Copying?.CancelAsync() ?? Task.CompletedTask;
         }
+    }
+
+    public void Resume() => Interlocked.Decrement(ref _suspensions);
+
+    /// <summary>Sets <see cref="IsYielding"/>, and cancels a copy that is being made.</summary>
+    /// <returns>False if another command is changing the disks or the node of the VM.</returns>
+    public async Task<bool> TryYieldAsync()
+    {
+        Task cancelled;
+        lock (_lock)
+        {
+            if (IsSuspended || IsYielding)
+            {
+                return false;
+            }
+
+            IsYielding = true;
+            cancelled = Copying?.CancelAsync() ?? Task.CompletedTask;
+        }
+
+        await cancelled;
+        return true;
     }
 
     /// <summary>Returns the state of the mirror. A new hypervisor has none.</summary>
@@ -120,5 +177,12 @@ internal sealed class ProtectedVms
         ? null
         : "a copy of its disk is on another node, and the cluster's log has not confirmed yet that the VM may run here (kctl cluster status)";
 
-    public void Forget(UInt128 vm) => _vms.TryRemove(vm, out _);
+    /// <summary>Forgets the VMs that have left this node.</summary>
+    public void ForgetExcept(VmSet present)
+    {
+        foreach (UInt128 gone in _vms.Keys.Except(present.Records.Values.Where(v => v.IsHere).Select(v => v.Id)))
+        {
+            _vms.TryRemove(gone, out _);
+        }
+    }
 }

@@ -82,7 +82,7 @@ internal enum CopyStep
     /// <summary>This node is the owner. Treat the VM as an own one that was not started and that is not alone.</summary>
     Promote,
 
-    /// <summary>Delete the copy.</summary>
+    /// <summary>The VM does not need this copy. Delete it if <see cref="DiskRules"/> permits this, and otherwise keep it as a file.</summary>
     Drop,
 }
 
@@ -161,8 +161,9 @@ internal static class ProtectionRules
 
     public static CopyStep Next(CopySituation s) => s.Row switch
     {
-        null => CopyStep.Drop,
+        null or { IsDeleted: true } => CopyStep.Drop,
         { } row when row.Owner == s.Self => CopyStep.Promote,
+        { Ending: not CopyEnding.None } => CopyStep.Drop,
         { } row when row.Copy != s.Self => row.IsComplete ? CopyStep.Drop : CopyStep.Rest,
         { IsComplete: true, IsClaimed: false } when s.IsSound && !s.IsOwnerHeard => CopyStep.Claim,
         { IsComplete: true, IsClaimed: true } when s.IsSound && s.Now - s.ClaimedSince > Patience => CopyStep.TakeOver,

@@ -2,30 +2,32 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
+using Kcore.Netlink.Virtualization;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Protects VMs of this node at the request of users. <see cref="ProtectionLoop"/> makes the copies.</summary>
-internal sealed class ProtectionService(LocalNode self, VmTable table, ProtectedVms vms, CatalogHub catalog, TimeProvider time) : IFindingSource
+internal sealed class ProtectionService(
+    LocalNode self, VmTable table, VmLoop loop, ProtectedVms vms, CatalogHub catalog, QuorumMonitor quorum, TimeProvider time) : IFindingSource
 {
     /// <summary>How long the log may take to confirm that a copy does not count any more.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(20);
 
-    public IEnumerable<Finding> Findings =>
-        from vm in table.Current.Current.Records.Values
-        where vm is { IsHere: true, Protection: not null }
-        let problem = vms.Of(vm).ProblemOf(vm)
-        where problem is not null
-        select new Finding("vms", Severity.Warning, $"VM {vm.Name} is not protected: {problem}", $"kctl describe vm {vm.Name}");
+    public IEnumerable<Finding> Findings => table.Current.Current.Records.Values
+        .Where(vm => vm is { IsHere: true, Protection: not null, Phase: not (VmPhase.Creating or VmPhase.Deleting) })
+        .SelectMany(vm => new[] { DiskFinding(vm), CopyFinding(vm) })
+        .OfType<Finding>();
 
     /// <summary>Returns what the record of a new VM needs. Null if the VM is not to be protected.</summary>
     /// <exception cref="RefusedException">The VM cannot be protected.</exception>
-    public VmProtection? Begin(string vm, IEnumerable<string> networks, bool? protect, string? copyOn, bool hasFurtherDisks)
+    public VmProtection? Begin(string vm, IEnumerable<string> networks, bool? protect, string? copyOn)
     {
         if (protect == false || (protect is null && copyOn is null))
         {
@@ -34,20 +36,9 @@ internal sealed class ProtectionService(LocalNode self, VmTable table, Protected
 
         CatalogSnapshot now = catalog.Current.Current;
         CopyPlacement.Check(vm, networks, self.Id, now);
-        CopyPlacement.CheckVersions(vm, hasFurtherDisks, now);
 
         // The log has no row of this VM, or one whose copy does not count.
         return new VmProtection(copyOn is null ? null : NodeFor(vm, copyOn, now), Uid.NewRandom()) { IsAlone = true, IsChosen = copyOn is not null };
-    }
-
-    /// <summary>Refuses to attach a disk to a protected VM while a node of the cluster is too old to copy it.</summary>
-    /// <exception cref="RefusedException">The error names the node.</exception>
-    public void CheckFurtherDisks(VmRecord vm)
-    {
-        if (vm.Protection is not null)
-        {
-            CopyPlacement.CheckVersions(vm.Name, hasFurtherDisks: true, catalog.Current.Current);
-        }
     }
 
     /// <summary>Changes the further disks of a VM. If it is protected, its copy does not count meanwhile.</summary>
@@ -65,20 +56,34 @@ internal sealed class ProtectionService(LocalNode self, VmTable table, Protected
         token);
 
     /// <summary>Protects a VM, chooses another node for its copy, or ends the protection.</summary>
+    /// <param name="check">Refuses a VM whose record cannot change at the moment.</param>
     /// <returns>The names of the changed fields.</returns>
     /// <exception cref="RefusedException">The VM cannot be protected, or the log does not answer.</exception>
-    public async Task<ImmutableArray<string>> ChangeAsync(VmRecord vm, bool? protect, string? copyOn, CancellationToken token, bool dryRun = false)
+    public async Task<ImmutableArray<string>> ChangeAsync(
+        VmRecord vm, bool? protect, string? copyOn, Func<VmRecord, VmRecord> check, bool dryRun, CancellationToken token)
     {
-        VmProtection? wanted = protect == false ? null : Begin(vm.Name, vm.Nics.Select(n => n.Network), protect ?? (vm.Protection is null ? null : true), copyOn, hasFurtherDisks: !vm.Disks.IsEmpty);
+        VmProtection? wanted = protect == false
+            ? null
+            : Begin(vm.Name, vm.Nics.Select(n => n.Network), protect ?? (vm.Protection is null ? null : true), copyOn);
         bool isSame = (wanted is null) == (vm.Protection is null) && (copyOn is null || vm.Protection is { IsChosen: true } p && p.Peer == wanted?.Peer);
         if (isSame || (protect is null && copyOn is null))
         {
             return [];
         }
 
+        check(vm);
         if (!dryRun)
         {
-            await WithoutCopyAsync(vm, () => Task.FromResult(table.Change(vm, v => v with { Protection = wanted })), token);
+            ProtectedVm known = vms.Of(vm);
+            known.IsUnprotecting = wanted is null;
+            try
+            {
+                await WithoutCopyAsync(vm, () => Task.FromResult(table.Change(vm, v => check(v) with { Protection = wanted })), token);
+            }
+            finally
+            {
+                known.IsUnprotecting = false;
+            }
         }
 
         return copyOn is null ? ["protect"] : ["copyOn"];
@@ -102,7 +107,7 @@ internal sealed class ProtectionService(LocalNode self, VmTable table, Protected
         }
         finally
         {
-            known.IsSuspended = false;
+            known.Resume();
         }
     }
 
@@ -115,7 +120,9 @@ internal sealed class ProtectionService(LocalNode self, VmTable table, Protected
         }
     }
 
-    /// <summary>Returns where the copy of a VM is, and whether it counts. Null if the VM is not protected.</summary>
+    /// <summary>
+    /// Returns where the copy of a VM is, and whether the VM would survive the loss of this node now. Null if the VM is not to be protected.
+    /// </summary>
     public VmCopyInfo? Describe(VmRecord vm)
     {
         if (vm.Protection is not { } protection)
@@ -123,8 +130,46 @@ internal sealed class ProtectionService(LocalNode self, VmTable table, Protected
             return null;
         }
 
+        CatalogSnapshot now = catalog.Current.Current;
         ProtectedVm known = vms.Of(vm);
-        return new VmCopyInfo(protection.Peer is { } peer ? catalog.Current.Current.NameOf(peer) : null, !protection.IsAlone, protection.IsAlone ? known.ProblemOf(vm) : null) { Progress = known.Progress };
+        string? name = protection.Peer is { } peer ? now.NameOf(peer) : null;
+        if (protection.IsAlone)
+        {
+            string? reason = vm.Phase == VmPhase.Leaving ? "it is being moved" : known.DiskFault ?? known.ProblemOf(vm);
+            return new VmCopyInfo(name, false, reason) { Progress = known.Progress };
+        }
+
+        RunningProcess? process = loop.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
+        string? doubt = ProtectionVerdict.Doubt(new ProtectionEvidence(
+            self.Id,
+            now.View.Protections.GetValueOrDefault(vm.Id),
+            protection.Peer is { } node && !now.View.Removals.ContainsKey(node) ? now.Gossip.Members.Find(node) : null,
+            BootTime.Now,
+            known.Confirmation,
+            known.Loss,
+            IsMirrored: process is null || (known.MirrorOf(process) == MirrorState.Whole && known.Disk is { IsConnected: true }),
+            IsGuarded: process is null || process == known.Guarded,
+            quorum.Current.Voters));
+        return new VmCopyInfo(name, doubt is null, doubt);
+    }
+
+    private Finding? CopyFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : new Finding(
+        "vms",
+        Severity.Warning,
+        $"VM {vm.Name} is not protected: {copy.Reason ?? "its copy is not complete yet"}",
+        copy.Reason == ProtectionVerdict.WithoutRow ? $"kctl set vm {vm.Name} --protect=false" : $"kctl describe vm {vm.Name}");
+
+    /// <summary>Names the way to the copy if a disk of this node is lost or unreadable.</summary>
+    private Finding? DiskFinding(VmRecord vm)
+    {
+        ProtectedVm known = vms.Of(vm);
+        bool isFailing = known.Failures is { Count: > 0, Hypervisor.IsAlive: true };
+        string? fault = known.DiskFault ?? (isFailing ? $"{known.Failures.Count} requests of its guest to its disks have failed" : null);
+        return fault is null || vm.Protection?.Peer is not { } peer ? null : new Finding(
+            "vms",
+            Severity.Failure,
+            $"VM {vm.Name}: {fault}; it can continue with its copy on node {catalog.Current.Current.NameOf(peer)} (kctl failover vm {vm.Name})",
+            $"kctl failover vm {vm.Name}");
     }
 
     private NodeId NodeFor(string vm, string copyOn, CatalogSnapshot now)

@@ -14,14 +14,21 @@ internal abstract record ProtectionStep
         public override object Key => typeof(Renew);
     }
 
-    /// <summary>Removes the row of a VM that is not protected any more, or was deleted.</summary>
-    public sealed record End(ProtectionFact Row) : ProtectionStep
+    /// <summary>Takes the row of a VM that has moved to this node.</summary>
+    public sealed record Succeed(VmRecord Vm) : ProtectionStep
     {
-        public override object Key => (typeof(End), Row.Vm);
+        public override object Key => (typeof(Succeed), Vm.Id);
     }
 
-    /// <summary>Performs a step of <see cref="ProtectionRules"/>.</summary>
-    public sealed record Act(VmRecord Vm, OwnerStep What) : ProtectionStep
+    /// <summary>Tells the log that a VM is not protected any more.</summary>
+    public sealed record End(ProtectionFact Row) : ProtectionStep
+    {
+        public override object Key => (Row.Vm, false);
+    }
+
+    /// <summary>Performs a step of <see cref="OwnerRules"/>.</summary>
+    /// <param name="Row">The row from which the step follows. The log refuses the step if the row has changed since.</param>
+    public sealed record Act(VmRecord Vm, OwnerStep What, ProtectionFact? Row) : ProtectionStep
     {
         /// <summary>Freezing does not wait for a step that needs the log.</summary>
         public override object Key => (Vm.Id, What is OwnerStep.Freeze or OwnerStep.Continue or OwnerStep.GiveUp);
@@ -31,5 +38,11 @@ internal abstract record ProtectionStep
     public sealed record Tend(VmRecord Vm) : ProtectionStep
     {
         public override object Key => (Vm.Id, false);
+    }
+
+    /// <summary>Checks the disks of a VM and their copy.</summary>
+    public sealed record Check(VmRecord Vm) : ProtectionStep
+    {
+        public override object Key => (typeof(Check), Vm.Id);
     }
 }

@@ -7,7 +7,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// VM is decided by the cluster's log (<see cref="Catalog.Facts.ProtectionFact"/>).
 /// </summary>
 /// <param name="Peer">The other one of the two nodes. Null until Kcore has chosen a node for the copy.</param>
-/// <param name="Copy">Identifies the copy. A copy with another id has to be made from the beginning.</param>
+/// <param name="Copy">Identifies the copy in requests, and in the names of the records of QEMU.</param>
 internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
 {
     /// <summary>Whether a user has chosen the node of the copy. Otherwise, Kcore chooses another one when this node is removed or drained.</summary>
@@ -20,8 +20,8 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     public bool IsAlone { get; init; }
 
     /// <summary>
-    /// On the node with the copy: the boot id of the host when the copy was complete and flushed. After a restart of the host, writes may be missing. Null if the copy is
-    /// not complete, or if a write has failed.
+    /// On the node with the copy: the boot id of the host and the state in the label when the copy was last flushed. After a restart of the host, writes
+    /// may be missing. A file system that shows another state has gone back in time. Null if the copy is not complete, or if a write or a flush has failed.
     /// </summary>
     public string? FlushedSinceBoot { get; init; }
 }

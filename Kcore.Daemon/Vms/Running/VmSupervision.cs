@@ -322,6 +322,11 @@ internal sealed partial class VmSupervision(
             };
             if (obstacle is null && report.State != GuestState.Running)
             {
+                if (report.State == GuestState.Waiting && monitor is QmpMonitor qemu)
+                {
+                    await DiskStamp.BeginAsync(qemu, SourceDisk.All(vm, directories), time.GetUtcNow(), token);
+                }
+
                 await monitor.ContinueAsync(token);
             }
 

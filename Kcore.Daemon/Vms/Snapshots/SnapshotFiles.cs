@@ -53,7 +53,7 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
         }
     }
 
-    /// <summary>Sets the time of a snapshot whose disk does not have its final name yet, and flushes the disk.</summary>
+    /// <summary>Sets the time of the last write of a disk, which is the time of a snapshot, and flushes the disk.</summary>
     public static void Date(string path, DateTimeOffset time)
     {
         using FileStream disk = HypervisorFile.OpenWrite(path);

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
@@ -45,9 +44,6 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
                 Disks = disks,
                 HasPorts = v.HasPorts || !disks.IsEmpty,
                 IsRestarting = v.IsWanted,
-
-                // The disks of a copy cannot shrink, so it is replaced by a new one if that may be necessary.
-                Protection = v.Protection is { } protection && (bytes < v.DiskBytes || !disks.IsEmpty) ? protection with { Copy = Uid.NewRandom() } : v.Protection,
             }
             : v);
         local.Event("VmRolledBack", $" has the disk of a snapshot; the disk as it was before is the snapshot {vm.RollbackSnapshot}");

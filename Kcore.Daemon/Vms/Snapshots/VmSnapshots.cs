@@ -67,6 +67,7 @@ internal sealed class VmSnapshots(LocalNode self, VmTable table, VmLoop loop, Vm
         await AloneAsync(vm, (local, _) =>
         {
             // With another name it is no snapshot any more, and the rest is deleted in any case.
+            DiskRules.Demand(DiskWarrant.Named, label: null, wasStarted: true, found.Disk);
             Change(vm, () => File.Move(found.Disk, found.Unfinished));
             local.Event("VmSnapshotDeleted", $" has lost its snapshot {snapshot}, which a user has deleted");
             return Task.FromResult(true);

@@ -54,6 +54,9 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                     string? main = Environment.GetEnvironmentVariable("MAINPID");
                     await programs.ShutdownAsync(request.Name, int.TryParse(main, NumberStyles.None, CultureInfo.InvariantCulture, out int pid) && pid > 0 ? pid : null, token);
                     break;
+                case UnitCommandLine.Guard:
+                    await Protection.VmGuard.RunAsync(directories, request.Name, TimeProvider.System, token);
+                    break;
                 default:
                     throw new VmStartException($"there is no '{request.Verb} {request.Kind}'");
             }

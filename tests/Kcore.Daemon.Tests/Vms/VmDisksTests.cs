@@ -316,7 +316,8 @@ public sealed class VmDisksTests : IDisposable
     private void Make(VmRecord vm, bool isLabelled = true)
     {
         VmDisks.MakeDirectory(Files);
-        foreach (string file in (string[])[Files.Seed, Files.FirmwareVariables, Files.ConsoleLog, Files.ConsoleLog + ".1", Files.HypervisorLog, Files.Start, Files.Disk + ".part"])
+        foreach (string file in (string[])[Files.Seed, Files.FirmwareVariables, Files.ConsoleLog, Files.ConsoleLog + ".1", Files.HypervisorLog, Files.Start,
+            Files.Disk + ".part"])
         {
             File.WriteAllText(file, "x");
         }

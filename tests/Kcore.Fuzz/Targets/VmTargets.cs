@@ -149,6 +149,7 @@ internal static class VmTargets
             [
                 [.. flags, .. "IHAVEOPT"u8, 0, 0, 0, 8, 0, 0, 0, 0, .. go, .. Request(CopyCommand.Write, 4096, 5), 1, 2, 3, 4, 5, .. Request(CopyCommand.Flush, 0, 0), .. Request(CopyCommand.Disconnect, 0, 0)],
                 [.. flags, .. go, .. Request(CopyCommand.Read, 0, 512), .. Request(CopyCommand.WriteZeroes, Size - 5, 5), .. Request(CopyCommand.Trim, 0, 4096)],
+                [.. flags, .. go, .. Request(CopyCommand.Mark, 0, 8), .. "mirror.1"u8, .. Request(CopyCommand.Disconnect, 0, 0)],
             ],
             bytes =>
             {

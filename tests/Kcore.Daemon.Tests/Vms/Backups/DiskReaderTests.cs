@@ -23,7 +23,7 @@ public sealed class DiskReaderTests : IAsyncLifetime
     {
         var table = new VmTable(_database.Database);
         table.Change(_ => _vm);
-        var loop = new VmLoop(table, null!, null!, null!, null!, null!, null!, _node.Self, _node.Events, _time, NullLogger.Instance);
+        var loop = new VmLoop(table, null!, null!, null!, null!, null!, null!, null!, _node.Self, _node.Events, _time, NullLogger.Instance);
         loop.Of(_vm).Report(s => s with { State = VmState.Stopped });
         _reader = new DiskReader(_node.Self, loop, VmDirectories.Usual, _time);
     }

@@ -57,7 +57,7 @@ public sealed class DiskFilesTests : IDisposable
             Assert.Empty(_files.Of("db"));
             foreach (DiskFile kept in _files.Kept())
             {
-                OwnFiles.Delete(kept);
+                OwnFiles.Delete(kept, DiskWarrant.Named);
             }
         }
     }
@@ -69,10 +69,10 @@ public sealed class DiskFilesTests : IDisposable
         VmDisk unknown = new("unknown", 1 << 20, 2);
         _files.Create("db", unknown);
         File.WriteAllText(_files.PathOf("db", unknown), Content);
-        _disks.ClaimAll(_db);
+        var moved = new DiskWarrant.Moved(_disks.Claim(_db));
 
-        _disks.RemoveCopy(_db);
-        _disks.RemoveCopy(_db);
+        _disks.RemoveCopy(_db, moved);
+        _disks.RemoveCopy(_db, moved);
 
         Assert.Equal(["/db-unknown: " + Content], Kept);
         Assert.Empty(_files.Of("db"));
@@ -85,10 +85,10 @@ public sealed class DiskFilesTests : IDisposable
     {
         VmFiles files = _directories.Of("db");
         VmDisks.MakeDirectory(files);
-        _disks.Claim(_db);
+        var moved = new DiskWarrant.Moved(_disks.Claim(_db));
         Directory.CreateDirectory(Path.Combine(VmDirectories.InStorage(_directories.Storages["fast"], "db"), "disks.json"));
 
-        _disks.RemoveCopy(_db with { Disks = [] });
+        _disks.RemoveCopy(_db with { Disks = [] }, moved);
 
         Assert.False(Directory.Exists(files.Directory));
     }
@@ -101,11 +101,11 @@ public sealed class DiskFilesTests : IDisposable
         Make(hasBootDisk: true);
         if (isOfAnother)
         {
-            _disks.ClaimAll(_db with { Id = 8 });
+            _disks.Claim(_db with { Id = 8 });
         }
 
         // The disk in the usual directory belongs to the VM because of the label of its boot disk.
-        _disks.RemoveCopy(_db);
+        _disks.RemoveCopy(_db, new DiskWarrant.Moved(new DiskLabels(_directories).Of(_db)?.History));
 
         string[] expected = isOfAnother ? ["/data", "fast/log"] : ["fast/db-log: " + Content];
         string[] left = [.. Kept, .. _files.Of("db").Select(f => $"{f.Storage}/{f.Name}")];

@@ -63,7 +63,7 @@ public sealed class VmMoveTests : IAsyncLifetime
         VmDisks.MakeDirectory(files);
         string note = Path.Combine(files.Directory, "note.txt");
         Array.ForEach([files.Disk, files.Seed, files.Start, note], f => File.WriteAllText(f, "x"));
-        _disks.Claim(isOwner ? vm : vm with { Id = 8 });
+        vm = vm with { Move = vm.Move with { History = _disks.Claim(isOwner ? vm : vm with { Id = 8 }) } };
         string[] before = [.. Directory.GetFiles(files.Directory).Order(StringComparer.Ordinal)];
         _node.Catalog.Current.Replace(TestFacts.Snapshot([TestFacts.Vm(TestFacts.B, new VmFact(vm.Id, vm.Name, 1, 1, 1, VmState.Stopped, null, [], 1))]));
 
@@ -71,6 +71,24 @@ public sealed class VmMoveTests : IAsyncLifetime
 
         Assert.Null(_table.Current.Current.Find(vm.Name));
         Assert.Equal(isOwner ? [note] : before, Directory.GetFiles(files.Directory).Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public async Task The_record_of_an_old_move_does_not_delete_the_disk_of_a_VM_that_has_returned()
+    {
+        VmRecord vm = VmSample.Record with { Phase = VmPhase.Leaving, IsWanted = false };
+        VmFiles files = _directories.Of(vm.Name);
+        VmDisks.MakeDirectory(files);
+        await File.WriteAllTextAsync(files.Disk, "later");
+        vm = vm with { Move = new VmMove(1, TestFacts.B, MoveStage.Done) { History = _disks.Claim(vm) } };
+        _table.Change(_ => vm);
+        new DiskLabels(_directories).Own(vm, h => h.Closed().NextEpoch());
+        _node.Catalog.Current.Replace(TestFacts.Snapshot([TestFacts.Vm(TestFacts.B, new VmFact(vm.Id, vm.Name, 1, 1, 1, VmState.Stopped, null, [], 1))]));
+
+        await Departure(null!).TurnAsync(vm, Local(vm), default);
+
+        Assert.Equal(["later"], new DiskFiles(_directories).Kept().Select(k => File.ReadAllText(k.Path)));
+        Assert.Contains("it is not the disk that has moved", Assert.Single(Disposal.Findings).Text, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -226,13 +244,21 @@ public sealed class VmMoveTests : IAsyncLifetime
         Assert.Equal(VmPhase.Ready, (await arrivals.TakeOverAsync(vm.Id, move.Attempt, default)).Phase);
     }
 
-    private VmDeparture Departure(IVmDestination destination) =>
-        new(_node.Self, _table, _directories, _disks, _runner, null!, null!, _node.Catalog, null!, destination, new ConsoleHub(TimeProvider.System, NullLogger.Instance), TimeProvider.System);
+    private DiskDisposal Disposal => new(_node.Self, _directories, _disks, _node.Events);
+
+    private VmOwnership Ownership => new(_node.Self, _node.Catalog, _table, _directories, _disks, null!, null!, null!, TimeProvider.System);
+
+    private VmDeparture Departure(IVmDestination destination) => new(
+        _node.Self, _table, _directories, _disks, Disposal, Ownership, _runner, null!, null!, _node.Catalog, null!, destination,
+        new ConsoleHub(TimeProvider.System, NullLogger.Instance), TimeProvider.System);
 
     private LocalVm Local(VmRecord vm) => new(vm, _table, _node.Self, _node.Events, TimeProvider.System, NullLogger.Instance);
 
-    private VmArrivals Arrivals(HypervisorHost hypervisors) =>
-        new(_node.Self, _node.Identity, _node.Catalog, _table, _directories, _disks, _runner, hypervisors, new GuestReceiver(_node.Self, _directories, _runner, hypervisors, null!, TimeProvider.System), new AttachmentTable(_database.Database), null!, _node.Events, TimeProvider.System);
+    private VmArrivals Arrivals(HypervisorHost hypervisors) => new(
+        _node.Self, _node.Identity, _node.Catalog, _table, _directories, _disks, Disposal, new HeldCopy(_directories, _disks, Disposal),
+        new CopyStore(_node.Self, _node.Catalog, _table, _directories, TimeProvider.System), Ownership, _runner, hypervisors,
+        new GuestReceiver(_node.Self, _directories, _runner, hypervisors, null!, TimeProvider.System), new AttachmentTable(_database.Database), null!,
+        _node.Events, TimeProvider.System);
 
     private async Task<HypervisorHost> HypervisorsAsync()
     {

@@ -2,9 +2,9 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Gossip;
+
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -45,29 +45,35 @@ public sealed class CopyPlacementTests
         Assert.Equal(B, MoveTo(B, Now(drained, protection)));
     }
 
-    [Theory]
-    [InlineData(3, "VM 'web-01' cannot be protected: node node-b runs version 0.1.0, which does not know protected VMs", "VM 'web-01' cannot be protected with further disks: node node-b runs version 0.1.0, which cannot copy them")]
-    [InlineData(6, null, "VM 'web-01' cannot be protected with further disks: node node-b runs version 0.1.0, which cannot copy them")]
-    [InlineData(7, null, "VM 'web-01' cannot be protected with further disks: node node-b runs version 0.1.0, which cannot copy them")]
-    [InlineData(8, null, null)]
-    public void A_node_that_is_too_old_for_the_copies_is_named(int level, string? withOneDisk, string? withSeveral)
+    [Fact]
+    public void A_VM_with_an_ISO_file_gets_a_copy()
     {
-        CatalogSnapshot usual = Now();
-        CatalogSnapshot now = Now([.. new[] { A, B, C }.Select(n => Entry(n, FactKeys.Node, FactKind.Node, FactCodec.Encode(usual.View.Nodes[n] with { Level = n == B ? level : 8 }), version: 2))]);
-        Assert.Equal([withOneDisk, withSeveral], new[] { false, true }.Select(hasFurther => Record.Exception(() => CopyPlacement.CheckVersions("web-01", hasFurther, now))?.Message));
+        HashSet<NodeId> refused = [];
+        Assert.Equal(B, CopyPlacement.Choose(Vm with { Isos = [new VmImage("/srv/cd.iso", null, null)] }, A, refused, Now()));
+    }
 
-        // Another node can still take the copy of a VM that is protected already.
-        VmRecord several = Vm with { Disks = [new VmDisk("data", 1, 0)] };
-        Assert.Equal(level < 8 ? C : B, CopyPlacement.Choose(several, A, new HashSet<NodeId>(), now));
+    [Theory]
+    [InlineData(3)]
+    [InlineData(9)]
+    public void No_copy_is_made_anywhere_while_a_node_is_too_old_for_labels(int level)
+    {
+        CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = level }), version: 2));
+        Assert.Equal(
+            "VM 'web-01' cannot be protected: node node-c runs version 0.1.0, which keeps copies without labels",
+            Assert.Throws<RefusedException>(() => CopyPlacement.Choose(Vm, A, new HashSet<NodeId>(), now)).Message);
     }
 
     private static NodeId MoveTo(NodeId node, CatalogSnapshot now) => MoveCheck.Check(MoveCheck.Find("web-01", "private", now, node), node, false, force: true, now).To;
+
+    private static CatalogEntry Current(NodeId node) =>
+        Entry(node, FactKeys.Node, FactKind.Node, FactCodec.Encode(
+            Snapshot([Node(node)]).View.Nodes[node] with { Level = Daemon.Cluster.FeatureLevel.Current }));
 
     private static CatalogSnapshot Now(params CatalogEntry[] more)
     {
         CatalogEntry[] usual =
         [
-            Node(A), Node(B), Node(C), Claim(Created(A, "private", 1, 5)), Participation(A, 5), Participation(B, 5), Participation(C, 5),
+            Current(A), Current(B), Current(C), Claim(Created(A, "private", 1, 5)), Participation(A, 5), Participation(B, 5), Participation(C, 5),
             Nic(A, NicFact(1, 5, "web-01", 1, "10.88.0.2", 5)), Lease(1, 5, "10.88.0.2", A),
         ];
         return Snapshot([.. usual.Where(u => !more.Any(m => m.Origin == u.Origin && m.Key == u.Key)), .. more], Member(A), Member(B), Member(C));

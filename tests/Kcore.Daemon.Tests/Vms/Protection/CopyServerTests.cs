@@ -40,7 +40,7 @@ public sealed class CopyServerTests : IAsyncLifetime
                 switch (random.Next(8))
                 {
                     case 0:
-                        await client.FlushAsync(CancellationToken.None);
+                        await client.MarkAsync("first", CancellationToken.None);
                         continue;
                     case < 3:
                         await client.WriteZeroesAsync(at, length, CancellationToken.None);

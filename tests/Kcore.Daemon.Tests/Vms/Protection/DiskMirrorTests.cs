@@ -25,7 +25,12 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     private QmpMonitor _monitor = null!;
     private QmpMonitor _writer = null!;
     private ServedCopy _copy = null!;
+    private ServedCopy? _second;
     private DiskMirror _mirror = null!;
+
+    /// <summary>What the labels of the copies would say.</summary>
+    private Dictionary<string, string> Bases => new[] { (Name: VmDisk.Boot, _copy.Base), (_data.Name, _second?.Base) }
+        .Where(b => b.Base is not null).ToDictionary(b => b.Name, b => b.Base!, StringComparer.Ordinal);
 
     private string DataPath => Path.Combine(_directory, "attached-data.raw");
 
@@ -70,7 +75,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         for (int round = 0; round < 9; round++)
         {
             Task writing = disk.WriteAsync(random.Next(60));
-            await SynchronizeAsync(disk, hasBase: round > 0);
+            await SynchronizeAsync(disk);
             await writing;
             AssertEqual(disk, $"round {round}, synchronized");
             _copy.IsSound = true;
@@ -129,7 +134,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     public async Task A_write_waits_for_a_copy_that_does_not_answer_until_the_mirror_is_released(string what)
     {
         WrittenDisk disk = await DiskAsync(1);
-        await SynchronizeAsync(disk, hasBase: false);
+        await SynchronizeAsync(disk);
         switch (what)
         {
             case "hangs":
@@ -160,7 +165,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         output.WriteLine($"released after {Stopwatch.GetElapsedTime(begun).TotalMilliseconds:0} ms");
         (_copy.IsReachable, _copy.IsBroken) = (true, false);
         long before = _copy.Received;
-        await SynchronizeAsync(disk, hasBase: true);
+        await SynchronizeAsync(disk);
         AssertEqual(disk, "synchronized again");
         Assert.InRange(_copy.Received - before, 1, 3 * 1_000_000);
     }
@@ -171,13 +176,14 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         WrittenDisk disk = await DiskAsync(1);
         await disk.WriteAsync(50);
         _copy.IsReachable = false;
-        await Assert.ThrowsAsync<IOException>(() => SynchronizeAsync(disk, hasBase: false));
+        await Assert.ThrowsAsync<IOException>(() => SynchronizeAsync(disk));
         (_copy.IsReachable, _copy.IsBroken) = (true, true);
-        await Assert.ThrowsAnyAsync<IOException>(() => SynchronizeAsync(disk, hasBase: false));
+        await Assert.ThrowsAnyAsync<IOException>(() => SynchronizeAsync(disk));
         _copy.IsBroken = false;
-        await Assert.ThrowsAsync<IOException>(() => _mirror.SynchronizeAsync(true, _ => throw new IOException("the daemon stops"), _ => { }, CancellationToken.None));
         await Assert.ThrowsAsync<IOException>(() => _mirror.SynchronizeAsync(
-            true,
+            Bases, _ => throw new IOException("the daemon stops"), _ => { }, CancellationToken.None));
+        await Assert.ThrowsAsync<IOException>(() => _mirror.SynchronizeAsync(
+            Bases,
             async step =>
             {
                 _copy.Hang();
@@ -188,8 +194,51 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Equal(GuestState.Running, (await _monitor.ReportAsync(CancellationToken.None)).State);
         Assert.Equal(MirrorState.None, await _mirror.LookAsync(CancellationToken.None));
         await disk.WriteAsync(10);
-        await SynchronizeAsync(disk, hasBase: true);
+        await SynchronizeAsync(disk);
         AssertEqual(disk, "synchronized");
+    }
+
+    [SkippableTheory]
+    [InlineData("is empty")]
+    [InlineData("has gone back in time")]
+    public async Task The_whole_disk_is_sent_although_QEMU_has_records_if_the_copy(string what)
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await disk.WriteAsync(20);
+        await SynchronizeAsync(disk);
+        (byte[] Content, string? Base) old = what == "is empty" ? (new byte[DiskBytes], null) : (await File.ReadAllBytesAsync(_copy.Path), _copy.Base);
+        await disk.WriteAsync(20);
+        await _mirror.CheckpointAsync(CancellationToken.None);
+        await _mirror.CheckpointAsync(CancellationToken.None);
+        await _mirror.ReleaseAsync(CancellationToken.None);
+        await _copy.EndAsync();
+
+        await File.WriteAllBytesAsync(_copy.Path, old.Content);
+        _copy.Base = old.Base;
+        await SynchronizeAsync(disk);
+
+        AssertEqual(disk, "synchronized again");
+        Assert.Equal(0, await _mirror.FailedRequestsAsync(CancellationToken.None));
+    }
+
+    [SkippableTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task After_a_start_only_the_changes_are_sent_if_the_copy_was_exact(bool isExact)
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await disk.WriteAsync(100);
+        File.Copy(_files.Disk, _copy.Path, overwrite: true);
+        _copy.Base = DiskStamp.Of(_files.Disk, isExact);
+
+        await DiskStamp.BeginAsync(
+            _monitor, [new SourceDisk(VmDisk.Boot, _files.Disk), new SourceDisk("unplugged", DataPath)], DateTimeOffset.UnixEpoch, default);
+        Assert.False(DiskStamp.IsSameFile(_copy.Base, DiskStamp.Of(_files.Disk)));
+        await disk.WriteAsync(2);
+        await SynchronizeAsync(disk);
+
+        AssertEqual(disk, "synchronized");
+        Assert.Equal(isExact, _copy.Received < disk.Content.Count(b => b != 0) / 2);
     }
 
     [SkippableFact]
@@ -201,14 +250,14 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
             await BackUpAsync(disk, disk.WriteAsync(30), async () =>
             {
                 Task writing = disk.WriteAsync(20);
-                await SynchronizeAsync(disk, hasBase: round > 0);
+                await SynchronizeAsync(disk);
                 await writing;
                 await disk.WriteAsync(10);
                 AssertEqual(disk, "during the backup");
                 await (round % 2 == 0 ? _mirror.ReleaseAsync(CancellationToken.None) : Task.CompletedTask);
             });
             await disk.WriteAsync(10);
-            await SynchronizeAsync(disk, hasBase: true);
+            await SynchronizeAsync(disk);
             AssertEqual(disk, "after the backup");
         }
     }
@@ -224,16 +273,15 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         ServedCopy[] copies = [_copy, second];
 
         // The VM has had one disk until now.
-        await SynchronizeAsync(boot, hasBase: false);
+        await SynchronizeAsync(boot);
         await _mirror.DisposeAsync();
         _mirror = New(second);
         Assert.Equal(MirrorState.None, await _mirror.LookAsync(CancellationToken.None));
-        Assert.Equal(["disk0"], (await _mirror.ReleasedBasesAsync(CancellationToken.None)).ToArray());
         long before = _copy.Received;
         for (int round = 0; round < 4; round++)
         {
             Task writing = WriteAsync(round == 0 ? 10 : random.Next(60));
-            await SynchronizeAsync(boot, hasBase: true, data);
+            await SynchronizeAsync(boot, data);
             await writing;
             AssertBothEqual($"round {round}, synchronized");
             Assert.True(round > 0 || _copy.Received - before < DiskBytes / 2, "only changes of the first disk were copied");
@@ -255,7 +303,6 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
             AssertBothEqual($"round {round}, mirrored");
             await _mirror.ReleaseAsync(CancellationToken.None);
             await WriteAsync(5);
-            Assert.Equal(["disk0", "data"], (await _mirror.ReleasedBasesAsync(CancellationToken.None)).ToArray());
         }
 
         async Task WriteAsync(int count)
@@ -282,9 +329,9 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         await using var second = new ServedCopy(Path.Combine(_directory, "second"), DiskBytes);
         _mirror = New(second);
         second.IsBroken = true;
-        await Assert.ThrowsAnyAsync<IOException>(() => SynchronizeAsync(boot, hasBase: false, data));
+        await Assert.ThrowsAnyAsync<IOException>(() => SynchronizeAsync(boot, data));
         second.IsBroken = false;
-        await SynchronizeAsync(boot, hasBase: true, data);
+        await SynchronizeAsync(boot, data);
         second.IsBroken = true;
         await second.EndAsync();
         Task writing = data.WriteAsync(3);
@@ -296,7 +343,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         await boot.WriteAsync(3);
         Assert.Equal(MirrorState.None, await _mirror.LookAsync(CancellationToken.None));
         second.IsBroken = false;
-        await SynchronizeAsync(boot, hasBase: true, data);
+        await SynchronizeAsync(boot, data);
         AssertEqual(boot, "synchronized again");
         byte[] copied = await File.ReadAllBytesAsync(second.Path);
         Assert.True(data.Content.AsSpan().SequenceEqual(copied), "the second copy equals its disk");
@@ -305,6 +352,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     /// <param name="second">The copy of the second disk. Null if the VM has only one.</param>
     private DiskMirror New(ServedCopy? second = null)
     {
+        _second = second;
         return new DiskMirror(_monitor, 7, [Mirrored(new SourceDisk(VmDisk.Boot, _files.Disk), _files.Mirror, _copy), .. second is null ? [] : new[] { Mirrored(new SourceDisk(_data.Name, DataPath), _files.MirrorOf(0), second) }], TimeProvider.System);
 
         MirroredDisk Mirrored(SourceDisk disk, string socket, ServedCopy copy) => new(_monitor, _files, 7, disk, socket, null, copy.ConnectAsync, TimeProvider.System);
@@ -313,11 +361,11 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     private async Task<WrittenDisk> DiskAsync(int seed) => new(_writer, await File.ReadAllBytesAsync(_files.Disk), new Random(seed));
 
     /// <param name="further">A second disk that is copied.</param>
-    private async Task SynchronizeAsync(WrittenDisk disk, bool hasBase, WrittenDisk? further = null)
+    private async Task SynchronizeAsync(WrittenDisk disk, WrittenDisk? further = null)
     {
         long paused = 0;
         await _mirror.SynchronizeAsync(
-            hasBase,
+            Bases,
             step => disk.PausedAsync(async () =>
             {
                 long begun = Stopwatch.GetTimestamp();

@@ -18,7 +18,7 @@ public sealed class ProtectionServiceTests : IDisposable
     {
         var table = new VmTable(_database.Database);
         table.Change(_ => Vm);
-        _service = new ProtectionService(null!, table, _vms, null!, TimeProvider.System);
+        _service = new ProtectionService(null!, table, null!, _vms, null!, null!, TimeProvider.System);
     }
 
     public void Dispose() => _database.Dispose();
@@ -53,6 +53,21 @@ public sealed class ProtectionServiceTests : IDisposable
             CancellationToken.None);
         await copying;
         Assert.True(isChanged);
+    }
+
+    [Fact]
+    public async Task No_copy_begins_until_the_last_of_two_commands_has_ended()
+    {
+        bool isSuspended = false;
+        await _service.WithoutCopyAsync(
+            Vm,
+            async () =>
+            {
+                await _service.WithoutCopyAsync(Vm, () => Task.CompletedTask, CancellationToken.None);
+                isSuspended = _vms.Of(Vm).IsSuspended;
+            },
+            CancellationToken.None);
+        Assert.Equal((true, false), (isSuspended, _vms.Of(Vm).IsSuspended));
     }
 
     [Fact]

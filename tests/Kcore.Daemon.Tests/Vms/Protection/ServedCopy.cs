@@ -30,6 +30,9 @@ internal sealed class ServedCopy : IAsyncDisposable
     /// <summary>As for <see cref="CopyServer"/>.</summary>
     public bool IsSound { get; set; } = true;
 
+    /// <summary>The name of the state that was flushed last.</summary>
+    public string? Base { get; set; }
+
     /// <summary>Why the last connection ended. Null if the client has disconnected.</summary>
     public Exception? Failure { get; private set; }
 
@@ -96,7 +99,7 @@ internal sealed class ServedCopy : IAsyncDisposable
             using SafeFileHandle disk = File.OpenHandle(Path, FileMode.Open, IsBroken ? FileAccess.Read : FileAccess.ReadWrite, FileShare.ReadWrite);
             try
             {
-                await new CopyServer(disk, RandomAccess.GetLength(disk), IsSound).ServeAsync(connection, token);
+                await new CopyServer(disk, RandomAccess.GetLength(disk), IsSound) { AfterFlush = state => Base = state }.ServeAsync(connection, token);
             }
             catch (Exception e) when (e is IOException or OperationCanceledException)
             {

@@ -1,0 +1,205 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>Accepts the copies of VMs of other nodes: stores their records, and prepares their files. <see cref="CopyStore"/> writes the content.</summary>
+internal sealed class CopyIntake(
+    LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, VmArrivals arrivals)
+{
+    /// <summary>How many disks of one node can have their copies here. Each needs a connection, of which this node accepts 24, and other requests need some of them.</summary>
+    private const int DisksOfOneNode = 20;
+
+    private readonly DiskFiles _further = new(directories);
+    private readonly DiskLabels _labels = new(directories);
+
+    /// <summary>Serves <see cref="ICopyHost.AnnounceAsync"/>.</summary>
+    /// <exception cref="RefusedException">This node cannot keep the copy.</exception>
+    public async Task<CopyBases> ReceiveAsync(NodeId from, VmRecord vm, CopyAnnouncement announcement, CancellationToken token)
+    {
+        bool isClosed = table.Current.Current.Find(vm.Name) is { Phase: VmPhase.Standby } held && held.Id == vm.Id && !store.IsOpen(vm.Id);
+        if (catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is not { } row || row.Owner != from || row.Copy != self.Id
+            || vm.Protection is null || isClosed || (row.IsComplete && announcement.History is not null))
+        {
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"node {self.Name} is not ready for the copy of VM '{vm.Name}' yet", ["the command can be repeated"],
+                $"kctl describe vm {vm.Name}");
+        }
+
+        VmRecord copy = vm with
+        {
+            Phase = VmPhase.Standby,
+            Move = null,
+            Continued = null,
+            Predecessor = null,
+
+            // The files are only on the other node. If this one takes the VM over, its drives are empty, and it can move.
+            Isos = [],
+            Disks = [.. vm.Disks.Select(_further.Place)],
+            Protection = new VmProtection(from, vm.Protection.Copy),
+        };
+        if (announcement.History is not { } history)
+        {
+            table.Change(now => Reconfigure(now.Find(vm.Name), copy, announcement.UefiVariables));
+            return new CopyBases([]);
+        }
+
+        HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.Architecture, token);
+        Array.ForEach([.. copy.Disks.Select(d => d.Storage).Where(s => s is not null).Distinct()], s => _further.CheckStorage(s, table.Current.Current));
+        await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);
+        SortedDictionary<string, string> bases = [];
+        table.Change(now =>
+        {
+            (VmRecord prepared, bases) = Prepare(now, copy with { Hypervisor = kind }, history, announcement);
+            return prepared;
+        });
+        store.Open(vm.Id);
+        return new CopyBases(bases);
+    }
+
+    /// <summary>Stores another configuration of the VM. The disks stay as they are.</summary>
+    private VmRecord Reconfigure(VmRecord? present, VmRecord copy, byte[] uefiVariables)
+    {
+        if (present is not { Phase: VmPhase.Standby } || present.Id != copy.Id || !HasSameDisks(present, copy))
+        {
+            throw new RefusedException(
+                ErrorCode.NotFound, $"node {self.Name} does not have this copy of VM '{copy.Name}'", next: $"kctl describe vm {copy.Name}");
+        }
+
+        UefiVariables.Unpack(uefiVariables, directories.Of(copy.Name).FirmwareVariables);
+        return copy with { Hypervisor = present.Hypervisor, Protection = present.Protection };
+    }
+
+    /// <summary>Makes a file of the right size for each disk. Present files are used only if the disks of the other node are provably not older.</summary>
+    /// <returns>The record to store, and the bases of the files that stay.</returns>
+    private (VmRecord, SortedDictionary<string, string>) Prepare(VmSet now, VmRecord copy, DiskHistory history, CopyAnnouncement announcement)
+    {
+        VmRecord? present = now.Find(copy.Name);
+        if (present is not null && (present.Id != copy.Id || present.Phase != VmPhase.Standby))
+        {
+            throw new RefusedException(
+                ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{copy.Name}'", ["--copy-on can name another node"],
+                $"kctl describe vm {copy.Name}@{self.Name}");
+        }
+
+        CheckConnections(now, present, copy);
+        var warrant = new DiskWarrant.Newer(history);
+        VmDisk[] kept = [.. copy.Disks.Where(d => present is not null && IsKept(present, d))];
+        if (present is null || !disks.Permit(present, warrant))
+        {
+            disposal.SetAside(copy);
+            (present, kept) = (null, []);
+        }
+
+        VmFiles files = directories.Of(copy.Name);
+        CheckSpace(copy, files, kept, announcement.DataBytes);
+        bool hasBoot = File.Exists(files.Disk) && new FileInfo(files.Disk).Length <= copy.DiskBytes;
+        DiskLabel? known = hasBoot && present is not null && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } own ? own : null;
+        bool isUnchanged = known?.Role == DiskRole.Copy && kept.Length == copy.Disks.Length && HasSameDisks(present!, copy);
+        var stored = (known?.Bases ?? []).Where(b => b.Key == VmDisk.Boot || kept.Any(d => d.Name == b.Key)).ToDictionary(StringComparer.Ordinal);
+        var bases = new SortedDictionary<string, string>(stored, StringComparer.Ordinal);
+        if (present is not null)
+        {
+            _further.DeleteCopies(present with { Disks = [.. present.Disks.Where(d => !kept.Any(k => IsSame(k, d)))] }, warrant);
+        }
+
+        // These belong to an earlier VM of this name.
+        foreach (DiskFile other in _further.Of(copy.Name).Where(f => copy.Disks.Except(kept).Any(d => (d.Name, d.Storage) == (f.Name, f.Storage))))
+        {
+            _further.Keep(other, _further.KeptNameOf(copy.Name, other.Name));
+        }
+
+        // The label comes before the files, so that an empty file never has the base of an earlier one.
+        DiskRole role = isUnchanged ? DiskRole.Copy : DiskRole.OutdatedCopy;
+        _labels.Write(copy, DiskLabel.Of(copy) with { Role = role, History = known?.History ?? history, Bases = bases, FlushedAt = known?.FlushedAt });
+        MakeFiles(copy, files, hasBoot);
+        UefiVariables.Unpack(announcement.UefiVariables, files.FirmwareVariables);
+        return (isUnchanged ? copy with { Protection = present!.Protection } : copy, bases);
+    }
+
+    private void CheckConnections(VmSet now, VmRecord? present, VmRecord copy)
+    {
+        NodeId from = copy.Protection!.Peer!.Value;
+        int others = now.Records.Values.Where(v => v.Phase == VmPhase.Standby && v.Id != copy.Id && v.Protection?.Peer == from).Sum(v => 1 + v.Disks.Length);
+
+        // A copy that is here already can always be updated.
+        int had = present?.Protection?.Copy == copy.Protection.Copy ? 1 + present.Disks.Length : 0;
+        if (!copy.Disks.IsEmpty && 1 + copy.Disks.Length > Math.Max(had, DisksOfOneNode - others))
+        {
+            throw new RefusedException(
+                ErrorCode.ResourceExhausted,
+                $"node {self.Name} cannot copy the {1 + copy.Disks.Length} disks of VM '{copy.Name}': "
+                    + $"it has copies of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {DisksOfOneNode}",
+                ["--copy-on can name another node"],
+                $"kctl describe vm {copy.Name}");
+        }
+    }
+
+    /// <summary>Only new files need space. A copy that is here is updated in any case, because it is of no use otherwise.</summary>
+    private void CheckSpace(VmRecord copy, VmFiles files, VmDisk[] kept, long[] dataBytes)
+    {
+        ImmutableArray<(string, long)> needed =
+        [
+            .. File.Exists(files.Disk) ? [] : new[] { (directories.Data, dataBytes.FirstOrDefault()) },
+            .. copy.Disks.Zip(dataBytes.Skip(1)).Where(d => !kept.Contains(d.First)).Select(d => (_further.RootOf(d.First.Storage), d.Second)),
+        ];
+        DiskSpace.Check(needed, $"a copy of the disk of VM '{copy.Name}' on node {self.Name}", isForGuests: true);
+    }
+
+    private void MakeFiles(VmRecord copy, VmFiles files, bool hasBoot)
+    {
+        Array.ForEach([.. copy.Disks], d => _further.Create(copy.Name, d));
+        if (hasBoot && new FileInfo(files.Disk).Length == copy.DiskBytes)
+        {
+            return;
+        }
+
+        using var disk = new SparseFile(files.Disk);
+        if (!hasBoot)
+        {
+            disk.Clear();
+        }
+
+        disk.Skip((copy.DiskBytes ?? 0) - disk.Length);
+        disk.Flush();
+    }
+
+    /// <summary>Whether this node has an earlier state of a further disk.</summary>
+    /// <exception cref="RefusedException">The file system of the disk is probably not mounted. It would hide a new file later, and show the old one.</exception>
+    private bool IsKept(VmRecord present, VmDisk disk)
+    {
+        if (!present.Disks.Any(d => IsSame(d, disk)))
+        {
+            return false;
+        }
+
+        if (_further.HasCopy(present, disk))
+        {
+            return new FileInfo(_further.PathOf(present.Name, disk)).Length <= disk.Bytes;
+        }
+
+        if (disk.Storage is null || _further.IsClaimed(present, disk) || File.Exists(_further.PathOf(present.Name, disk)))
+        {
+            return false;
+        }
+
+        throw new RefusedException(
+            ErrorCode.FailedPrecondition,
+            $"the copy of disk '{disk.Name}' is missing on node {self.Name}, so the file system of its storage '{disk.Storage}' is probably not mounted",
+            ["if the copy is lost, the VM gets a new one when you end its protection and protect it again"],
+            $"kctl set vm {present.Name} --protect=false");
+    }
+
+    private static bool HasSameDisks(VmRecord present, VmRecord copy) =>
+        (present.Protection?.Peer, present.Protection?.Copy, present.DiskBytes) == (copy.Protection!.Peer, copy.Protection.Copy, copy.DiskBytes)
+        && present.Disks.SequenceEqual(copy.Disks);
+
+    /// <summary>Whether two records mean the same disk, which was not detached meanwhile.</summary>
+    private static bool IsSame(VmDisk one, VmDisk other) => (one.Name, one.AttachedAt, one.Storage) == (other.Name, other.AttachedAt, other.Storage);
+}

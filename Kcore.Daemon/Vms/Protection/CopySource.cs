@@ -1,0 +1,325 @@
+using System.Runtime.InteropServices;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
+using Kcore.Netlink.Virtualization;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>Makes the copies of this node's protected VMs, keeps them up to date, and checks them. <see cref="ProtectionLoop"/> decides when.</summary>
+internal sealed class CopySource(
+    LocalNode self, VmTable table, VmLoop loop, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
+    VmOwnership ownership, CatalogHub catalog, ICopyHost copies, TimeProvider time)
+{
+    private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ReadyPatience = TimeSpan.FromSeconds(20);
+
+    /// <summary>How long the node of the copy may take to answer a check. It flushes the copy when the VM has stopped.</summary>
+    private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
+
+    private readonly DiskLabels _labels = new(directories);
+
+    /// <summary>If the directory of a VM cannot be read, its status keeps a process that has ended.</summary>
+    public static GuestPresence PresenceOf(VmStatus status) =>
+        status.Process is { IsAlive: true } ? GuestPresence.Present
+        : status.State is VmState.Stopped or VmState.Failed ? GuestPresence.Off
+        : GuestPresence.Unknown;
+
+    /// <summary>Returns the part of a record that the node with the copy must know.</summary>
+    public static VmRecord Configuration(VmRecord vm) => vm with { Protection = null, Phase = VmPhase.Ready, Move = null, Predecessor = null };
+
+    /// <summary>Makes the copy equal to the disks. The copy of a running guest is then mirrored.</summary>
+    /// <returns>The stamps of the disks if the VM is off and its copy is complete. Otherwise null.</returns>
+    public async Task<SortedDictionary<string, string>?> SynchronizeAsync(VmRecord vm, CancellationToken token)
+    {
+        LocalVm local = loop.Of(vm);
+        ProtectedVm known = vms.Of(vm);
+        bool isOff = PresenceOf(local.Status.Current) == GuestPresence.Off;
+        if (!IsCopyable(vm, local.Status.Current, known))
+        {
+            return null;
+        }
+
+        // A guest that has not run yet has no record of its changes, so the whole disk would be copied.
+        if (!isOff && (await MirrorOfAsync(vm) is not { } mirror || (await mirror.Guest.ReportAsync(token)).State == GuestState.Waiting))
+        {
+            return null;
+        }
+
+        try
+        {
+            if (disks.FaultOf(vm) is { } fault)
+            {
+                throw new IOException(fault);
+            }
+
+            NodeId peer = await ownership.PlaceCopyAsync(vm, now => CopyPlacement.Choose(vm, self.Id, known.Refused, now), token);
+            vm = table.Change(vm, v => v.Protection is { } p && p.Peer != peer ? v with { Protection = p with { Peer = peer } } : v) ?? vm;
+            if (vm is not { Phase: VmPhase.Ready, Protection.IsAlone: true })
+            {
+                return null;
+            }
+
+            SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm) : null;
+            CopyBases present = await AnnounceAsync(peer, vm, disks.Claim(vm), token);
+            known.Problem = null;
+            bool isDone = await local.WhileAsync(
+                v => v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection.Copy
+                    && v.Disks.SequenceEqual(vm.Disks) && (!isOff || v.Starts == vm.Starts),
+                t => stamps is null ? MirrorAsync(vm, local, present, t) : CopyStoppedAsync(peer, vm, stamps, present, t),
+                token);
+            if (!isDone || (stamps is not null && !await IsUnchangedAsync(vm, stamps, token)))
+            {
+                return null;
+            }
+
+            // If this is interrupted, the next step ends the mirrors.
+            RunningProcess? process = isOff ? null : local.Status.Current.Process;
+            known.Mirror = (process, isOff ? MirrorState.None : MirrorState.Copying);
+            await ReportAsync(peer, vm, ReportOf(vm, CopyNews.Complete, _labels.Own(vm, h => h.NextFlush()), stamps), token);
+            (known.Mirror, known.FlushedAt, known.Loss) = ((process, isOff ? MirrorState.None : MirrorState.Whole), BootTime.Now, null);
+            return stamps;
+        }
+        catch (Exception e) when (e is RefusedException or IOException)
+        {
+            known.Problem = e.Message;
+            throw;
+        }
+        finally
+        {
+            known.Progress = null;
+        }
+    }
+
+    /// <summary>Whether no hypervisor has the disks, and they are as they were.</summary>
+    public async Task<bool> IsUnchangedAsync(VmRecord vm, SortedDictionary<string, string> stamps, CancellationToken token) =>
+        await runner.LookAsync(vm, directories.Of(vm.Name), token) is { Process: null, IsStarting: false } && StampsOf(vm).SequenceEqual(stamps);
+
+    /// <summary>Begins a new epoch of the disks. Call this before the guest can write without its copy.</summary>
+    public void Diverge(VmRecord vm)
+    {
+        // A disk that is lost or about to be deleted gets no more writes, and its file system may not work any more.
+        if (vm.Phase != VmPhase.Deleting && File.Exists(directories.Of(vm.Name).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
+        {
+            _labels.Own(vm, h => h.NextEpoch());
+        }
+    }
+
+    /// <summary>Lets the guest go on without its copy.</summary>
+    public async Task ReleaseAsync(VmRecord vm, CancellationToken token)
+    {
+        RunningProcess? process = loop.Of(vm).Status.Current.Process;
+        if (process is not null)
+        {
+            guard.End(vm.Name, process);
+            process.Continue();
+        }
+
+        if (await MirrorOfAsync(vm) is { } mirror)
+        {
+            await mirror.ReleaseAsync(token);
+        }
+
+        vms.Of(vm).Mirror = (process, MirrorState.None);
+    }
+
+    /// <summary>Looks at the mirror, flushes the copy from time to time, and tells its node about changes of the VM.</summary>
+    public async Task TendAsync(VmRecord vm, CancellationToken token)
+    {
+        ProtectedVm known = vms.Of(vm);
+        RunningProcess? process = loop.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
+        MirrorState state = MirrorState.None;
+        DiskMirror? mirror = process is { IsStopped: false } ? await MirrorOfAsync(vm) : null;
+        if (mirror is not null)
+        {
+            known.Mirror = (process, state = await mirror.LookAsync(token));
+            if (vm.Protection!.IsAlone && state != MirrorState.None)
+            {
+                // The daemon was interrupted before it could end the mirror or declare it complete.
+                await ReleaseAsync(vm, token);
+                return;
+            }
+
+            if (state != MirrorState.Silent && BootTime.Now - known.Failures.At >= ProtectionVerdict.Interval)
+            {
+                known.Failures = (BootTime.Now, process, await mirror.FailedRequestsAsync(token));
+            }
+        }
+
+        if (vm is not { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: { } peer } } || (process is not null && state != MirrorState.Whole))
+        {
+            return;
+        }
+
+        // The other node must know that the VM is off, or it would start the VM.
+        if (!Configuration(vm).Equals(known.Announced) && known.Loss is null)
+        {
+            await AnnounceAsync(peer, vm, history: null, token);
+        }
+
+        if (mirror is not null && BootTime.Now - known.FlushedAt >= FlushInterval)
+        {
+            await mirror.CheckpointAsync(token);
+            known.FlushedAt = BootTime.Now;
+            if (disks.FaultOf(vm) is null)
+            {
+                _labels.Own(vm, h => h.NextFlush());
+            }
+        }
+    }
+
+    /// <summary>Looks whether the disks are there, and asks the other node whether its copy is still good.</summary>
+    public async Task CheckAsync(VmRecord vm, CancellationToken token)
+    {
+        ProtectedVm known = vms.Of(vm);
+        TimeSpan asked = known.CheckedAt = BootTime.Now;
+        known.DiskFault = disks.FaultOf(vm);
+        if (vm.Protection is not { IsAlone: false, Peer: { } peer })
+        {
+            return;
+        }
+
+        bool isOff = PresenceOf(loop.Of(vm).Status.Current) == GuestPresence.Off && known.DiskFault is null;
+        if (isOff && !known.WasOff)
+        {
+            // A file system that goes back to a time before the stop then shows an older state than the copy.
+            _labels.Own(vm, h => h.NextFlush());
+        }
+
+        known.WasOff = isOff;
+
+        // The history is read after the stamps. If the guest has gone on alone meanwhile, it names another epoch, which the other node refuses.
+        bool isExact = known.Disk?.Guest.Ended is { IsCompletedSuccessfully: true } ended && await ended == GuestEnd.PoweredOff;
+        SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm, isExact) : null;
+        CopyReport report = ReportOf(vm, CopyNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps);
+        try
+        {
+            await TimeLimit.TryAsync(t => ReportAsync(peer, vm, report, t), CheckPatience, time, token);
+        }
+        catch (RefusedException e) when (e.Problem.Code != ErrorCode.Unavailable)
+        {
+            // A later synchronization makes this answer void.
+            known.Loss = known.Confirmation.At > asked ? known.Loss : e.Problem.Code == ErrorCode.NotFound ? "its copy differs from its disks" : e.Message;
+        }
+        catch (Exception e) when (e is RefusedException or IOException)
+        {
+            // The confirmation becomes old, and the status says so.
+        }
+    }
+
+    public static CopyReport ReportOf(VmRecord vm, CopyNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
+        new(news, [.. vm.Disks.Select(d => d.Name)], history, stamps);
+
+    private async Task ReportAsync(NodeId peer, VmRecord vm, CopyReport report, CancellationToken token)
+    {
+        var asked = new Confirmation(BootTime.Now, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
+        vms.Of(vm).Confirmation = asked with { Obstacle = (await copies.ReportAsync(peer, vm, report, token)).Obstacle };
+    }
+
+    /// <summary>Whether a copy can begin. If not, this notes the reason.</summary>
+    private bool IsCopyable(VmRecord vm, VmStatus status, ProtectedVm known)
+    {
+        if (status.Prepared?.Protection is null)
+        {
+            // The units are still those of a VM without protection: systemd would start the guest without asking the log, and would not end it if this daemon hangs.
+            known.Problem = status.NextStartProblem;
+            return false;
+        }
+
+        if (status.Process is not { IsAlive: true } process)
+        {
+            return !vm.Disks.Any(d => d.IsLeaving);
+        }
+
+        if (!guard.End(vm.Name, process))
+        {
+            known.Problem = ProtectionVerdict.Unguarded;
+            return false;
+        }
+
+        // The copy must have exactly the disks of the guest.
+        DiskReadings? guest = status.Disks;
+        VmDisk? waiting = vm.Disks.FirstOrDefault(d => guest?.Waiting.ContainsKey(d.Name) == true);
+        known.DiskProblem = waiting is null ? null : (vm.Disks, $"disk '{waiting.Name}' cannot be copied yet: {guest!.Waiting[waiting.Name]}");
+        return vm.Disks.IsEmpty || (guest?.Wanted == vm.Disks && waiting is null && !vm.Disks.Any(d => d.IsLeaving));
+    }
+
+    private async Task MirrorAsync(VmRecord vm, LocalVm local, CopyBases present, CancellationToken token)
+    {
+        DiskMirror mirror = await MirrorOfAsync(vm) ?? throw new IOException("its hypervisor does not answer");
+        await mirror.SynchronizeAsync(present.Bases, local.HoldAsync, p => vms.Of(vm).Progress = p, token);
+    }
+
+    private async Task CopyStoppedAsync(NodeId peer, VmRecord vm, SortedDictionary<string, string> stamps, CopyBases present, CancellationToken token)
+    {
+        foreach (SourceDisk disk in SourceDisk.All(vm, directories).Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
+        {
+            await using GuestLine line = await copies.ConnectAsync(peer, vm, disk.Name, token);
+            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], line, p => vms.Of(vm).Progress = p, time, token);
+        }
+    }
+
+    /// <param name="history">As <see cref="CopyAnnouncement.History"/>.</param>
+    private async Task<CopyBases> AnnounceAsync(NodeId peer, VmRecord vm, DiskHistory? history, CancellationToken token)
+    {
+        ProtectedVm known = vms.Of(vm);
+        long[] dataBytes = history is null ? [] : [.. SourceDisk.All(vm, directories).Select(d => DiskStream.DataBytes(d.Path))];
+        byte[] variables = UefiVariables.Pack(directories.Of(vm.Name).FirmwareVariables);
+        try
+        {
+            var announcement = new CopyAnnouncement(VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history);
+            CopyBases present = await copies.AnnounceAsync(peer, vm, announcement, token);
+            (known.Announced, known.UnreadySince) = (Configuration(vm), null);
+            known.Refused.Clear();
+            return present;
+        }
+        catch (RefusedException e) when (history is not null)
+        {
+            // A node is not ready until it has seen the row. If this lasts, its disk is probably broken.
+            known.UnreadySince ??= BootTime.Now;
+            if (e.Problem.Code != ErrorCode.Unavailable || BootTime.Now - known.UnreadySince > ReadyPatience)
+            {
+                known.Refused.Add(peer);
+                known.UnreadySince = null;
+            }
+
+            throw;
+        }
+        catch (RefusedException e) when (e.Problem.Code != ErrorCode.Unavailable)
+        {
+            known.Loss = e.Message;
+            throw;
+        }
+    }
+
+    private SortedDictionary<string, string> StampsOf(VmRecord vm, bool isExact = true) =>
+        new(SourceDisk.All(vm, directories).ToDictionary(d => d.Name, d => DiskStamp.Of(d.Path, isExact), StringComparer.Ordinal), StringComparer.Ordinal);
+
+    /// <summary>Returns the control of the disks. Null unless the VM runs and answers.</summary>
+    private async Task<DiskMirror?> MirrorOfAsync(VmRecord vm)
+    {
+        if (loop.Of(vm).Monitor is not QmpMonitor guest || guest.Ended.IsCompleted || vm.Protection is not { } protection)
+        {
+            return null;
+        }
+
+        ProtectedVm known = vms.Of(vm);
+        if (known.Disk is not { } disk || disk.Guest != guest || disk.Copy != protection.Copy || !known.HasAll(vm))
+        {
+            await (known.Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
+            known.Disk = disk = DiskMirror.Of(vm, guest, directories, (name, t) => copies.ConnectAsync(PeerOf(vm), vm, name, t), time);
+        }
+
+        return disk;
+    }
+
+    private NodeId PeerOf(VmRecord vm) => table.Current.Current.Find(vm.Name)?.Protection?.Peer ?? throw new IOException("no node has the copy");
+}

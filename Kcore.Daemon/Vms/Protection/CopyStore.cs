@@ -1,0 +1,301 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Storage;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Starting;
+using Microsoft.Win32.SafeHandles;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>
+/// Lets other nodes write the copies that this node keeps of their VMs, and knows whether a copy is good. Labels are written after the flush that they
+/// name. All changes of labels happen inside a change of the record, which puts them in order.
+/// </summary>
+internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, TimeProvider time)
+{
+    private readonly DiskFiles _further = new(directories);
+    private readonly DiskLabels _labels = new(directories);
+    private readonly ConcurrentDictionary<UInt128, CopyAccess> _accesses = [];
+
+    /// <summary>The log index of the row when this node proposed to take a VM over. Until the row changes, nobody may write the copy.</summary>
+    private readonly ConcurrentDictionary<UInt128, ulong> _proposed = [];
+
+    /// <summary>The copies of which a write or a flush has failed. The same failure may prevent that this is stored.</summary>
+    private readonly ConcurrentDictionary<UInt128, bool> _failed = [];
+
+    /// <summary>Held while an access is replaced. The disks of a VM connect at the same time, and must have the same one, because a takeover ends only this one.</summary>
+    private readonly Lock _replacing = new();
+
+    public bool IsOpen(UInt128 id) => _accesses.ContainsKey(id);
+
+    /// <summary>Lets the other node write the copy. No hypervisor of this node may have its files open.</summary>
+    public void Open(UInt128 id) => _accesses.TryAdd(id, new CopyAccess());
+
+    /// <summary>Ends all connections, and waits for their last writes. Nobody can write the copy until <see cref="Open"/>.</summary>
+    public Task CloseAsync(UInt128 id) => _accesses.TryRemove(id, out CopyAccess? access) ? access.EndAsync() : Task.CompletedTask;
+
+    /// <summary>Ends all present connections, and waits for their last writes.</summary>
+    /// <exception cref="RefusedException">NotFound: the copy is not open, or this node is about to take the VM over.</exception>
+    public Task DisconnectAsync(UInt128 id)
+    {
+        lock (_replacing)
+        {
+            CopyAccess earlier = AccessOf(id);
+            _accesses.TryUpdate(id, new CopyAccess(), earlier);
+            return earlier.EndAsync();
+        }
+    }
+
+    /// <summary>
+    /// Ends all writes until the row changes, and flushes the copy. If the power fails after a takeover, the copy must have every write that was answered.
+    /// </summary>
+    /// <exception cref="IOException">The flush has failed, so the copy is not sound any more.</exception>
+    public async Task FenceAsync(VmRecord vm, ProtectionFact row)
+    {
+        CopyAccess? access;
+        lock (_replacing)
+        {
+            _proposed[vm.Id] = row.ChangedIndex;
+            access = _accesses.GetValueOrDefault(vm.Id);
+        }
+
+        await (access?.EndAsync() ?? Task.CompletedTask);
+        Flush(vm);
+    }
+
+    /// <summary>
+    /// Whether the copy has every write that was answered since it became complete. The copy of a VM that is off stays sound across a restart of this host.
+    /// </summary>
+    public bool IsSound(VmRecord vm) => SoundLabel(vm) is not null;
+
+    /// <summary>Serves the copy of a disk until the other node disconnects, or until the VM belongs to this node.</summary>
+    /// <param name="name">The name of the disk.</param>
+    /// <param name="accept">Returns the connection to the client.</param>
+    /// <exception cref="RefusedException">This node does not have the copy.</exception>
+    public async Task ServeAsync(UInt128 id, UInt128 copy, string name, Func<Task<Stream>> accept, CancellationToken token)
+    {
+        CopyAccess access = AccessOf(id);
+        bool isServed = await access.TryUseAsync(
+            name,
+            async ended =>
+            {
+                VmRecord vm = Find(id, copy);
+                string path = PathsOf(vm).GetValueOrDefault(name) ?? throw Missing(id);
+                using SafeFileHandle disk = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+                var server = new CopyServer(disk, RandomAccess.GetLength(disk), isSound: SoundLabel(vm) is { } label && !IsAtRest(label))
+                {
+                    BeforeUpdate = () => Relabel(vm, l => l with { Role = DiskRole.OutdatedCopy, Bases = WithoutStamp(l, name) }),
+                    AfterFlush = state => Relabel(vm, l => l with { Bases = new(l.Bases ?? [], StringComparer.Ordinal) { [name] = state } }),
+                };
+                await using Stream client = await accept();
+                try
+                {
+                    await server.ServeAsync(client, ended);
+                }
+                catch (IOException)
+                {
+                    // This must be stored before the other node learns it from the end of the connection.
+                    Fail(vm);
+                    throw;
+                }
+            },
+            token);
+        if (!isServed)
+        {
+            throw Missing(id);
+        }
+    }
+
+    /// <summary>Serves <see cref="ICopyHost.ReportAsync"/>.</summary>
+    /// <exception cref="RefusedException">NotFound: the copy is not what the other node assumes.</exception>
+    public CopyAnswer Accept(UInt128 id, UInt128 copy, CopyReport report)
+    {
+        VmRecord vm = Find(id, copy);
+        string[] names = [VmDisk.Boot, .. report.Further];
+        if (!PathsOf(vm).Keys.ToHashSet(StringComparer.Ordinal).SetEquals(names)
+            || _labels.Common(vm) is not { History: not null } label || label.Role == DiskRole.Disk)
+        {
+            throw Missing(id);
+        }
+
+        try
+        {
+            switch (report.News)
+            {
+                case CopyNews.Complete:
+                    Complete(vm, label, names, report);
+                    break;
+                case CopyNews.Unchanged:
+                    Confirm(vm, names, report);
+                    break;
+                default:
+                    // The disk of the other node may have later writes, so it must not count as older than this copy.
+                    _ = label.FlushedAt ?? throw Missing(id);
+                    Flush(vm);
+                    Seal(vm, label.History.Diverged(), bases: [], label.FlushedAt, isRepaired: true);
+                    break;
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the copy of VM '{vm.Name}': {e.Message}", next: $"df {directories.Data}");
+        }
+
+        long free = HostMemory.Available();
+        return new CopyAnswer(vm.IsWanted && free < vm.MemoryBytes
+            ? $"it needs {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {self.Name} with its copy has {DiskSpace.Text(free)} free"
+            : null);
+    }
+
+    private void Complete(VmRecord vm, DiskLabel label, string[] names, CopyReport report)
+    {
+        // Otherwise this node or its daemon has started again meanwhile, so writes may be missing.
+        bool isWhole = report.Stamps is { } stamps
+            ? names.All(n => DiskStamp.IsSameFile(label.Bases?.GetValueOrDefault(n), stamps.GetValueOrDefault(n)))
+            : _accesses.GetValueOrDefault(vm.Id)?.AreUsed(names) == true;
+        if (!isWhole)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"the copy of VM '{vm.Name}' on node {self.Name} has lost its connection", next: $"kctl describe vm {vm.Name}");
+        }
+
+        Flush(vm);
+        Seal(vm, report.History ?? throw Missing(vm.Id), bases: null, time.GetUtcNow(), isRepaired: true);
+    }
+
+    private void Confirm(VmRecord vm, string[] names, CopyReport report)
+    {
+        DiskLabel label = SoundLabel(vm) ?? throw Missing(vm.Id);
+        DiskHistory stored = label.History!, history = report.History ?? stored;
+        bool isChangedByHand = IsAtRest(label) && report.Stamps?.Any(s => !DiskStamp.IsSameFile(s.Value, label.Bases!.GetValueOrDefault(s.Key))) == true;
+        if (history.Last.Id != stored.Last.Id || !history.Contains(stored) || isChangedByHand)
+        {
+            throw Missing(vm.Id);
+        }
+
+        // While a connection is open, a hypervisor may still write.
+        bool isIdle = _accesses.GetValueOrDefault(vm.Id) is { } access && !names.Any(n => access.AreUsed(n));
+        SortedDictionary<string, string>? stamps = isIdle && !IsAtRest(label) ? report.Stamps : null;
+        if (stamps is not null)
+        {
+            Flush(vm);
+        }
+
+        if (stamps is not null || history.Last != stored.Last)
+        {
+            Seal(vm, history, stamps, time.GetUtcNow(), isRepaired: false);
+        }
+    }
+
+    /// <summary>Stores that the copy is complete and flushed.</summary>
+    /// <param name="bases">Null keeps the present ones.</param>
+    /// <param name="isRepaired">Whether an earlier failure does not count any more.</param>
+    private void Seal(VmRecord vm, DiskHistory history, SortedDictionary<string, string>? bases, DateTimeOffset? flushedAt, bool isRepaired)
+    {
+        table.Change(vm, present =>
+        {
+            DiskLabel label = (isRepaired ? LabelOf(present, vm) : SoundLabel(present)) ?? throw Missing(vm.Id);
+            _labels.Write(present, label with { Role = DiskRole.Copy, History = history, Bases = bases ?? label.Bases, FlushedAt = flushedAt });
+            if (isRepaired)
+            {
+                _failed.TryRemove(vm.Id, out _);
+            }
+
+            return present with { Protection = present.Protection! with { FlushedSinceBoot = HostBoot.Id + NameOf(history) } };
+        });
+    }
+
+    /// <exception cref="IOException">The labels cannot be written, or are not those of this copy any more.</exception>
+    private void Relabel(VmRecord vm, Func<DiskLabel, DiskLabel> change) => table.Change(now =>
+    {
+        DiskLabel label = (now.Find(vm.Name) is { } present ? LabelOf(present, vm) : null)
+            ?? throw new IOException($"the copy of VM '{vm.Name}' has lost its label");
+        _labels.Write(vm, change(label));
+        return null;
+    });
+
+    /// <summary>Returns the label of a copy, unless the record has become that of another copy.</summary>
+    private DiskLabel? LabelOf(VmRecord present, VmRecord expected) =>
+        present.Id == expected.Id && present.Phase == VmPhase.Standby
+        && present.Protection?.Copy == expected.Protection?.Copy && present.Disks.SequenceEqual(expected.Disks)
+        && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } label ? label : null;
+
+    private DiskLabel? SoundLabel(VmRecord vm) =>
+        !_failed.ContainsKey(vm.Id) && vm.Protection?.FlushedSinceBoot is { } flushed
+        && _labels.Common(vm) is { Role: DiskRole.Copy, History: { } history } label
+        && (IsAtRest(label) ? flushed.EndsWith(NameOf(history), StringComparison.Ordinal) : HostBoot.Id.Length > 0 && flushed == HostBoot.Id + NameOf(history))
+        && PathsOf(vm).Count == vm.Disks.Length + 1 ? label : null;
+
+    /// <exception cref="IOException">The flush has failed. This is final, because Linux reports the error only once.</exception>
+    private void Flush(VmRecord vm)
+    {
+        try
+        {
+            foreach (string path in PathsOf(vm).Values)
+            {
+                using SafeFileHandle disk = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+                FileSync.Flush(disk);
+            }
+        }
+        catch (IOException)
+        {
+            Fail(vm);
+            throw;
+        }
+    }
+
+    /// <summary>Records that the copy may lack a write. It counts again only after the other node has sent everything since the last good flush.</summary>
+    private void Fail(VmRecord vm)
+    {
+        _failed[vm.Id] = true;
+        table.Change(vm, v => v is { Phase: VmPhase.Standby, Protection: { } p } ? v with { Protection = p with { FlushedSinceBoot = null } } : v);
+    }
+
+    /// <summary>Returns the files of the copy that are there, by the names of their disks.</summary>
+    private Dictionary<string, string> PathsOf(VmRecord vm) =>
+        vm.Disks.Where(d => _further.HasCopy(vm, d)).Select(d => (d.Name, Path: _further.PathOf(vm.Name, d)))
+        .Prepend((Name: VmDisk.Boot, Path: directories.Of(vm.Name).Disk))
+        .Where(d => File.Exists(d.Path))
+        .ToDictionary(d => d.Name, d => d.Path, StringComparer.Ordinal);
+
+    /// <exception cref="RefusedException">The copy is not open, or this node is about to take the VM over.</exception>
+    private CopyAccess AccessOf(UInt128 id)
+    {
+        lock (_replacing)
+        {
+            CopyAccess access = _accesses.GetValueOrDefault(id) ?? throw Missing(id);
+            if (_proposed.TryGetValue(id, out ulong index))
+            {
+                // After a takeover, the old node must not complete another write.
+                if (catalog.Current.Current.View.Protections.GetValueOrDefault(id) is not { } row || row.ChangedIndex == index || row.Owner == self.Id)
+                {
+                    throw Missing(id);
+                }
+
+                // The other node has removed the claim.
+                _accesses[id] = access = new CopyAccess();
+                _proposed.TryRemove(id, out _);
+            }
+
+            return access;
+        }
+    }
+
+    private static bool IsAtRest(DiskLabel label) => label.Bases is { Count: > 0 } bases && bases.Values.All(DiskStamp.Is);
+
+    /// <summary>A record of QEMU stays true while the copy is written, because it is never reset. A stamp does not.</summary>
+    private static SortedDictionary<string, string> WithoutStamp(DiskLabel label, string disk) =>
+        new((label.Bases ?? []).Where(b => b.Key != disk || !DiskStamp.Is(b.Value)).ToDictionary(StringComparer.Ordinal), StringComparer.Ordinal);
+
+    private static string NameOf(DiskHistory history) => string.Create(CultureInfo.InvariantCulture, $"/{history.Last.Id}.{history.Last.Flush}");
+
+    private VmRecord Find(UInt128 id, UInt128 copy) =>
+        table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id && v.Phase == VmPhase.Standby && v.Protection?.Copy == copy) ?? throw Missing(id);
+
+    private RefusedException Missing(UInt128 id) => new(ErrorCode.NotFound, $"node {self.Name} does not have this copy of the VM with the id {id:x32}", next: "kctl get vms");
+}

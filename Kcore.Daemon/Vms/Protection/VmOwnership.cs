@@ -1,0 +1,233 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Ledger.Requests;
+using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>
+/// Keeps the row of a VM in the log true for the life of the VM, and afterwards. A move changes its owner, the end of the protection ends its copy, and a
+/// deletion makes it a tombstone. This node never removes a row, and never takes a missing one for consent.
+/// </summary>
+internal sealed class VmOwnership(
+    LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, ConfirmedCatalog log, ProposalClient proposals,
+    ICopyHost copies, TimeProvider time)
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    private readonly DiskLabels _labels = new(directories);
+
+    /// <summary>Whether all nodes can read a row whose copy has ended. Until then, the row stays as it is, and so does the copy.</summary>
+    public static bool CanEnd(CatalogSnapshot now) => OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is null;
+
+    /// <summary>Returns the catalog with everything that the log has committed.</summary>
+    /// <exception cref="RefusedException">Unavailable: the log does not answer.</exception>
+    public async Task<CatalogSnapshot> ReadAsync(CancellationToken token) => (await ConfirmAsync(token)).Snapshot;
+
+    /// <exception cref="RefusedException">Unavailable: the log does not answer, or has refused the command because the row has changed.</exception>
+    public async Task ProposeAsync(LedgerCommand command, CancellationToken token)
+    {
+        if (await proposals.ProposeAsync(command, Patience, token) is LedgerResult.Refused refused)
+        {
+            throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: "kctl cluster status");
+        }
+    }
+
+    /// <summary>Serves <see cref="ICopyHost.AskAsync"/>.</summary>
+    public VmHolding HoldingOf(UInt128 id)
+    {
+        if (table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id) is not { } vm)
+        {
+            return new VmHolding(null, false, null, null);
+        }
+
+        DiskLabel? label = vm.Phase == VmPhase.Standby || (vm.Phase == VmPhase.Ready && disks.FaultOf(vm) is null) ? _labels.Of(vm) : null;
+
+        // Until the next start is prepared, the disk of an older version has no history.
+        DiskHistory? history = vm.Phase == VmPhase.Ready && label is not null ? label.History ?? disks.Claim(vm) : null;
+        return new VmHolding(vm.Phase, vm.Protection is not null, history, label?.FlushedAt);
+    }
+
+    /// <summary>Returns what another node has of a VM. Null if it does not answer, or is too old to know.</summary>
+    public async Task<VmHolding?> AskAsync(NodeId node, UInt128 vm, CancellationToken token)
+    {
+        VmHolding? answer = null;
+        try
+        {
+            if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node)?.Level >= LedgerCommand.EndCopy.Level)
+            {
+                await TimeLimit.TryAsync(async t => answer = await copies.AskAsync(node, vm, t), Patience, time, token);
+            }
+        }
+        catch (Exception e) when (e is RefusedException or IOException)
+        {
+            // The caller asks again later.
+        }
+
+        return answer;
+    }
+
+    /// <summary>Names the node of the copy in the row. Adds the row if the VM never had one.</summary>
+    /// <param name="choose">Receives the present catalog.</param>
+    /// <exception cref="RefusedException">The log does not answer or names another owner, or no node can take the copy.</exception>
+    public async Task<NodeId> PlaceCopyAsync(VmRecord vm, Func<CatalogSnapshot, NodeId> choose, CancellationToken token)
+    {
+        ConfirmedView answer = await ConfirmAsync(token);
+        ProtectionFact? row = answer.Snapshot.View.Protections.GetValueOrDefault(vm.Id);
+        if (row is not null && (row.Owner != self.Id || row.IsDeleted))
+        {
+            throw NotOwner(vm, row, answer.Snapshot);
+        }
+
+        NodeId peer = choose(answer.Snapshot);
+        if (row is not { IsComplete: false, Ending: CopyEnding.None } || row.Copy != peer)
+        {
+            var wanted = new ProtectionFact(vm.Id, vm.Name, self.Id, peer, IsComplete: false, IsClaimed: false);
+            await ProposeAsync(new LedgerCommand.PutProtection(wanted, row?.ChangedIndex ?? answer.LogIndex), token);
+        }
+
+        return peer;
+    }
+
+    /// <summary>Refuses to move a VM while the log does not name this node, or to a node that would take the row for that of a takeover.</summary>
+    /// <exception cref="RefusedException">The error names the cause.</exception>
+    public async Task CheckMoveAsync(VmRecord vm, NodeId to, CancellationToken token)
+    {
+        if (!MayHaveRow(vm))
+        {
+            return;
+        }
+
+        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(to) is { Level: < LedgerCommand.EndCopy.Level } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version} of Kcore, which cannot take VM '{vm.Name}', because the VM is or was protected",
+                [$"it can after an upgrade of kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+
+        await SucceedAsync(vm, token);
+        CatalogSnapshot now = await ReadAsync(token);
+        if (now.View.Protections.GetValueOrDefault(vm.Id) is { } row && (row.Owner != self.Id || row.IsDeleted))
+        {
+            throw NotOwner(vm, row, now);
+        }
+    }
+
+    /// <summary>Whether the VM is or was protected, as far as this node knows.</summary>
+    public bool MayHaveRow(VmRecord vm) =>
+        vm.Protection?.Peer is not null || vm.Predecessor is not null || catalog.Current.Current.View.Protections.ContainsKey(vm.Id);
+
+    /// <summary>
+    /// Gives the row of a VM that has moved to its new node. Both nodes call this, because either may fail. Does nothing if the row has another owner.
+    /// </summary>
+    /// <exception cref="RefusedException">Unavailable: the call must be repeated.</exception>
+    public async Task HandOverAsync(VmRecord vm, NodeId from, NodeId to, CancellationToken token)
+    {
+        CatalogSnapshot now = await ReadAsync(token);
+        if (now.View.Protections.GetValueOrDefault(vm.Id) is { IsComplete: false, IsDeleted: false } row
+            && row.Owner == from && !now.View.Removals.ContainsKey(to))
+        {
+            // A refusal means that the other node was faster, which the next read shows.
+            await proposals.ProposeAsync(
+                new LedgerCommand.PutProtection(row with { Owner = to, Copy = row.Copy == to ? from : row.Copy }, row.ChangedIndex), Patience, token);
+            if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id)?.Owner == from)
+            {
+                throw new RefusedException(
+                    ErrorCode.Unavailable, $"the cluster's log has not given VM '{vm.Name}' to its new node yet", next: "kctl cluster status");
+            }
+        }
+    }
+
+    /// <summary>Takes the row of a VM that has moved to this node.</summary>
+    /// <inheritdoc cref="HandOverAsync"/>
+    public async Task SucceedAsync(VmRecord vm, CancellationToken token)
+    {
+        if (vm.Predecessor is { } predecessor)
+        {
+            await HandOverAsync(vm, predecessor, self.Id, token);
+            table.Change(vm, v => v with { Predecessor = null });
+        }
+    }
+
+    /// <summary>Makes the row of a VM that is being deleted a tombstone. Call this before the files are deleted.</summary>
+    /// <inheritdoc cref="HandOverAsync"/>
+    public async Task RecordDeletionAsync(VmRecord vm, CancellationToken token)
+    {
+        if (MayHaveRow(vm) && CanEnd(catalog.Current.Current))
+        {
+            await SucceedAsync(vm, token);
+            if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } row && row.Owner == self.Id)
+            {
+                // Further disks outlast the VM. If one of them is missing here, the copy may be the last one.
+                bool isNeeded = vm.KeepDisk || (!vm.Disks.IsEmpty && disks.FaultOf(vm) is not null);
+                await ProposeAsync(new LedgerCommand.EndCopy(vm.Id, row.ChangedIndex, isNeeded ? CopyEnding.DeletedKeepingDisks : CopyEnding.Deleted), token);
+            }
+        }
+    }
+
+    /// <summary>Ends a VM whose row names another node or is a tombstone. Its disks stay until <see cref="VmStandby"/> has compared their labels.</summary>
+    /// <inheritdoc cref="HandOverAsync"/>
+    public async Task GiveUpAsync(VmRecord vm, LocalVm local, CancellationToken token)
+    {
+        // After a restart of the host, the catalog may be old.
+        CatalogSnapshot now = await ReadAsync(token);
+        if (now.View.Protections.GetValueOrDefault(vm.Id) is not { } row || (row.Owner == self.Id && !row.IsDeleted))
+        {
+            return;
+        }
+
+        // A recovered log can lack the move to this node. Nobody can have replaced a VM that runs without a copy, so it stays if the named node does not
+        // have it.
+        if (vm.Protection is not { IsAlone: false } && row is { IsComplete: false, IsDeleted: false } && disks.FaultOf(vm) is null)
+        {
+            VmHolding? there = now.View.Removals.ContainsKey(row.Owner) ? new VmHolding(null, false, null, null) : await AskAsync(row.Owner, vm.Id, token);
+            if (there is { Phase: null })
+            {
+                await HandOverAsync(vm, row.Owner, self.Id, token);
+                return;
+            }
+
+            if (there is { Phase: VmPhase.Leaving } || (there is null && !now.View.Vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Id)))
+            {
+                throw NotOwner(vm, row, now);
+            }
+        }
+
+        GiveUp(vm, local, row.Owner, row.IsDeleted ? $"was deleted on node {now.NameOf(row.Owner)}" : $"runs on node {now.NameOf(row.Owner)} by now");
+    }
+
+    /// <param name="cause">The text after the name of the VM.</param>
+    public void GiveUp(VmRecord vm, LocalVm local, NodeId owner, string cause)
+    {
+        // A move or a deletion that has begun meanwhile asks the log itself.
+        VmRecord? after = table.Change(vm, v => v.Phase != VmPhase.Ready && v.Protection is not { IsAlone: false } ? v : v with
+        {
+            Phase = VmPhase.Standby,
+            Move = null,
+            RollbackSnapshot = null,
+            KeepDisk = false,
+            Predecessor = null,
+            Protection = new VmProtection(owner, 0),
+        });
+        if (after?.Phase == VmPhase.Standby)
+        {
+            local.Status.Current.Process?.EndAtOnce();
+            local.Event("VmGivenUp", $" {cause}, so node {self.Name} has ended it");
+        }
+    }
+
+    private async Task<ConfirmedView> ConfirmAsync(CancellationToken token) => await log.ReadAsync(ConfirmedCatalog.Patience, token) switch
+    {
+        { Doubt: { } doubt } => throw new RefusedException(ErrorCode.Unavailable, doubt, next: "kctl cluster status"),
+        var confirmed => confirmed,
+    };
+
+    private static RefusedException NotOwner(VmRecord vm, ProtectionFact row, CatalogSnapshot now) =>
+        new(ErrorCode.FailedPrecondition, $"the cluster's log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'", next: "kctl get nodes");
+}

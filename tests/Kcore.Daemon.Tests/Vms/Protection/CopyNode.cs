@@ -1,0 +1,154 @@
+using System.Collections.Immutable;
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+using Kcore.Daemon.Attachments;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Tests.Vms.Protection;
+
+/// <summary>The real services of a node that keeps the copy of a VM of node B. The tests play node B.</summary>
+internal sealed class CopyNode : IAsyncDisposable
+{
+    public static readonly VmRecord Vm = VmSample.Record with
+    {
+        DiskBytes = 4,
+        Disks = [new VmDisk("data", 5, 0) { Storage = "fast" }, new VmDisk("log", 3, 1)],
+        Protection = new VmProtection(null, 1) { IsAlone = true },
+    };
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("kcore-copy-").FullName;
+    private readonly LoneNode _node = new();
+    private readonly TestDatabase _database = new();
+    private readonly HypervisorHost _hypervisors;
+    private readonly CopyIntake _intake;
+
+    public CopyNode()
+    {
+        TimeProvider time = TimeProvider.System;
+        Directories = new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run"))
+        {
+            Storages = ImmutableSortedDictionary<string, string>.Empty.Add("fast", Directory.CreateDirectory(Path.Combine(_directory, "fast")).FullName),
+        };
+        (Files, Disks, Table) = (new DiskFiles(Directories), new VmDisks(Directories), new VmTable(_database.Database));
+        string qemu = Path.Combine(_directory, "qemu");
+        File.WriteAllText(
+            qemu, "#!/bin/sh\n[ $1 = --version ] && echo QEMU emulator version 7.2.22 || echo 'q35 PC (alias of pc-q35-7.2)\nvirt ARM (alias of virt-7.2)'\n");
+        File.SetUnixFileMode(qemu, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        _hypervisors = new HypervisorHost(new CapabilityProbe(new VmOptions { Qemu = qemu }, time), time);
+        var runner = new VmRunner(
+            new ChildSupervisor(new HomeNamespace(null), time), new VmUnits("/usr/sbin/kcored", Directories), new UnitCommands(time), time);
+        Disposal = new DiskDisposal(_node.Self, Directories, Disks, _node.Events);
+        Store = new CopyStore(_node.Self, _node.Catalog, Table, Directories, time);
+        Held = new HeldCopy(Directories, Disks, Disposal);
+        Arrivals = new VmArrivals(
+            _node.Self, _node.Identity, _node.Catalog, Table, Directories, Disks, Disposal, Held, Store,
+            new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, time), runner, _hypervisors,
+            new GuestReceiver(_node.Self, Directories, runner, _hypervisors, null!, time), new AttachmentTable(_database.Database), null!, _node.Events, time);
+        _intake = new CopyIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
+        var row = new ProtectionFact(Vm.Id, Vm.Name, TestFacts.B, _node.Self.Id, false, false);
+        _node.Catalog.Current.Replace(
+            TestFacts.Snapshot([TestFacts.Entry(NodeId.Raft, FactKeys.Protection(Vm.Id), FactKind.Protection, FactCodec.Encode(row))]));
+    }
+
+    public VmDirectories Directories { get; }
+
+    public DiskFiles Files { get; }
+
+    public VmDisks Disks { get; }
+
+    public VmTable Table { get; }
+
+    public DiskDisposal Disposal { get; }
+
+    public CopyStore Store { get; }
+
+    public HeldCopy Held { get; }
+
+    public VmArrivals Arrivals { get; }
+
+    /// <summary>The history of the disks on node B.</summary>
+    public DiskHistory History { get; set; } = DiskHistory.New();
+
+    public VmRecord Record => Table.Current.Current.Find(Vm.Name)!;
+
+    public bool IsSound => Store.IsSound(Record);
+
+    public string[] Kept => [.. Files.Kept().Select(k => File.ReadAllText(k.Path)).Order(StringComparer.Ordinal)];
+
+    public string[] PathsOf(VmRecord vm) => [Directories.Of(vm.Name).Disk, .. vm.Disks.Select(d => Files.PathOf(vm.Name, d))];
+
+    public string[] ContentOf(VmRecord vm) => [.. PathsOf(vm).Select(File.ReadAllText)];
+
+    /// <returns>The names of the disks that have a base.</returns>
+    public async Task<string[]> AnnounceAsync(VmRecord vm)
+    {
+        var announcement = new CopyAnnouncement([], [.. Enumerable.Repeat(1L, vm.Disks.Length + 1)], [], RuntimeInformation.OSArchitecture, History);
+        return [.. (await _intake.ReceiveAsync(TestFacts.B, vm, announcement, default)).Bases.Keys];
+    }
+
+    /// <summary>Makes a complete copy of <see cref="Vm"/> while it is off.</summary>
+    /// <param name="content">That of the boot disk and of the further ones.</param>
+    public async Task CopyAsync(params string[] content)
+    {
+        await AnnounceAsync(Vm);
+        foreach ((string name, string text) in NamesOf(Vm).Zip(content))
+        {
+            await SendAsync(name, text);
+        }
+
+        Report(CopyNews.Complete, content);
+    }
+
+    /// <summary>Sends one disk as the daemon does.</summary>
+    public async Task SendAsync(string name, string content)
+    {
+        string source = Path.Combine(_directory, "source"), path = Path.Combine(_directory, Guid.NewGuid().ToString("n"));
+        await File.WriteAllTextAsync(source, content);
+        using var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        listener.Bind(new UnixDomainSocketEndPoint(path));
+        listener.Listen();
+        using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        await socket.ConnectAsync(new UnixDomainSocketEndPoint(path));
+        Task serving = Store.ServeAsync(Vm.Id, 1, name, async () => new NetworkStream(await listener.AcceptAsync(), ownsSocket: true), default);
+        await using (var stream = new NetworkStream(socket, ownsSocket: true))
+        {
+            await (serving.IsCompleted ? serving : Task.CompletedTask);
+            await StoppedDisk.CopyAsync(new SourceDisk(name, source), StampOf(content), new GuestLine(stream, stream), _ => { }, TimeProvider.System, default);
+        }
+
+        await serving;
+    }
+
+    /// <param name="content">That of all disks on node B. Empty if the VM runs.</param>
+    public void Report(CopyNews news, params string[] content)
+    {
+        var stamps =
+            new SortedDictionary<string, string>(NamesOf(Vm).Zip(content.Select(StampOf)).ToDictionary(StringComparer.Ordinal), StringComparer.Ordinal);
+        Store.Accept(Vm.Id, 1, CopySource.ReportOf(Vm, news, History, content.Length == 0 ? null : stamps));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Arrivals.Dispose();
+        _hypervisors.Dispose();
+        await _node.DisposeAsync();
+        _database.Dispose();
+        Directory.Delete(_directory, recursive: true);
+    }
+
+    private static string StampOf(string content) => $"file:{content}";
+
+    private static IEnumerable<string> NamesOf(VmRecord vm) => vm.Disks.Select(d => d.Name).Prepend(VmDisk.Boot);
+}
