@@ -48,6 +48,7 @@ internal static class RollingUpgrade
         }
 
         RunningVms vms = await RunningVms.StartAsync(lan, Network, guests[0], found);
+        ProtectedVms copies = await ProtectedVms.CreateAsync(lan, Network, vms, found);
         List<(string Way, ContinuousPing Ping)> pings = [];
         try
         {
@@ -85,6 +86,7 @@ internal static class RollingUpgrade
             }
         }
 
+        await copies.CheckAsync(found);
         await vms.CheckAsync(guests[0], found);
         await CheckAsync(lan, guests, found);
         return found;
@@ -137,14 +139,17 @@ internal static class RollingUpgrade
     /// <summary>Each command that needs a newer version must name the one node that does not have it, as a warning or as an error.</summary>
     private static async Task CheckOlderAsync(LanNode node, string older, RunningVms vms, Findings found)
     {
-        string[] commands =
+        string about = (await node.ClusterAsync()).OlderNodes!.Value[0];
+        int level = int.Parse(about.Split("feature level ")[1].Split(';')[0], CultureInfo.InvariantCulture);
+        (int Level, string Command)[] commands =
         [
-            "create group db --member db-* --allow any:22",
-            "create network six --type vxlan --gateway-ip 10.249.0.1 --ipv6",
-            $"publish 8443:guest-{node.Name}:443",
-            .. vms.All.Where(v => v.Node == node).Select(v => $"move vm {v.Name} --to {older}"),
+            (5, "create group db --member db-* --allow any:22"),
+            (5, "create network six --type vxlan --gateway-ip 10.249.0.1 --ipv6"),
+            (6, $"publish 8443:guest-{node.Name}:443"),
+            .. vms.All.Where(v => v.Node == node).Select(v => (4, $"move vm {v.Name} --to {older}")),
+            .. vms.All.Where(v => v.Node == node).Select(v => (10, $"set vm {v.Name} --copy-on {older}")),
         ];
-        foreach (string command in commands)
+        foreach (string command in commands.Where(c => c.Level > level).Select(c => c.Command))
         {
             KctlResult result = await node.KctlAsync(command.Split(' '));
             string? named = $"{result.Stderr}\n{result.Stdout}".Split('\n').FirstOrDefault(l => l.Contains(older, StringComparison.Ordinal) && l.Contains("version", StringComparison.Ordinal));

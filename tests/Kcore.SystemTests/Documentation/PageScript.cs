@@ -131,7 +131,10 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Skipped = [("virsh", "needs libvirt"), ("kctl get nics", "shows a guest of libvirt: HypervisorTests")],
             After = "ip netns delete test",
         },
-        new("docs/protect.md", Private, "kctl create vm db-01 --network private --image tiny-12 --memory 192"),
+        new("docs/protect.md", Private, "kctl create vm db-01 --network private --image tiny-12 --memory 192")
+        {
+            Between = [("kctl failover vm", 1, "until kctl describe vm db-01 | grep -q 'Protected: *yes'; do sleep 0.5; done")],
+        },
         new("docs/troubleshooting.md") { Skipped = [("iptables", "needs Docker")], After = "rm /etc/sysctl.d/50-forward.conf" },
         new("docs/vms.md")
         {

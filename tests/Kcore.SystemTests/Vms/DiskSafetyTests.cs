@@ -1,0 +1,178 @@
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
+using Xunit.Abstractions;
+using static Kcore.SystemTests.Vms.ProtectedCluster;
+
+namespace Kcore.SystemTests.Vms;
+
+/// <summary>No disk is lost where protection meets moves, deletions, recoveries and failing disks.</summary>
+[Collection(VmNodes.Name)]
+public sealed class DiskSafetyTests(ITestOutputHelper output)
+{
+    [SkippableFact]
+    public Task A_former_owner_gives_up_VMs_that_were_moved_unprotected_or_deleted_in_its_absence() => RunAsync(output, async c =>
+    {
+        string[] vms = ["moved", "plain", "deleted"];
+        await Task.WhenAll(vms.Select(vm => c.CreateAsync(vm)));
+
+        // Only the daemon fails. Without systemd, a guard of its own must end the guests before they start elsewhere.
+        await c.A.KillAsync();
+        foreach (string vm in vms)
+        {
+            await IsAsync(c.B, vm, "Running");
+            Assert.Empty(await c.A.HypervisorsAsync(vm));
+            (await c.B.KctlAsync("stop", "vm", vm, "--force")).OrThrow();
+            Write(c.B, vm, "after the takeover");
+        }
+
+        (await c.B.KctlAsync("move", "vm", "moved", "--to", c.C.Name)).OrThrow();
+        (await c.B.KctlAsync("set", "vm", "plain", "--protect", "false")).OrThrow();
+        (await c.B.KctlAsync("delete", "vm", "deleted")).OrThrow();
+        await Until.SeenAsync(Patience, "the name of the deleted VM is free", async () =>
+            (await c.C.NicsAsync(Network)).Any(nic => nic.Name == "deleted") || (await c.C.VmsAsync()).Any(vm => vm.Name == "deleted")
+                ? "it is listed"
+                : null);
+
+        // The network of the first node comes up after its daemon has started the hypervisors.
+        await c.Lan.PartitionAsync(c.A);
+        c.A.Start();
+        await Task.WhenAll(vms.Select(vm => IsAsync(c.A, vm, "Paused")));
+        await c.Lan.HealAsync();
+        await Until.SeenAsync(Patience, "the first node has given all VMs up", async () =>
+            (await c.A.EventsAsync()).Count(e => e.Type == "VmGivenUp") is var count && count == vms.Length ? null : $"{count}");
+
+        await IsAsync(c.C, "moved", "Stopped");
+        await IsAsync(c.B, "plain", "Stopped");
+        await ProtectedAsync(c.C, "moved");
+        await UntilAsync("the old disks are gone or kept", () => !File.Exists(DiskOf(c.A, "plain")) && !File.Exists(DiskOf(c.A, "deleted")));
+        Assert.All([DiskOf(c.C, "moved"), DiskOf(c.B, "plain")], disk => Assert.Equal("after the takeover", TextIn(disk)));
+        Assert.DoesNotContain(await c.C.VmsAsync(), vm => vm.Name == "deleted");
+        Assert.Equal([1, 0, 0], c.Lan.Nodes.Select(node => KeptOn(node).Length));
+    });
+
+    [SkippableFact]
+    public Task A_newer_disk_is_kept_if_the_cluster_is_recovered_on_the_former_owner() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync("db", "--stopped");
+        await c.PowerOffAsync(c.A);
+        await IsAsync(c.B, "db", "Stopped");
+        Write(c.B, "db", "after the takeover");
+        await Task.WhenAll(c.B.KillAsync(), c.C.KillAsync());
+        await Command.OutputAsync(Binaries.Daemon, "recover", "--data-dir", c.A.DataDirectory, "--lost", c.B.Name, "--lost", c.C.Name, "--yes");
+        await c.Lan.HealAsync();
+        c.A.Start();
+        await c.A.AnswersAsync(Patience);
+
+        c.B.Start();
+
+        await StatusSaysAsync(c.B, "VM db has a kept disk");
+        Assert.Equal(["after the takeover"], KeptOn(c.B));
+        await IsAsync(c.A, "db", "Stopped");
+    });
+
+    [SkippableFact]
+    public Task A_stopped_VM_stays_protected_and_no_restored_state_deletes_its_disk() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync("db", "--stopped");
+        await c.WriteProtectedAsync("db", "first");
+        DateTime copied = File.GetLastWriteTimeUtc(DiskOf(c.B, "db"));
+        string saved = c.B.DataDirectory + ".saved";
+        await RestartAsync(c.A);
+        await ProtectedAsync(c.A, "db");
+        await c.B.TerminateAsync();
+        await StatusSaysAsync(c.A, "VM db is not protected");
+        await Command.OutputAsync("cp", "-a", c.B.DataDirectory, saved);
+        c.B.Start();
+        await ProtectedAsync(c.A, "db");
+        Assert.Equal(copied, File.GetLastWriteTimeUtc(DiskOf(c.B, "db")));
+
+        // The database of the second node goes back to the time when it had only the copy.
+        (await c.A.KctlAsync("move", "vm", "db", "--to", c.B.Name)).OrThrow();
+        (await c.B.KctlAsync("set", "vm", "db", "--protect", "false")).OrThrow();
+        Write(c.B, "db", "after the move");
+        await RestartAsync(c.B, () =>
+        {
+            Directory.Delete(c.B.DataDirectory, recursive: true);
+            Directory.Move(saved, c.B.DataDirectory);
+        });
+
+        await IsAsync(c.B, "db", "Stopped");
+        Assert.Equal("after the move", TextIn(DiskOf(c.B, "db")));
+    });
+
+    [SkippableFact]
+    public Task The_copy_replaces_a_lost_disk_and_outlasts_a_move_and_a_deletion_that_keeps_the_disk() => RunAsync(output, async c =>
+    {
+        string[] vms = ["db", "late", "gone"];
+        await Task.WhenAll(vms.Select(vm => c.CreateAsync(vm, "--stopped")));
+        await Task.WhenAll(vms.Select(vm => c.WriteProtectedAsync(vm, vm)));
+
+        // The first node restarts without the file of one disk, so that it cannot know whether the copy is current.
+        await RestartAsync(c.A, () => File.Delete(DiskOf(c.A, "late")));
+        await Task.WhenAll(ProtectedAsync(c.A, "db"), ProtectedAsync(c.A, "gone"));
+        Directory.Delete(Path.GetDirectoryName(DiskOf(c.A, "db"))!, recursive: true);
+        File.Delete(DiskOf(c.A, "gone"));
+
+        Assert.Contains("Next: kctl failover vm db\n", (await c.A.KctlAsync("move", "vm", "db", "--to", c.B.Name)).Stderr, StringComparison.Ordinal);
+        await StatusSaysAsync(c.A, "kctl failover vm db");
+        Assert.Contains("Next: kctl failover vm late --force", (await c.C.KctlAsync("failover", "vm", "late")).Stderr, StringComparison.Ordinal);
+        (await c.A.KctlAsync("delete", "vm", "gone", "--keep-disk")).OrThrow();
+        KctlResult[] results = await Task.WhenAll(
+            c.C.KctlAsync(["failover", "vm", "db"], Patience), c.C.KctlAsync(["failover", "vm", "late", "--force"], Patience));
+
+        Assert.StartsWith($"failed over VM 'db' on node {c.B.Name}", results[0].OrThrow().Stdout, StringComparison.Ordinal);
+        results[1].OrThrow();
+        await UntilAsync("the last copy of the deleted VM is kept", () => KeptOn(c.B) is ["gone"]);
+        await Task.WhenAll(ProtectedAsync(c.B, "db"), ProtectedAsync(c.B, "late"));
+        Assert.Equal(["db", "late"], [TextIn(DiskOf(c.B, "db")), TextIn(DiskOf(c.B, "late"))]);
+        (await c.B.KctlAsync("start", "vm", "db")).OrThrow();
+    });
+
+    [SkippableFact]
+    public Task A_cancelled_move_leaves_the_copy_and_many_commands_at_once_leave_the_guest_running() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync("db", "--stopped");
+        await c.WriteProtectedAsync("db", "data");
+        (await c.A.KctlAsync("start", "vm", "db")).OrThrow();
+        await ProtectedAsync(c.A, "db");
+
+        // The target does not answer, which holds the move.
+        c.C.Pause();
+        Task<KctlResult> moving = c.A.KctlAsync(["move", "vm", "db", "--to", c.C.Name], Patience);
+        await IsAsync(c.A, "db", "Moving");
+        Assert.Contains("is being moved", (await c.A.KctlAsync("set", "vm", "db", "--protect", "false")).Stderr, StringComparison.Ordinal);
+        Assert.Equal("data", TextIn(DiskOf(c.B, "db")));
+        Task<KctlResult> cancelling = c.A.KctlAsync(["move", "vm", "db", "--to", c.A.Name], Patience);
+        c.C.Resume();
+        await Task.WhenAll(moving, cancelling);
+        await ProtectedAsync(c.A, "db");
+
+        string backups = Directory.CreateDirectory(Path.Combine(c.Lan.Directory, "backups")).FullName;
+        DateTimeOffset? started = (await c.C.VmAsync("db")).StartedAt;
+        await Task.WhenAll(
+            RepeatAsync(_ => ["backup", "vm", "db", "--to", backups, "--new"]),
+            RepeatAsync(i => ["snapshot", "vm", "db", "--name", $"s{i}"]),
+            RepeatAsync(i => ["set", "vm", "db", "--disk", $"{i + 2}"]),
+            RepeatAsync(i => ["move", "vm", "db", "--to", c.Lan.Nodes[(i + 1) % 3].Name]));
+
+        await ProtectedAsync(c.C, "db");
+        Contracts.VmDetail after = await c.C.VmAsync("db");
+        Assert.Equal(("Running", started), (after.Summary.State, after.StartedAt));
+        (await c.C.KctlAsync("stop", "vm", "db", "--force")).OrThrow();
+        string[] both = [.. c.Lan.Nodes.Where(n => n.Name == after.Summary.Node || n.Name == after.Copy!.Node).Select(n => DiskOf(n, "db"))];
+        await Command.OutputAsync("qemu-img", "compare", "-f", "raw", "-F", "raw", both[0], both[1]);
+        Assert.Equal("data", TextIn(both[0]));
+        Assert.Empty(c.Lan.Nodes.SelectMany(KeptOn));
+
+        // Each command may be refused because of another one. Then it is repeated.
+        async Task RepeatAsync(Func<int, string[]> command)
+        {
+            for (int i = 0; i < 3; i++)
+            {
+                await Until.SeenAsync(Patience, string.Join(' ', command(i)), async () =>
+                    await c.C.KctlAsync(command(i), Patience) is { ExitCode: not 0 } refused ? refused.Stderr : null);
+            }
+        }
+    });
+}
