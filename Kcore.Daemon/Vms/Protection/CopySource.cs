@@ -25,6 +25,9 @@ internal sealed class CopySource(
     /// <summary>How long the node of the copy may take to answer a check. It flushes the copy when the VM has stopped.</summary>
     private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
 
+    /// <summary>Longer than the pause of QEMU between two attempts to connect a mirror, which grows to 16 seconds.</summary>
+    private static readonly TimeSpan ReconnectPatience = TimeSpan.FromSeconds(30);
+
     private readonly DiskLabels _labels = new(directories);
 
     /// <summary>If the directory of a VM cannot be read, its status keeps a process that has ended.</summary>
@@ -43,6 +46,12 @@ internal sealed class CopySource(
         LocalVm local = loop.Of(vm);
         ProtectedVm known = vms.Of(vm);
         bool isOff = PresenceOf(local.Status.Current) == GuestPresence.Off;
+        if (local is { Monitor: null, Status.Current: { State: VmState.Running, Reason: not null } })
+        {
+            await UnblockAsync(vm, local, token);
+            return null;
+        }
+
         if (!IsCopyable(vm, local.Status.Current, known))
         {
             return null;
@@ -222,6 +231,28 @@ internal sealed class CopySource(
     {
         var asked = new Confirmation(BootTime.Now, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
         vms.Of(vm).Confirmation = asked with { Obstacle = (await copies.ReportAsync(peer, vm, report, token)).Obstacle };
+    }
+
+    /// <summary>
+    /// Frees a hypervisor that does not answer because a command waits for a mirror, whose relay has ended with an earlier process of the daemon.
+    /// Only for a VM that is alone: its guest then writes without the copy.
+    /// </summary>
+    private async Task UnblockAsync(VmRecord vm, LocalVm local, CancellationToken token)
+    {
+        await (vms.Of(vm).Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
+        VmFiles files = directories.Of(vm.Name);
+        (string Socket, long Bytes)[] mirrors = [(files.Mirror, new FileInfo(files.Disk).Length), .. vm.Disks.Select(d => (files.MirrorOf(d.Port), d.Bytes))];
+        Task answered = AnsweredAsync();
+        await Task.WhenAll(mirrors.Select(m => MirrorRelay.RefuseUntilAsync(m.Socket, m.Bytes, answered, time)));
+
+        async Task AnsweredAsync()
+        {
+            long start = time.GetTimestamp();
+            while (local is { Monitor: null, Status.Current.Process.IsAlive: true } && time.GetElapsedTime(start) < ReconnectPatience)
+            {
+                await Task.Delay(TimeSpan.FromSeconds(1), time, token);
+            }
+        }
     }
 
     /// <summary>Whether a copy can begin. If not, this notes the reason.</summary>

@@ -77,6 +77,14 @@ internal sealed class MirrorRelay : IAsyncDisposable
         return new MirrorRelay(path, listener, bytes, first, connect, guestEnd, time);
     }
 
+    /// <summary>Answers all requests of QEMU on a socket with errors until <paramref name="end"/> completes, as after <see cref="ReleaseAsync"/>.</summary>
+    public static async Task RefuseUntilAsync(string path, long bytes, Task end, TimeProvider time)
+    {
+        await using MirrorRelay relay = Start(path, bytes, null, _ => Task.FromException<GuestLine>(new IOException("the mirror has ended")), end, time);
+        await relay.ReleaseAsync();
+        await end;
+    }
+
     /// <summary>
     /// Ends the connection with the other node and answers all requests of QEMU with errors, also those that wait. QEMU then ends the mirror, and the guest notices nothing.
     /// </summary>

@@ -9,6 +9,7 @@ using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.TestKit;
 using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -168,6 +169,41 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         await SynchronizeAsync(disk);
         AssertEqual(disk, "synchronized again");
         Assert.InRange(_copy.Received - before, 1, 3 * 1_000_000);
+    }
+
+    [SkippableFact]
+    public async Task A_QEMU_that_waits_for_the_relay_of_an_earlier_daemon_answers_again_when_its_mirror_is_refused()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        await _mirror.DisposeAsync();
+        Task writing = disk.WriteAsync(3);
+        await Task.Delay(TimeSpan.FromSeconds(1));
+        await Assert.ThrowsAnyAsync<IOException>(() => _monitor.ExecuteAsync("stop", null, CancellationToken.None));
+        await _monitor.DisposeAsync();
+
+        TaskCompletionSource answered = new();
+        Task refusing = MirrorRelay.RefuseUntilAsync(_files.Mirror, DiskBytes, answered.Task, TimeProvider.System);
+        await Until.SeenAsync(TimeSpan.FromMinutes(2), "QEMU answers", async () =>
+        {
+            try
+            {
+                _monitor = await QmpMonitor.ConnectAsync(_files.Control, TimeProvider.System, CancellationToken.None);
+                return null;
+            }
+            catch (IOException e)
+            {
+                return e.Message;
+            }
+        });
+        answered.SetResult();
+        await refusing;
+        await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+
+        _mirror = New();
+        await _mirror.ReleaseAsync(CancellationToken.None);
+        Assert.Equal(GuestState.Running, (await _monitor.ReportAsync(CancellationToken.None)).State);
+        Assert.Equal(MirrorState.None, await _mirror.LookAsync(CancellationToken.None));
     }
 
     [SkippableFact]
