@@ -1,18 +1,30 @@
 using System.Globalization;
 using System.Net.Sockets;
 using Kcore.Daemon.Reconciliation;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Hosting.Systemd;
 
 namespace Kcore.Daemon.Programs;
 
 /// <summary>
-/// Reports the node's status to systemd and notifies its watchdog (sd_notify(3)). The .NET host reports start and stop. A failed notification is
-/// never an error of the daemon, because systemd itself detects missing notifications.
+/// Reports the node's start and status to systemd and notifies its watchdog (sd_notify(3)). A failed notification is never an error of the daemon,
+/// because systemd itself detects missing notifications.
 /// </summary>
+/// <remarks>
+/// This class never sends <c>STOPPING=1</c>, as the lifetime of <c>AddSystemd</c> does. After a reset, the daemon starts again in the same process.
+/// systemd would still wait for its end, and kill it after <c>TimeoutStopSec=</c>.
+/// </remarks>
 /// <param name="time">The clock.</param>
-/// <param name="systemd">Null if systemd did not start the daemon. Then every call does nothing.</param>
-internal sealed class SystemdReports(TimeProvider time, ISystemdNotifier? systemd = null)
+/// <param name="systemd">Does nothing if systemd did not start the daemon.</param>
+internal sealed class SystemdReports(TimeProvider time, ISystemdNotifier systemd)
 {
+    /// <summary>Reports that the daemon is ready, when all its loops and the API have started.</summary>
+    public async Task RunReadinessAsync(IHostApplicationLifetime daemon, CancellationToken stoppingToken)
+    {
+        await using CancellationTokenRegistration report = daemon.ApplicationStarted.Register(() => Tell("READY=1"));
+        await Task.Delay(Timeout.InfiniteTimeSpan, time, stoppingToken);
+    }
+
     /// <summary>Keeps the line that <c>systemctl status</c> shows up to date, until cancelled.</summary>
     public async Task RunStatusAsync<T>(Published<T> source, Func<T, string> status, CancellationToken stoppingToken)
         where T : class
@@ -71,7 +83,7 @@ internal sealed class SystemdReports(TimeProvider time, ISystemdNotifier? system
     {
         try
         {
-            systemd?.Notify(new ServiceState(state));
+            systemd.Notify(new ServiceState(state));
         }
         catch (SocketException)
         {

@@ -7,6 +7,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Hosting.Systemd;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Rooms;
@@ -31,8 +32,9 @@ internal static class HostRoom
         .AddSingleton<TimeProvider>(new SharedWakeups())
         .AddTransient(_ => new Random(RandomNumberGenerator.GetInt32(int.MaxValue)))
         .Configure<HostOptions>(host => host.ServicesStopConcurrently = true)
-        .AddSystemd()
+        .AddSingleton<ISystemdNotifier, SystemdNotifier>()
         .AddSingleton<SystemdReports>()
+        .AddLoop((p, token) => p.GetRequiredService<SystemdReports>().RunReadinessAsync(p.GetRequiredService<IHostApplicationLifetime>(), token))
         .AddLoop((p, token) => p.GetRequiredService<SystemdReports>().RunStatusAsync(p.GetRequiredService<Published<Underlay>>(), u => StatusOf(p.GetRequiredService<LocalNode>(), u), token))
         .AddLoop((p, token) => p.GetRequiredService<SystemdReports>().RunWatchdogAsync(() => p.GetRequiredService<ClusterLoop>().TurnsWithin(HangLimit), Environment.GetEnvironmentVariable, token));
 

@@ -10,8 +10,8 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
     private const string Private = "kctl create network private --type vxlan --gateway-ip 10.250.0.1 --wait";
     private const string Clean = "/root/clean.sh";
 
-    /// <summary>Adds the third host again after it was removed or has left.</summary>
-    private const string Rejoin = "@h3 kctl node reset --force\nkctl wait node h3 --timeout 2m\n@h3 kctl wait network private";
+    /// <summary>Adds the third host again after it was removed or has left. systemd must not take the reset for the end of the daemon.</summary>
+    private const string Rejoin = "@h3 kctl node reset --force\nkctl wait node h3 --timeout 2m\n@h3 kctl wait network private\n@h3 systemctl is-active kcored";
 
     /// <summary>The pages show the answers of a host that leads three voters.</summary>
     private const string Lead = """
