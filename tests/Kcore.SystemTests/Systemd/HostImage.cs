@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
@@ -12,9 +13,6 @@ internal sealed class HostImage
 {
     /// <summary>Directory that overrides <c>/var/cache/kcore-test</c>.</summary>
     public const string CacheVariable = "KCORE_TEST_CACHE";
-
-    /// <summary>Debian mirror that overrides deb.debian.org.</summary>
-    public const string MirrorVariable = "KCORE_TEST_MIRROR";
 
     // Increase this number after a change of the steps below, so that a new image is created.
     private const int Revision = 1;
@@ -92,13 +90,8 @@ internal sealed class HostImage
 
     private static async Task BakeAsync(string root, DebianRelease release)
     {
-        List<string> arguments =
-            ["--quiet", "--variant=important", $"--include={string.Join(',', Packages[release])}", release.ToString().ToLowerInvariant(), root];
-        if (Environment.GetEnvironmentVariable(MirrorVariable) is { Length: > 0 } mirror)
-        {
-            arguments.Add(mirror);
-        }
-
+        string[] arguments =
+            ["--quiet", "--variant=important", $"--include={string.Join(',', Packages[release])}", release.ToString().ToLowerInvariant(), root, .. DebianMirror.Arguments];
         Dictionary<string, string> environment = new(StringComparer.Ordinal) { ["DEBIAN_FRONTEND"] = "noninteractive" };
         (await Command.RunAsync("mmdebstrap", arguments, environment, limit: TimeSpan.FromMinutes(10))).OrThrow();
 

@@ -1,3 +1,5 @@
+using Kcore.TestKit;
+
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>apt upgrades an older package, also one that had its units below /lib.</summary>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Kcore.TestKit;
 
 namespace Kcore.SystemTests.Systemd;
 

@@ -1,3 +1,4 @@
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;

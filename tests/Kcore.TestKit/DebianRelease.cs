@@ -1,7 +1,7 @@
-namespace Kcore.SystemTests.Systemd;
+namespace Kcore.TestKit;
 
 /// <summary>A release of Debian that the package supports, by its code name.</summary>
-internal enum DebianRelease
+public enum DebianRelease
 {
     /// <summary>Debian 12.</summary>
     Bookworm,

@@ -1,7 +1,7 @@
-namespace Kcore.SystemTests.Systemd;
+namespace Kcore.TestKit;
 
 /// <summary>The package under test, which <c>./dev deb</c> builds.</summary>
-internal static class PackageFile
+public static class PackageFile
 {
     /// <summary>File that overrides <c>out/kcore_*.deb</c> of the repository.</summary>
     public const string Variable = "KCORE_DEB";

@@ -1,0 +1,42 @@
+using System.Collections.Immutable;
+using Kcore.TestKit.Processes;
+
+namespace Kcore.RealTests.Hosts;
+
+/// <summary>The QEMU that runs hosts. Its processor can run virtual machines, so KVM works inside the hosts.</summary>
+/// <param name="Words">The program and its first arguments.</param>
+internal sealed record HostQemu(ImmutableArray<string> Words)
+{
+    /// <summary>Uses the KVM of this machine if it allows nested virtualisation and works. Otherwise emulates a processor with AMD-V.</summary>
+    /// <param name="trixie">Provides QEMU 10, because QEMU 7.2 of Debian 12 ends when a guest of its emulated guest starts.</param>
+    public static async Task<HostQemu> ChooseAsync(RealImage trixie)
+    {
+        string libraries = $"{trixie.Root}/usr/lib/x86_64-linux-gnu";
+        ImmutableArray<string> qemu =
+        [
+            $"{libraries}/ld-linux-x86-64.so.2", "--library-path", libraries, $"{trixie.Root}/usr/bin/qemu-system-x86_64",
+            "-L", $"{trixie.Root}/usr/share/qemu", "-L", $"{trixie.Root}/usr/share/seabios", "-nodefaults", "-display", "none", "-machine", "pc",
+        ];
+        HostQemu nested = new([.. qemu, "-accel", "kvm", "-cpu", "host"]);
+        return AllowsNesting() && await nested.BootsAsync(trixie) ? nested : new([.. qemu, "-accel", "tcg,tb-size=512", "-cpu", "EPYC,+svm,+npt"]);
+    }
+
+    private static bool AllowsNesting() => ((string[])["kvm_intel", "kvm_amd"])
+        .Select(module => $"/sys/module/{module}/parameters/nested")
+        .Any(file => File.Exists(file) && File.ReadAllText(file).Trim() is "Y" or "1");
+
+    /// <summary>Some machines have a <c>/dev/kvm</c> that runs no guest. A kernel without a disk panics at the end of its start, which ends QEMU.</summary>
+    private async Task<bool> BootsAsync(RealImage image)
+    {
+        string[] arguments = [.. Words[1..], "-no-reboot", "-serial", "stdio", "-kernel", image.Kernel, "-append", "console=ttyS0 panic=-1"];
+        try
+        {
+            CommandResult result = await Command.RunAsync(Words[0], arguments, limit: TimeSpan.FromSeconds(30));
+            return result.Stdout.Contains("Unable to mount root fs", StringComparison.Ordinal);
+        }
+        catch (TimeoutException)
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,42 @@
+using System.Globalization;
+using Kcore.RealTests.Hosts;
+using Kcore.TestKit.Vms;
+using Xunit.Abstractions;
+
+namespace Kcore.RealTests.Vms;
+
+/// <summary>Debian as a guest, with its own drivers and the guest agent of QEMU. One test does all steps, because this guest needs minutes to boot.</summary>
+public sealed class DebianGuestTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
+{
+    /// <summary>The agent runs this hook before a freeze, as it runs those of databases.</summary>
+    private const string SlowFreeze = """
+        printf '%s\n' '#!/bin/sh' '[ $1 = thaw ] || sleep 25' | install /dev/stdin /usr/local/sbin/slow-freeze
+        mkdir -p /etc/qemu
+        printf '%s\n' '[general]' fsfreeze-hook=/usr/local/sbin/slow-freeze > /etc/qemu/qemu-ga.conf
+        systemctl restart qemu-guest-agent
+        """;
+
+    [SkippableFact]
+    public async Task The_guest_can_write_after_a_slow_freeze_and_returns_free_memory_to_its_host()
+    {
+        GuestImage debian = await GuestImages.DebianAsync();
+        await H1.ReceiveAsync(debian.Path ?? throw new SkipException(debian.MissingBecause), "debian");
+        await H1.RunAsync("""printf '#cloud-config\ndisable_root: false\nssh_genkeytypes: [ed25519]\nssh_authorized_keys: [%s]\n' "$(cat .ssh/id_ed25519.pub)" > user-data""");
+        string address = await CreateVmAsync("debian", "--image /root/debian --cpus 1 --memory 1024 --disk 2G --user-data user-data");
+        string InGuest(string script) => $"timeout 120 ssh root@{address} sh -e <<'GUEST'\n{script}\nGUEST";
+        await H1.UntilAsync(InGuest(SlowFreeze));
+
+        string backup = await ChangeAsync(H1, "mkdir /srv/backup; kctl backup vm debian --to /srv/backup --new", "rm -r /srv/backup");
+        await H1.RunAsync(InGuest("touch /written; sync /written"));
+        Assert.Contains("file systems complete", backup, StringComparison.Ordinal);
+
+        Assert.NotEqual(Guid.Empty, Guid.Parse(await H1.RunAsync(InGuest("cat /sys/class/dmi/id/product_uuid"))));
+
+        string resident = $"awk '$1 == \"VmRSS:\" {{ print int($2 / 1024) }}' /proc/{PidOf("debian")}/status";
+        await H1.RunAsync(InGuest("mount -t tmpfs -o size=600M none /mnt; fallocate --length 512M /mnt/file"));
+        int full = int.Parse(await H1.RunAsync(resident), CultureInfo.InvariantCulture);
+        await H1.RunAsync(InGuest("umount /mnt"));
+        string freed = await H1.UntilAsync($"now=$({resident}); echo $now; ((now < {full} - 400))", TimeSpan.FromMinutes(2));
+        Output.WriteLine($"After the guest had freed 512 MiB, its hypervisor went from {full} MiB to {freed} MiB.");
+    }
+}
