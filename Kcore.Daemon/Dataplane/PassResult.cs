@@ -81,11 +81,13 @@ internal sealed record PassResult(
 
     private NetworkHealth Health(string network, ImmutableArray<LocalNicIntent> nics, NetworkHealth? last)
     {
+        Refusal? refusal = Plan.Refusals.FirstOrDefault(r => r.Overlay == network && r is { Nic: null, Blocks: true });
         string? failure = NftError
-            ?? Plan.Refusals.FirstOrDefault(r => r.Overlay == network && r is { Nic: null, Blocks: true })?.Reason
+            ?? refusal?.Reason
             ?? Failures.FirstOrDefault(f => f.Step.Origin is { Nic: null } origin && (origin.Overlay == network || origin.Overlay.Length == 0))?.Error;
         return new NetworkHealth(failure, nics.DistinctBy(n => n.Name, StringComparer.Ordinal).ToImmutableSortedDictionary(n => n.Name, Of, StringComparer.Ordinal))
         {
+            IsPending = NftError is null && refusal is { IsPending: true },
             Shortfalls = [.. Plan.Refusals.Where(r => r.Overlay == network && r.IsShortfall).Select(r => r.Reason)],
         };
 

@@ -80,6 +80,9 @@ internal sealed record NetworkHealth(string? Failure, ImmutableSortedDictionary<
 {
     public bool IsReady => Failure is null;
 
+    /// <inheritdoc cref="Refusal.IsPending"/>
+    public bool IsPending { get; init; }
+
     /// <summary>Functions that do not work for guests although the network is ready, each with a remedy (<see cref="Refusal.IsShortfall"/>).</summary>
     public ImmutableArray<string> Shortfalls { get; init; } = [];
 }

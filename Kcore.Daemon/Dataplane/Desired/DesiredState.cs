@@ -37,6 +37,9 @@ internal sealed record Refusal(string Overlay, string? Nic, bool Blocks, string 
 
     /// <summary>True if the guest has ended and its namespace no longer exists. This is not a fault of the node.</summary>
     public bool IsGuestGone { get; init; }
+
+    /// <summary>True if the network only waits for the cluster's log, which is part of a normal start.</summary>
+    public bool IsPending { get; init; }
 }
 
 /// <summary>The kernel objects that one network needs, each with its reason.</summary>

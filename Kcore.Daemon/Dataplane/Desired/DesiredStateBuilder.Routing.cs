@@ -65,7 +65,9 @@ internal sealed partial class DesiredStateBuilder
         if (_transit is not { Obstacle: null } || !routed.HasSubnet)
         {
             string missing = routed.HasSubnet ? "an address for routing between hosts" : "a subnet";
-            _refusals.Add(new Refusal(routed.Name, null, Blocks: true, "network", routed.Range.ToString(), $"the cluster's log has not assigned {missing} to this node yet"));
+            string? fault = routed.IsExhausted ? $"every subnet of {routed.Range} belongs to another node" : _transit?.Obstacle;
+            string reason = fault ?? $"the cluster's log has not assigned {missing} to this node yet";
+            _refusals.Add(new Refusal(routed.Name, null, Blocks: true, "network", routed.Range.ToString(), reason) { IsPending = fault is null });
             return Take();
         }
 
@@ -74,8 +76,7 @@ internal sealed partial class DesiredStateBuilder
         {
             if (_transit.Peers.FirstOrDefault(p => p.NodeUid == other.Node) is { } router)
             {
-                _routes.Add(new(
-                    new RemoteRoute(other.Subnet, router.Address, TransitIntent.Device, _transit.Address, RouteSpec.MainTable), origin with { Reason = $"containers on {router.NodeName}" }));
+                AddRouteVia(router, other.Subnet, isEncrypted: false, origin with { Reason = $"containers on {router.NodeName}" });
             }
         }
 
@@ -104,9 +105,7 @@ internal sealed partial class DesiredStateBuilder
         {
             if (_transit!.Peers.FirstOrDefault(p => p.NodeUid == other.Node) is { } router)
             {
-                _routes.Add(new(
-                    new RemoteRoute(NodeSubnets.Ipv6Of(prefix, other.Subnet), NextHop(router.Address), TransitIntent.Device, InTransit(_transit.Address), RouteSpec.MainTable),
-                    origin with { Reason = $"containers on {router.NodeName}" }));
+                AddRouteVia(router, NodeSubnets.Ipv6Of(prefix, other.Subnet), isEncrypted: false, origin with { Reason = $"containers on {router.NodeName}" });
             }
         }
 
@@ -174,19 +173,22 @@ internal sealed partial class DesiredStateBuilder
             return;
         }
 
-        Add(new IPNetwork(nic.Address, 32), router.Address, _transit!.Address);
+        AddRouteVia(router, new IPNetwork(nic.Address, 32), overlay.Encrypted, origin);
         if (nic.Address6 is { } second)
         {
-            Add(new IPNetwork(second, 128), NextHop(router.Address), InTransit(_transit.Address));
+            AddRouteVia(router, new IPNetwork(second, 128), overlay.Encrypted, origin);
         }
+    }
 
-        void Add(IPNetwork guest, IPAddress via, IPAddress source)
+    /// <summary>Adds the routes to guests of another node. Guests of encrypted networks reach all others through the mesh, with a table of their own.</summary>
+    private void AddRouteVia(TransitPeer router, IPNetwork guests, bool isEncrypted, Origin origin)
+    {
+        bool isIpv4 = guests.BaseAddress.AddressFamily == AddressFamily.InterNetwork;
+        (IPAddress via, IPAddress source) = isIpv4 ? (router.Address, _transit!.Address) : (NextHop(router.Address), InTransit(_transit!.Address));
+        _routes.Add(new(new RemoteRoute(guests, via, isEncrypted ? TransitIntent.SecretDevice : TransitIntent.Device, source, RouteSpec.MainTable), origin));
+        if (!isEncrypted && _mesh is not null && router.SecretVtep is not null && (isIpv4 || RoutesIpv6(_encryptedMtu)))
         {
-            _routes.Add(new(new RemoteRoute(guest, via, overlay.Encrypted ? TransitIntent.SecretDevice : TransitIntent.Device, source, RouteSpec.MainTable), origin));
-            if (!overlay.Encrypted && _mesh is not null && router.SecretVtep is not null && (guest.PrefixLength == 32 || RoutesIpv6(_encryptedMtu)))
-            {
-                _routes.Add(new(new RemoteRoute(guest, via, TransitIntent.SecretDevice, source, TransitIntent.SecretTable), origin));
-            }
+            _routes.Add(new(new RemoteRoute(guests, via, TransitIntent.SecretDevice, source, TransitIntent.SecretTable), origin));
         }
     }
 }

@@ -95,7 +95,7 @@ internal sealed partial class DataplaneReports(LocalNode self, EventLog events, 
         foreach ((string network, NetworkHealth health) in status.Networks)
         {
             bool known = before.Networks.TryGetValue(network, out NetworkHealth? last);
-            if (health.Failure is { } failure && (!known || last!.Failure != failure))
+            if (health is { Failure: { } failure, IsPending: false } && (!known || last!.Failure != failure))
             {
                 events.Add("NetworkFailed", $"network '{network}': {failure}", self.Id.ToString(), network);
             }

@@ -18,6 +18,7 @@ internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceS
                 .. pass.Blocks.Select(b => new Finding("firewall", Severity.Failure, $"HostFirewallBlocks: {b}", b.Next) { TextInCheck = b.ToString() }),
                 .. kernel.Fights.Select(f => new Finding("fights", Severity.Failure, $"DriftFight: {f}") { TextInCheck = f.ToString() }),
                 .. Networks(pass, services.Current, mesh.Current).Select(text => new Finding("networks", Severity.Failure, text)),
+                .. pass.Networks.Where(n => n.Value.IsPending).Select(n => new Finding("networks", Severity.Warning, $"network {n.Key}: {n.Value.Failure}")),
                 .. Spoofing(pass, [.. kernel.RecentDrops]),
                 .. pass.Advisories.Select(text => new Finding("host", Severity.Warning, text)),
             ];
@@ -38,7 +39,7 @@ internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceS
 
         foreach ((string network, NetworkHealth health) in pass.Networks)
         {
-            foreach (string problem in health.Failure is { } failure ? health.Shortfalls.Insert(0, failure) : health.Shortfalls)
+            foreach (string problem in health is { Failure: { } failure, IsPending: false } ? health.Shortfalls.Insert(0, failure) : health.Shortfalls)
             {
                 yield return $"network {network}: {problem}";
             }

@@ -124,7 +124,7 @@ internal static class OwnFacts
 
         if (health.Failure is { } failure)
         {
-            return (ObjectState.Failed, Shortened(failure));
+            return (health.IsPending ? ObjectState.Pending : ObjectState.Failed, Shortened(failure));
         }
 
         // Missing DNS or published ports are reported as the reason only. Guests still reach each other, so the network is ready.

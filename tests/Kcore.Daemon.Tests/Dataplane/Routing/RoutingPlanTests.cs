@@ -1,12 +1,15 @@
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Daemon.Dataplane.Routing;
+using Kcore.Daemon.Tests.Catalog;
 using Kcore.Gossip;
 using Kcore.Netlink.Route;
 
@@ -41,6 +44,45 @@ public sealed class RoutingPlanTests
             Peers = [new TransitPeer("node-b", new NodeId(Intents.NodeB), Intents.Router(2), Intents.Vtep(2), SecretOther)],
         },
     };
+
+    private static RoutedIntent Pods => new(
+        "pods", IPNetwork.Parse("10.244.0.0/16"), OutboundNat: true, HasSubnet: true,
+        [new RemoteSubnet(new NodeId(Intents.NodeB), IPNetwork.Parse("10.244.1.0/24"))]);
+
+    [Theory]
+    [InlineData("10.244.1.0/24")]
+    [InlineData("fd00:1:2:3::af4:100/120")]
+    public void Guests_of_an_encrypted_network_reach_containers_of_other_hosts_through_the_mesh(string subnet)
+    {
+        DataplaneIntent intent = Mixed with
+        {
+            Routed = [Pods with { Prefix6 = IPNetwork.Parse("fd00:1:2:3::/64") }],
+            Transit = Mixed.Transit! with { HasIpv6 = true },
+        };
+
+        Assert.Equal(
+            [("vxlan16000", RouteSpec.MainTable), ("vxlan16001", TransitIntent.SecretTable)],
+            DesiredStateBuilder.From(intent).State.Routes.Where(r => r.Destination.ToString() == subnet).Select(r => (r.Device, r.Table)));
+    }
+
+    [Theory]
+    [InlineData(2, true, "the cluster's log has not assigned a subnet to this node yet")]
+    [InlineData(1, false, "every subnet of 10.244.0.0/16 belongs to another node")]
+    public void A_node_without_a_subnet_is_pending_while_one_is_free(int subnetBits, bool isPending, string reason)
+    {
+        ClaimFact claim = TestFacts.Created(TestFacts.A, "pods", 1, 7, TestFacts.Overlay("10.244.255.254", 16) with { NodePrefix = 16 + subnetBits });
+        CatalogView view = CatalogViewBuilder.Build(
+        [
+            TestFacts.Claim(claim), TestFacts.Pool(7, "pods"),
+            TestFacts.Lease(1, 7, "10.244.0.1", TestFacts.B), TestFacts.Lease(2, 7, "10.244.128.1", TestFacts.C),
+        ]);
+        DataplaneIntent intent = Plain with { Routed = [RoutedIntent.Of(view.Networks["pods"], view, TestFacts.A)] };
+
+        ReconcileStatus status = new PassResult(Plan(Converged(intent), intent), [], null, null, ChangeFilter.Everything, null)
+            .ToStatus(intent, ReconcileStatus.None, DateTimeOffset.UnixEpoch, TimeSpan.Zero);
+
+        Assert.Equal((isPending ? ObjectState.Pending : ObjectState.Failed, reason), OwnFacts.StateOf(view.Networks["pods"], status));
+    }
 
     [Fact]
     public void The_plan_adds_one_device_between_the_hosts_and_a_route_for_each_guest_elsewhere()
