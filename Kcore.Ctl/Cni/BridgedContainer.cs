@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
@@ -9,8 +8,6 @@ namespace Kcore.Ctl.Cni;
 /// <summary>The call of the standard plugin <c>bridge</c> for a container on a routed network.</summary>
 internal static class BridgedContainer
 {
-    private const int DeviceNameMax = 15;
-
     /// <summary>The plugin for addresses needs a range for every call, but does not use it to release an address. This one is for documentation (RFC 5737).</summary>
     private const string AnyRange = "192.0.2.0/24";
 
@@ -31,7 +28,8 @@ internal static class BridgedContainer
 
     /// <summary>Whether the previous result shows that the container was connected in this way.</summary>
     public static bool IsIn(CniRequest request) =>
-        request.PreviousResult?["interfaces"] is JsonArray interfaces && interfaces.Any(i => i?["name"] is JsonValue name && name.TryGetValue(out string? text) && text == BridgeOf(request.Network));
+        request.PreviousResult?["interfaces"] is JsonArray interfaces
+        && interfaces.Any(i => i?["name"] is JsonValue name && name.TryGetValue(out string? text) && text == ContainerBridge.NameOf(request.Network));
 
     private static byte[] Configure(CniRequest request, NetworkDetail? network)
     {
@@ -42,7 +40,7 @@ internal static class BridgedContainer
             ["cniVersion"] = version,
             ["name"] = request.Name,
             ["type"] = "bridge",
-            ["bridge"] = BridgeOf(request.Network),
+            ["bridge"] = ContainerBridge.NameOf(request.Network),
             ["isGateway"] = true,
             ["isDefaultGateway"] = true,
             ["hairpinMode"] = true,
@@ -68,9 +66,4 @@ internal static class BridgedContainer
 
         return Encoding.UTF8.GetBytes(configuration.ToJsonString());
     }
-
-    /// <summary>Returns the name of the bridge on the host. A long name of a network is replaced by its digest.</summary>
-    private static string BridgeOf(string network) => $"cni-{network}" is { Length: <= DeviceNameMax } name
-        ? name
-        : $"cni-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(network)))[..8]}";
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.NetworkInformation;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Ledger.State;
@@ -43,6 +44,22 @@ internal static class SubnetRules
                 yield return new LedgerCommand.Allocate(newId(), network.Uid, NameOf(name), MacOf(self), self, wanted, validUntil, IsRecyclable: true);
             }
         }
+    }
+
+    /// <summary>
+    /// Returns the bridges that the plugin for containers can have created, each with the subnet that this node has there, or null. A deleted network has
+    /// no type any more, so all of them count. Other programs use the prefix of these names too, for example podman.
+    /// </summary>
+    public static Dictionary<string, IPNetwork?> Bridges(CatalogView view, NodeId self)
+    {
+        Dictionary<string, IPNetwork?> bridges = new(StringComparer.Ordinal);
+        foreach (ClaimFact claim in view.Verdicts.Where(v => v is { Home: null, Spec: null or { IsRouted: true } }))
+        {
+            LeaseFact? own = claim.Spec is null ? null : view.Leases.Values.FirstOrDefault(l => l.Network == claim.Uid && l.Node == self);
+            bridges[ContainerBridge.NameOf(claim.Name)] = own is null ? null : NodeSubnets.Of(claim.Spec!, own.Address);
+        }
+
+        return bridges;
     }
 
     private static bool Includes(Network network, NodeId self) => network.Spec.IsRouted && network.Fault is null && network.Spec.Nodes.Contains(self);

@@ -22,6 +22,7 @@ internal static class NicRoom
         .AddUpkeep<LeaseLoop>()
         .AddUpkeep<NicLoop>()
         .AddUpkeep<SubnetLoop>()
+        .AddUpkeep<SubnetBridgeLoop>()
         .AddUpkeep<AdoptionLoop>()
         .AddUpkeep<ReserveLoop>();
 }

@@ -4,7 +4,10 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Tests.Dataplane;
 using Kcore.Gossip;
+using Kcore.Netlink.Namespaces;
+using Kcore.Netlink.Route;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Nics;
@@ -50,6 +53,35 @@ public sealed class SubnetRulesTests
         ClaimFact plain = Created(A, "plain", 1, Pods);
 
         Assert.Empty(Due([Node(A), Claim(plain), Pool(Pods, "plain")], A));
+    }
+
+    [SkippableFact]
+    public async Task Only_empty_bridges_of_subnets_that_the_node_has_given_up_are_removed()
+    {
+        await using KernelLab lab = new();
+        string host = lab.AddNamespace("host");
+        foreach ((string bridge, int range) in ((string, int)[])[("cni-pods", 244), ("cni-gone", 1), ("cni-busy", 2), ("cni-anew", 3), ("cni-podman0", 88)])
+        {
+            KernelLab.Ip(host, $"link add {bridge} type bridge");
+            KernelLab.Ip(host, $"addr add 10.{range}.0.1/24 dev {bridge}");
+        }
+
+        KernelLab.Ip(host, "link add pod master cni-busy type veth peer name inside");
+        CatalogView view = CatalogViewBuilder.Build(
+        [
+            .. Start, Subnet(1, A, "10.244.0.1"),
+            Claim(Deleted(A, Created(A, "gone", 2, 8), 3)), Claim(Deleted(A, Created(A, "busy", 4, 9), 5)),
+            Claim(Created(A, "anew", 6, 10, Overlay("10.245.255.254", 16) with { NodePrefix = 24 })), Pool(10, "anew"), Lease(2, 10, "10.245.0.1", A),
+        ]);
+        using NetworkNamespace inside = NetworkNamespace.Open($"/run/netns/{host}");
+        using RouteSocket socket = RouteSocket.Open(inside);
+
+        Assert.False(SubnetBridgeLoop.RemoveStale(socket, SubnetRules.Bridges(view, A)));
+        Assert.Equal(["cni-pods", "cni-busy", "cni-podman0"], socket.DumpLinks("bridge").Select(l => l.Name));
+
+        KernelLab.Ip(host, "link delete pod");
+        Assert.True(SubnetBridgeLoop.RemoveStale(socket, SubnetRules.Bridges(view, A)));
+        Assert.Equal(["cni-pods", "cni-podman0"], socket.DumpLinks("bridge").Select(l => l.Name));
     }
 
     private static CatalogEntry Subnet(UInt128 lease, NodeId node, string address) => Entry(

@@ -25,9 +25,11 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
     {
         await ReadyAsync();
         Skip.IfNot(File.Exists("/usr/lib/cni/bridge"), "needs the standard CNI plugins (./dev setup installs them)");
+        long before = await A.LastEventAsync();
         Assert.Contains("created Network 'cluster'", (await A.KctlAsync("create", "network", "cluster", "--type", "routed", "--pod-cidr", "10.244.0.0/16", "--ipv6", "--wait")).OrThrow().Stdout, StringComparison.Ordinal);
         try
         {
+            Assert.DoesNotContain(await A.EventsAsync(before), e => e.Type == "NetworkFailed");
             NetworkDetail[] networks = await Task.WhenAll(Lan.Nodes.Select(n => n.DescribeNetworkAsync("cluster")));
             Assert.Equal(3, networks.Select(n => n.NodeSubnet).Distinct(StringComparer.Ordinal).Count());
             Assert.All(networks, n => Assert.Matches(@"^10\.244\.\d+\.0/24$", n.NodeSubnet!));
@@ -45,6 +47,8 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
             Assert.True(IPNetwork.Parse(networks[1].NodeIpv6Subnet!).Contains(IPAddress.Parse(six)), $"{six} is not in {networks[1].NodeIpv6Subnet}");
             await SeenAsync("container to container by IPv6", () => one.PingAsync(six));
             await SeenAsync("host to container on another host by IPv6", () => Netns.ExecAsync(C.Namespace, "ping", "-c", "1", "-W", "2", six));
+
+            await ReachFromEncryptedNetworkAsync(two.Address, six);
 
             await using BackgroundProcess server = BackgroundProcess.Start(
                 "ip", ["netns", "exec", two.Namespace, "socat", "TCP-LISTEN:8080,reuseaddr,fork", "SYSTEM:echo $SOCAT_PEERADDR"], Path.Combine(B.Directory, "server.log"));
@@ -81,8 +85,32 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
                 (await Netns.ExecAsync(A.Namespace, "ip", "route", "show")).Stdout is var left && left.Split('\n').Any(r => r.StartsWith("10.244.", StringComparison.Ordinal) && r.Contains("vxlan", StringComparison.Ordinal)) ? left : null);
             foreach (LanNode node in Lan.Nodes)
             {
-                await Netns.ExecAsync(node.Namespace, "ip", "link", "delete", "cni-cluster");
+                await Until.SeenAsync(TimeSpan.FromSeconds(20), "the bridge is gone", async () =>
+                    await Netns.ExecAsync(node.Namespace, "ip", "link", "show", "cni-cluster") is { ExitCode: 0 } left ? left.Stdout : null);
             }
+        }
+    }
+
+    private async Task ReachFromEncryptedNetworkAsync(params string[] containers)
+    {
+        const string Secret = "pods-secret";
+        Skip.IfNot(File.Exists("/usr/bin/wireguard-go"), "needs the program wireguard-go (./dev setup installs it)");
+        (await A.KctlAsync(
+            "create", "network", Secret, "--type", "vxlan", "--gateway-ip", Three.NextSubnet() + ".1",
+            "--encryption", "wireguard", "--ipv6", "--wait")).OrThrow();
+        try
+        {
+            Guest guest = await Lan.AttachAsync(A, Secret, "pods-vault");
+            foreach (string container in containers)
+            {
+                await SeenAsync("encrypted guest to remote container", () => Netns.ExecAsync(guest.Namespace, "ping", "-c", "1", "-W", "2", container));
+            }
+        }
+        finally
+        {
+            await A.KctlAsync("detach", "nic", "pods-vault", "--network", Secret);
+            await Until.SeenAsync(TimeSpan.FromSeconds(20), "the encrypted network is deleted", async () =>
+                await A.KctlAsync("delete", "network", Secret) is { ExitCode: not 0 } refused ? refused.Stderr : null);
         }
     }
 
