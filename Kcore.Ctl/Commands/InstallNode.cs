@@ -71,23 +71,43 @@ internal static class InstallNode
             Run(around, "systemctl", ["restart", "kcored.service"]);
         }
 
-        string? cluster = null;
+        ChangeReceipt? joined = null;
         if (given is not null)
         {
-            // The node needs a cluster of its own before it can change to another one.
-            Await(session, status => status.Phase == "member" ? null : $"this node is {status.Phase}");
+            // A new node needs a cluster of its own before it can change to another one. A node that has left its cluster only waits for the token.
+            Await(session, status => status.Phase is "founding" or "joining" ? $"this node is {status.Phase}" : null);
             byte[] reply = session.Client.Post(Routes.ClusterJoin, new JoinClusterRequest { Token = given }, Replies.Json.JoinClusterRequest);
-            cluster = Replies.Read(reply, Replies.Json.ChangeReceipt).Name;
+            joined = Replies.Read(reply, Replies.Json.ChangeReceipt);
         }
 
-        byte[] body = Await(session, status => status.Phase == "member" && (cluster is null || status.ClusterId == cluster)
-            ? null : $"node {status.Node} looks for {(cluster is null ? "a cluster" : $"cluster {cluster}")}");
+        byte[] body = Await(session, status => Missing(status, joined));
         session.Print(
             body,
             Replies.Json.StatusReport,
             (output, status) => output.WriteLine(Printable.Of($"node {status.Node} is in cluster {status.ClusterId}, with {Others(status)}")),
             status => status.Node);
         return ExitCode.Done;
+    }
+
+    /// <summary>Returns why the node is not a member yet, or null.</summary>
+    /// <param name="joined">The answer to the token, if there was one.</param>
+    private static string? Missing(StatusReport status, ChangeReceipt? joined)
+    {
+        if (joined is null && status.Phase is "left" or "removed")
+        {
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins without a reset"], "kctl node reset"));
+        }
+
+        if (status.Phase != "member" || (joined is not null && status.ClusterId != joined.Name))
+        {
+            return $"node {status.Node} looks for {(joined is null ? "a cluster" : $"cluster {joined.Name}")}";
+        }
+
+        // The list of members arrives a moment after the node has joined.
+        return joined is { Verb: "joining" } && status.Members.OrEmpty().All(m => m.Id == status.NodeId)
+            ? $"node {status.Node} knows no other member yet"
+            : null;
     }
 
     private static ExitCode There(Session session, string target, string? package, string? hosts, bool disableVxlan)

@@ -70,6 +70,37 @@ public sealed class InstallNodeTests : IDisposable
         Assert.Contains("ssh failed with exit code 255", kctl.Error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("left")]
+    [InlineData("removed")]
+    public void A_host_that_is_out_of_its_cluster_joins_with_a_token_and_is_refused_without_one(string phase)
+    {
+        bool hasToken = false;
+        using var daemon = new FakeDaemon(line =>
+        {
+            hasToken |= line == "POST /v1/cluster/join";
+            return hasToken ? Answer(line) : Reply(Samples.Status().Replace("\"member\"", $"\"{phase}\"", StringComparison.Ordinal));
+        });
+        using Kctl kctl = Start();
+
+        Assert.Equal(ExitCode.Refused, kctl.Invoke(daemon.Path, "node", "install"));
+        Assert.Contains("kctl node reset", kctl.Error, StringComparison.Ordinal);
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--token", Token));
+    }
+
+    [Fact]
+    public void A_host_that_has_just_joined_waits_for_the_other_members()
+    {
+        int asked = 0;
+        using var daemon = new FakeDaemon(line => line != "GET /v1/status" ? Answer(line) : Reply(++asked < 4
+            ? Samples.Status().Replace("bbbbbbbb22222222", "aaaaaaaa11111111", StringComparison.Ordinal)
+            : Samples.Status().Replace("dead", "alive", StringComparison.Ordinal)));
+        using Kctl kctl = Start();
+
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--token", Token));
+        Assert.Equal("node node-a is in cluster c1, with node-bb\n", kctl.Out);
+    }
+
     public void Dispose() => Directory.Delete(_etc, recursive: true);
 
     private static byte[] Answer(string line) => line switch
