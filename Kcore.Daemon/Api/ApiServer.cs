@@ -2,6 +2,7 @@ using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -85,6 +86,10 @@ internal static partial class ApiServer
         catch (NoClusterException e)
         {
             await WriteAsync(context, new Problem(ErrorCode.Unavailable, e.Message, [], "kctl status"));
+        }
+        catch (LateAnswerException e)
+        {
+            await WriteAsync(context, new Problem(ErrorCode.Unavailable, e.Message, ["the command can be repeated"], null));
         }
         catch (StorageException e)
         {

@@ -41,6 +41,7 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
             WorkingDirectory = "/",
         };
         start.Environment["LC_ALL"] = "C";
+        start.Environment.Remove(UnitCommands.NotifySocket);
         foreach ((string name, string value) in program.Environment)
         {
             start.Environment[name] = value;
@@ -139,7 +140,8 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
         }
 
         // The exit code exists only when the last thread has ended. Like a shell, the runtime reports signal N as exit code 128 + N.
-        return started is null || !await TimeLimit.TryAsync(started.WaitForExitAsync, _patience, time, token) ? ProgramState.Unknown
+        return started is null ? ProgramState.Unknown
+            : !await TimeLimit.TryAsync(started.WaitForExitAsync, _patience, time, token) ? throw new LateAnswerException($"process {running.Pid}", _patience)
             : started.ExitCode == 0 ? ProgramState.Unknown with { ExitStatus = 0 }
             : started.ExitCode > 128 ? new ProgramState(ProgramActivity.Failed, "", "signal", 0, 0, null, started.ExitCode - 128)
             : new ProgramState(ProgramActivity.Failed, "", "exit-code", 0, 0, null, started.ExitCode);
@@ -202,7 +204,8 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
             await Task.Delay(_look, time, token);
         }
 
-        process.Dispose();
+        // The process is still on its way to the program. Without an entry it would count as stopped, and the caller would start a second one.
+        _seen[program.Unit] = (RunningProcess.Find(process.Id, _ => true) ?? new RunningProcess(0, 0), process);
         return null;
     }
 }

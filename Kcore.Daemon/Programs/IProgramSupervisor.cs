@@ -4,7 +4,7 @@ namespace Kcore.Daemon.Programs;
 
 /// <summary>
 /// Runs programs that outlive the daemon, either with systemd or as child processes. Methods that return text return the reason of a failure, or
-/// null.
+/// null. If the outcome of an installation, a start or a read is unknown after a time limit, they throw <see cref="LateAnswerException"/>.
 /// </summary>
 internal interface IProgramSupervisor
 {

@@ -5,11 +5,17 @@ namespace Kcore.Daemon.Programs;
 /// <summary>
 /// Runs programs as systemd units. systemd restarts them when they end, and keeps them running while this daemon restarts, is upgraded or is removed.
 /// </summary>
-internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time) : IProgramSupervisor
+/// <param name="directory">The directory of systemctl and systemd-run. If empty, they are searched in PATH.</param>
+internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, string directory = "") : IProgramSupervisor
 {
     private static readonly TimeSpan _proof = TimeSpan.FromMilliseconds(300);
 
-    private readonly UnitCommands _commands = new(time);
+    private static readonly TimeSpan _shutdownLook = TimeSpan.FromSeconds(5);
+
+    private readonly UnitCommands _commands = new(time, directory);
+
+    /// <summary>True after a reload without a result. The files are written already, so the next call would otherwise see no reason for a reload.</summary>
+    private volatile bool _isReloadDue;
 
     public bool Restarts => true;
 
@@ -36,11 +42,10 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time) : IP
         try
         {
             // Write all files before the reload, because one reload suffices and takes long on a host with many units.
-            return programs.Where(p => p.Lifetime != UnitLifetime.UntilReboot).Select(files.Write).ToList().Contains(true)
-                ? await _commands.RunAsync("systemctl", ["daemon-reload"], token)
-                : null;
+            bool hasChanged = programs.Where(p => p.Lifetime != UnitLifetime.UntilReboot).Select(files.Write).ToList().Contains(true);
+            return hasChanged || _isReloadDue ? await ReloadAsync(token) : null;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is (IOException and not LateAnswerException) or UnauthorizedAccessException)
         {
             return $"a unit file cannot be written: {e.Message}";
         }
@@ -57,12 +62,13 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time) : IP
 
             // systemd refuses to start a unit that has reached its start limit, so reset its counter. Ignore the error for a unit that has not
             // failed.
-            _ = await _commands.RunAsync("systemctl", ["reset-failed", program.Unit], token);
-            return await _commands.RunAsync("systemctl", ["start", "--no-block", program.Unit], token);
+            _ = await SystemctlAsync(["reset-failed", program.Unit], token);
+            return await SystemctlAsync(["start", "--no-block", program.Unit], token);
         }
 
         if (await StartTransientAsync(program, token) is { } refused)
         {
+            await OutlastShutdownAsync(token);
             return refused;
         }
 
@@ -73,7 +79,7 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time) : IP
 
         // The program is executing, but it may be unable to serve. It would then end immediately, and systemd would restart it forever.
         await Task.Delay(_proof, time, token);
-        if (await _commands.RunAsync("systemctl", ["is-active", "--quiet", program.Unit], token) is null)
+        if (await SystemctlAsync(["is-active", "--quiet", program.Unit], token) is null)
         {
             return null;
         }
@@ -118,7 +124,7 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time) : IP
             return ImmutableDictionary<string, ProgramState>.Empty;
         }
 
-        (string output, string? failure) = await _commands.AskAsync(
+        (string output, string? failure) = await _commands.AnswerAsync(
             "systemctl", ["show", $"--property={ProgramState.Properties}", "--", .. programs.Select(p => p.Unit)], token);
         if (failure is not null)
         {
@@ -132,27 +138,53 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time) : IP
     private static IEnumerable<string> EscapedArguments(ProgramDescription program) =>
         program.Arguments.Select(a => a.Replace("$", "$$", StringComparison.Ordinal));
 
+    private async Task<string?> SystemctlAsync(string[] arguments, CancellationToken token) =>
+        (await _commands.AnswerAsync("systemctl", arguments, token)).Failure;
+
+    private async Task<string?> ReloadAsync(CancellationToken token)
+    {
+        _isReloadDue = false;
+        try
+        {
+            return await SystemctlAsync(["daemon-reload"], token);
+        }
+        catch (LateAnswerException)
+        {
+            _isReloadDue = true;
+            throw;
+        }
+    }
+
+    /// <summary>While the host shuts down, systemd stops all units and starts none. This is no failure, so wait for the end of the daemon.</summary>
+    private async Task OutlastShutdownAsync(CancellationToken token)
+    {
+        while ((await _commands.AskAsync("systemctl", ["is-system-running"], token)).Output.Trim() == "stopping")
+        {
+            await Task.Delay(_shutdownLook, time, token);
+        }
+    }
+
     private async Task<string?> StartTransientAsync(ProgramDescription program, CancellationToken token)
     {
         // If the transient unit is still loaded, it has failed, waits for its restart, or another program is about to start or stop it.
-        (string loaded, _) = await _commands.AskAsync("systemctl", ["show", "--property=LoadState,ExecStart", program.Unit], token);
+        (string loaded, _) = await _commands.AnswerAsync("systemctl", ["show", "--property=LoadState,ExecStart", program.Unit], token);
         if (loaded.Contains("LoadState=loaded", StringComparison.Ordinal))
         {
             bool same = loaded.Contains($"argv[]={string.Join(' ', EscapedArguments(program).Prepend(program.Path))} ;", StringComparison.Ordinal);
             if (!same)
             {
-                _ = await StopAsync(program, UnitCommands.Patience, token);
+                _ = await SystemctlAsync(["stop", program.Unit], token);
             }
-            else if (await _commands.RunAsync("systemctl", ["restart", "--job-mode=fail", program.Unit], token) is null)
+            else if (await SystemctlAsync(["restart", "--job-mode=fail", program.Unit], token) is null)
             {
                 // The restart succeeded without cancelling another program's job.
                 return null;
             }
 
-            _ = await _commands.RunAsync("systemctl", ["reset-failed", program.Unit], token);
+            _ = await SystemctlAsync(["reset-failed", program.Unit], token);
         }
 
-        return await _commands.RunAsync("systemd-run", TransientArguments(program), token);
+        return (await _commands.AnswerAsync("systemd-run", TransientArguments(program), token)).Failure;
     }
 
     private Task<string?> StopAsync(IReadOnlyCollection<ProgramDescription> programs, TimeSpan limit, CancellationToken token)

@@ -4,24 +4,43 @@ using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Programs;
 
-/// <summary>Runs systemctl and systemd-run.</summary>
-internal sealed class UnitCommands(TimeProvider time)
+/// <summary>Runs short-lived programs of the host, such as systemctl and systemd-run.</summary>
+/// <param name="directory">The directory of the programs. If empty, they are searched in PATH.</param>
+internal sealed class UnitCommands(TimeProvider time, string directory = "")
 {
+    /// <summary>The environment variable of sd_notify(3).</summary>
+    public const string NotifySocket = "NOTIFY_SOCKET";
+
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs a program. Returns the reason of a failure, or null.</summary>
     public async Task<string?> RunAsync(string program, IEnumerable<string> arguments, CancellationToken token, TimeSpan? limit = null) =>
         (await AskAsync(program, arguments, token, limit)).Failure;
 
+    /// <summary>Like <see cref="AnswerAsync"/>, for callers that conclude nothing from a failure. A time-out is returned as a failure.</summary>
+    public async Task<(string Output, string? Failure)> AskAsync(
+        string program, IEnumerable<string> arguments, CancellationToken token, TimeSpan? limit = null)
+    {
+        try
+        {
+            return await AnswerAsync(program, arguments, token, limit);
+        }
+        catch (LateAnswerException e)
+        {
+            return ("", e.Message);
+        }
+    }
+
     /// <summary>Runs a program. Returns its output and the reason of a failure, or null.</summary>
     /// <param name="program">The program.</param>
     /// <param name="arguments">Its arguments.</param>
     /// <param name="token">Cancels the call.</param>
     /// <param name="limit">After this time the program is killed. systemd still completes what the program has requested.</param>
-    public async Task<(string Output, string? Failure)> AskAsync(
+    /// <exception cref="LateAnswerException">The limit has passed.</exception>
+    public async Task<(string Output, string? Failure)> AnswerAsync(
         string program, IEnumerable<string> arguments, CancellationToken token, TimeSpan? limit = null)
     {
-        ProcessStartInfo start = new(program, arguments)
+        ProcessStartInfo start = new(Path.Combine(directory, program), arguments)
         {
             UseShellExecute = false,
             RedirectStandardInput = true,
@@ -30,6 +49,11 @@ internal sealed class UnitCommands(TimeProvider time)
         };
         start.Environment["LC_ALL"] = "C";
         start.Environment["TZ"] = "UTC";
+
+        // systemctl reports its exit status to this socket, and systemd logs each report that is not from the daemon itself.
+        start.Environment.Remove(NotifySocket);
+        TimeSpan patience = limit ?? Patience;
+        using var deadline = new TimeLimit(patience, time, token);
         using Process process = new() { StartInfo = start };
         try
         {
@@ -41,8 +65,6 @@ internal sealed class UnitCommands(TimeProvider time)
         }
 
         process.StandardInput.Close();
-        TimeSpan patience = limit ?? Patience;
-        using var deadline = new TimeLimit(patience, time, token);
         try
         {
             Task<string> error = process.StandardError.ReadToEndAsync(deadline.Token);
@@ -54,7 +76,7 @@ internal sealed class UnitCommands(TimeProvider time)
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
             process.Kill();
-            return ("", $"{program} did not answer within {patience.TotalSeconds:0} s");
+            throw new LateAnswerException(program, patience);
         }
     }
 }

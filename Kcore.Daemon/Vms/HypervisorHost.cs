@@ -1,3 +1,4 @@
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Drivers;
 
@@ -12,6 +13,7 @@ internal sealed class HypervisorHost(CapabilityProbe probe, TimeProvider time) :
     private HostCapabilities? _known;
     private long _knownSince;
 
+    /// <exception cref="LateAnswerException">The host is too slow to answer, and nothing is known from earlier calls.</exception>
     public async Task<HostCapabilities> CapabilitiesAsync(CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
@@ -22,7 +24,16 @@ internal sealed class HypervisorHost(CapabilityProbe probe, TimeProvider time) :
             return known;
         }
 
-        _known = await probe.ReadAsync(token);
+        try
+        {
+            _known = await probe.ReadAsync(token);
+        }
+        catch (LateAnswerException)
+        {
+            // A second attempt is often faster, because the first one has loaded the libraries of the program.
+            _known = _known is { Qemu: not null } or { CloudHypervisor: not null } ? _known : await probe.ReadAsync(token);
+        }
+
         _knownSince = time.GetTimestamp();
         return _known;
     }

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Programs;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Programs;
 
@@ -104,6 +105,24 @@ public sealed class ChildSupervisorTests : IDisposable
         "absent could not be started",
         await _supervisor.StartAsync(new ProgramDescription("x", "x", "/nowhere/absent", []), CancellationToken.None),
         StringComparison.Ordinal);
+
+    [Fact]
+    public async Task A_process_that_is_slow_to_become_its_program_counts_as_running()
+    {
+        using var host = new ScriptedHost();
+        ChildSupervisor supervisor = new(HomeNamespace.OfProcess, host);
+        ProgramDescription program = Shell("exec sleep 604") with { Recognises = _ => false };
+
+        Task<string?> start = supervisor.StartAsync(program, CancellationToken.None);
+        await Until.SeenAsync(Limit, "the shell has ended", () =>
+            Task.FromResult(RunningProcess.FindAll((_, line) => line is ["sleep", "604"] ? "" : null).Any() ? null : "it still runs"));
+        host.Advance(Limit);
+        Assert.Null(await start);
+
+        ProgramState seen = (await supervisor.ReadAsync([program], CancellationToken.None))[program.Unit];
+        Assert.Equal(ProgramActivity.Running, seen.Activity);
+        RunningProcess.Find(seen.Pid, _ => true)!.EndAtOnce();
+    }
 
     /// <summary>The command line contains the folder of this test, so that no other shell is mistaken for this program.</summary>
     private ProgramDescription Shell(string script, string argument = "") =>
