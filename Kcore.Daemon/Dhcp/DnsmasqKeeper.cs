@@ -263,7 +263,7 @@ internal sealed partial class DnsmasqKeeper(
 
     private void Write(string path, string configuration, ImmutableArray<string> hosts)
     {
-        if (!hosts.IsEmpty)
+        if (!hosts.IsEmpty || File.Exists(files.HostsOf(name)))
         {
             files.Write(files.HostsOf(name), hosts.AsSpan());
         }
