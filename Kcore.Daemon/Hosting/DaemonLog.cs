@@ -21,12 +21,7 @@ internal sealed class DaemonLog : IDisposable
     {
         bool isJournal = JournalText.IsRead(Environment.GetEnvironmentVariable("JOURNAL_STREAM"), new FileInfo("/proc/self/fd/1").LinkTarget);
         var lines = new MessageTemplateTextFormatter(isJournal ? JournalTemplate : Template, CultureInfo.InvariantCulture);
-        _logger = new LoggerConfiguration()
-            .MinimumLevel.Is(Level(level))
-            .MinimumLevel.Override("Microsoft", LogEventLevel.Warning)
-            .Enrich.With<EventNumber>()
-            .WriteTo.Console(isJournal ? new JournalText(lines) : lines)
-            .CreateLogger();
+        _logger = Settings(level).WriteTo.Console(isJournal ? new JournalText(lines) : lines).CreateLogger();
         Provider = new SerilogLoggerProvider(_logger);
         Factory = new SerilogLoggerFactory(_logger);
     }
@@ -34,6 +29,13 @@ internal sealed class DaemonLog : IDisposable
     public ILoggerProvider Provider { get; }
 
     public ILoggerFactory Factory { get; }
+
+    /// <summary>Returns the settings without an output. Ids count as numbers, because the library would otherwise ignore their format.</summary>
+    public static LoggerConfiguration Settings(string level) => new LoggerConfiguration()
+        .MinimumLevel.Is(Level(level))
+        .MinimumLevel.Override("Microsoft", LogEventLevel.Warning)
+        .Destructure.AsScalar<UInt128>()
+        .Enrich.With<EventNumber>();
 
     /// <summary>Converts a level of the configuration to the library's: users write <c>info</c>, the library calls it <c>Information</c>.</summary>
     public static LogEventLevel Level(string word) => word.ToUpperInvariant() switch
