@@ -100,7 +100,11 @@ internal static class NetworkText
             labels.Add("MTU", $"{mtu}");
         }
 
-        if (network.Addresses is { } pool)
+        if (network is { Type: "routed", Addresses: { } subnets })
+        {
+            labels.Add("Used subnets", $"{subnets.Used} of {subnets.Size}");
+        }
+        else if (network.Addresses is { } pool)
         {
             labels.Add("Next address", pool.Next ?? "none left")
                 .Add("Used addresses", $"{pool.Used} of {pool.Size}")

@@ -13,6 +13,7 @@ using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Paths;
+using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Reconciliation;
@@ -35,7 +36,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
                 .GroupBy(n => n.Name, StringComparer.Ordinal)
                 .OrderBy(g => g.Key, StringComparer.Ordinal)
                 .Select(g => (Network: g.OrderBy(n => n.Home is null || n.Home == self.Id ? 0 : 1).First(), Nodes: g.Sum(n => Members(n, now).Count())))
-                .Select(g => Summarise(g.Network, g.Nodes)),
+                .Select(g => Summarise(g.Network, g.Nodes, now)),
         ];
     }
 
@@ -53,18 +54,18 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
                from node in network.Home is { } home ? [home] : network.Spec.Nodes.Only.IsEmpty ? (NodeId?[])[null] : network.Spec.Nodes.Only.Select(n => (NodeId?)n)
                let place = node is { } id ? now.NameOf(id) : null
                orderby network.Name, place
-               select Summarise(network, Members(network, now).Count()) with { Spec = NetworkRequest.Of(network.Name, PortChecks.Named(network.Spec, now), place) },
+               select Summarise(network, Members(network, now).Count(), now) with { Spec = NetworkRequest.Of(network.Name, PortChecks.Named(network.Spec, now), place) },
         ];
     }
 
-    private static NetworkSummary Summarise(Network network, int nodes) => new(
+    private NetworkSummary Summarise(Network network, int nodes, CatalogSnapshot now) => new(
         network.Name,
         network.Spec.TypeName,
-        network.Spec.Gateway.ToString(),
+        Gateway(network, now)?.ToString() ?? "-",
         network.Spec.Netmask,
         network.Spec.VlanId,
         network.Spec.Type == NetworkType.Vxlan,
-        DerivedNames.Bridge(network.Name),
+        network.Spec.IsRouted ? ContainerBridge.NameOf(network.Name) : DerivedNames.Bridge(network.Name),
         nodes,
         network.Fault);
 
@@ -90,7 +91,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
                 ErrorCode.NotFound, $"network '{copies[0].Name}' is not on node '{targetNode.Trim()}'", next: $"kctl describe network {copies[0].Name}");
         NetworkSpec spec = network.Spec;
         bool overlay = spec.Type == NetworkType.Vxlan;
-        uint vni = DerivedNames.Vni(network.Name);
+        uint vni = spec.IsRouted ? TransitIntent.Vni : DerivedNames.Vni(network.Name);
         now.View.Pools.TryGetValue(network.Uid, out PoolFact? pool);
         Underlay link = underlay.Current;
         string? parent = spec.Uplink == NetworkSpec.NoUplink ? link.Advertised.Interface : network.Home != self.Id ? spec.Uplink : spec.Uplink ?? link.Gateway ?? options.GatewayInterface ?? link.Advertised.Interface;
@@ -100,8 +101,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             Uid = network.Uid.ToString(),
             Type = spec.TypeName,
             Overlay = overlay,
-            Bridge = spec.IsRouted ? "-" : network.Home == self.Id ? LocalIntents.BridgeOf(network) : DerivedNames.Bridge(network.Name),
-            GatewayIp = spec.Gateway.ToString(),
+            Bridge = spec.IsRouted ? ContainerBridge.NameOf(network.Name) : network.Home == self.Id ? LocalIntents.BridgeOf(network) : DerivedNames.Bridge(network.Name),
+            GatewayIp = Gateway(network, now)?.ToString() ?? "-",
             InternalNetmask = spec.Netmask,
             NetworkCidr = spec.Subnet.ToString(),
             Vlan = spec.VlanId,
@@ -122,14 +123,15 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             Dhcp = overlay ? spec.Dhcp : null,
             Adopt = overlay ? NetworkSpec.NameOf(spec.Adoption) : null,
             Ipv6Cidr = network.Prefix6?.ToString(),
-            Ipv6Gateway = network.Prefix6 is { } prefix ? Ipv6.AddressOf(prefix, spec.Gateway).ToString() : null,
-            Domain = spec is { Type: NetworkType.Bridge, OutboundNat: false } ? null : DerivedNames.Domain(network.Name),
+            Ipv6Gateway = network.Prefix6 is { } prefix && Gateway(network, now) is { } gateway ? Ipv6.AddressOf(prefix, gateway).ToString() : null,
+            Domain = spec is { Type: NetworkType.Bridge, OutboundNat: false } or { IsRouted: true } ? null : DerivedNames.Domain(network.Name),
             EmergencyReserve = overlay ? spec.EmergencyReserve : null,
             NodeSubnet = SubnetOf(network, self.Id, now)?.ToString(),
             NodeIpv6Subnet = Subnet6Of(network, Mtu(network, parent, link, now), now)?.ToString(),
             NodeSubnetUser = SubnetOf(network, self.Id, now) is { } own ? SubnetLoop.UserOf(own) : null,
             Addresses = spec.IsTranslated ? AddressReports.LocalUsage(network, now)
                 : pool is null ? null
+                : spec.IsRouted ? SubnetUsage(network, now)
                 : new PoolUsage(pool.Size, pool.Used, pool.Free, pool.Next?.ToString(), pool.Resting, pool.Parked),
             Nodes =
             [
@@ -139,6 +141,18 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             ],
             Conflicts = [.. copies.SelectMany(n => n.Fault is { } lost ? n.Losers.Insert(0, lost) : n.Losers)],
         };
+    }
+
+    /// <summary>In a routed network, each node is the gateway of its own subnet. Null while this node has none.</summary>
+    private IPAddress? Gateway(Network network, CatalogSnapshot now) =>
+        network.Spec.IsRouted ? now.View.Leases.Values.FirstOrDefault(l => l.Network == network.Uid && l.Node == self.Id)?.Address : network.Spec.Gateway;
+
+    /// <summary>Counts the subnets of a routed network. The addresses of containers are known only to the plugin on their host.</summary>
+    private static PoolUsage SubnetUsage(Network network, CatalogSnapshot now)
+    {
+        HashSet<IPAddress> taken = [.. now.View.Leases.Values.Where(l => l.Network == network.Uid).Select(l => l.Address)];
+        int size = NodeSubnets.Count(network.Spec);
+        return new PoolUsage(size, taken.Count, size - taken.Count, NodeSubnets.Free(network.Spec, taken, rank: 0)?.ToString());
     }
 
     /// <summary>Returns the subnet of a node in a routed network. Null in other networks, and before the node has one.</summary>

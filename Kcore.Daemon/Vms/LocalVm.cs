@@ -51,6 +51,12 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
                 read.Within(await step(record));
                 pause.Reset();
             }
+            catch (Exception e) when (e is LateAnswerException or TimeoutException && !token.IsCancellationRequested)
+            {
+                // A time-out says nothing about the VM, so its state stays.
+                Report(s => s with { Reason = e is LateAnswerException ? e.Message : "this host is slow: the hypervisor did not react in time" });
+                read.Within(pause.Next());
+            }
             catch (Exception e) when (!token.IsCancellationRequested)
             {
                 // Also after a bug, the other VMs and the networks of this node need the daemon, and the VM can be deleted.

@@ -186,9 +186,9 @@ internal sealed class VmBuilder(
             await using IVmMonitor monitor = await VmMonitors.ConnectAsync(vm.Hypervisor, socket, time, token);
             return await monitor.MachineAsync(token);
         }
-        catch (IOException)
+        catch (IOException e) when (e.GetBaseException() is System.Net.Sockets.SocketException)
         {
-            // A hypervisor that was killed leaves its socket behind.
+            // A hypervisor that was killed leaves its socket behind. One that only answers late still has its machine type.
             return null;
         }
     }

@@ -95,7 +95,7 @@ export function network(data, name, redraw) {
       ["Conflicts", n.conflicts?.map(c => h("div", { class: "bad" }, c))],
     ])),
     spec && publishedPorts(spec, users, n.type === "vxlan" && n.nodes.map(node => node.node)),
-    ips && h("section", { class: "card" }, h("h2", null, "Addresses"), h("div", { class: "head" },
+    ips && n.type !== "routed" && h("section", { class: "card" }, h("h2", null, "Addresses"), h("div", { class: "head" },
       h("span", null, `${ips.used} of ${ips.size} in use, ${ips.free} free${released > 0 ? `, ${released} of deleted guests` : ""}`),
       released > ips.resting && button("Make them available", () => send("POST", `/v1/networks/${escape(name)}/reclaim`))), subnet(ips), n.type === "vxlan" && reservations(name, ips)),
     h("h2", null, "NICs"), nicTable(data, users, redraw, `nics-${name}`),

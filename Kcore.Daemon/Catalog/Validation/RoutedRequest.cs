@@ -18,13 +18,19 @@ internal static class RoutedRequest
         [
             ("gateway-ip", request.GatewayIp is not null), ("internal-netmask", request.InternalNetmask is not null), ("external-ip", request.ExternalIp is not null),
             ("vlan-id", request.VlanId != 0), ("uplink", request.Uplink is not null), ("publish", request.Publish is { IsDefaultOrEmpty: false }),
-            ("exclude", request.Exclude is { IsDefaultOrEmpty: false }), ("encryption", request.Encryption is not null and not "none"), ("address-reuse", request.AddressReuse is not null),
+            ("exclude", request.Exclude is { IsDefaultOrEmpty: false }), ("address-reuse", request.AddressReuse is not null),
             ("emergency-reserve", request.EmergencyReserve is not null), ("isolated", request.Isolated == true), ("dhcp", request.Dhcp == true), ("adopt", request.Adopt is not null),
             ("allowedTcpPorts", request.AllowedTcpPorts is { IsDefaultOrEmpty: false }), ("allowedUdpPorts", request.AllowedUdpPorts is { IsDefaultOrEmpty: false }),
         ];
         if (others.FirstOrDefault(o => o.IsGiven) is { Field: { } field })
         {
             throw Invalid($"a routed network takes no {field}: each node has a subnet of its own", Command(name));
+        }
+
+        if (request.Encryption is not null and not "none")
+        {
+            throw Invalid(
+                "a routed network cannot be encrypted: its containers talk in clear text between hosts", Command(name), "only vxlan networks have encryption");
         }
 
         if (!IPNetwork.TryParse(request.PodCidr?.Trim() ?? "", out IPNetwork range) || range.BaseAddress.GetAddressBytes().Length != 4)

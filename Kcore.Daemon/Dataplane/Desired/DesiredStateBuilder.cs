@@ -145,7 +145,7 @@ internal sealed partial class DesiredStateBuilder
     {
         if (Impossible(overlay) is { } reason)
         {
-            _refusals.Add(new Refusal(overlay.Name, null, Blocks: true, "network", overlay.Bridge, reason));
+            _refusals.Add(new Refusal(overlay.Name, null, Blocks: true, "network", overlay.Bridge, reason) { IsPending = overlay.Encrypted && _mesh is null });
             _spared.AddRange([overlay.Bridge, overlay.VxlanDevice, .. overlay.LocalNics.Select(n => n.Device)]);
             _nft = RulesOfRefused(overlay.Name, overlay.LocalNics);
             return Take() with { Overlap = overlay.Overlap };

@@ -112,7 +112,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
             RememberedSysctls = sysctls.Remembered,
             IsIpv6Router = values.GetValueOrDefault(Sysctl.Forwarding6) == "1" && !sysctls.Remembered.ContainsKey(Sysctl.Forwarding6),
             BridgedFramesPassFirewall = values.GetValueOrDefault(BridgeNetfilter) == "1",
-            Advisories = [.. Advisories(ownedInfos, values)],
+            Advisories = [.. Advisories(ownedInfos, values.GetValueOrDefault(BridgeNetfilter) == "1", desired.Of?.Routed ?? [])],
         };
     }
 
@@ -409,9 +409,17 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         return known.Values.Where(k => !k.Ours.IsEmpty).ToDictionary(k => k.Device, k => k.Ours, StringComparer.Ordinal);
     }
 
-    private static IEnumerable<string> Advisories(LinkInfo[] owned, Dictionary<string, string> values)
+    /// <param name="bridgedPasses">See <see cref="ObservedState.BridgedFramesPassFirewall"/>.</param>
+    internal static IEnumerable<string> Advisories(LinkInfo[] owned, bool bridgedPasses, ImmutableArray<RoutedIntent> routed)
     {
-        if (owned.Length > 0 && values.GetValueOrDefault(BridgeNetfilter) == "1")
+        // The answer of a pod on the same bridge must pass connection tracking, which gives it the address of the Service again.
+        if (!bridgedPasses && routed is [var pods, ..])
+        {
+            yield return $"pods of network {pods.Name} do not reach pods of this host through a Service of Kubernetes: "
+                + "modprobe br_netfilter && sysctl net.bridge.bridge-nf-call-iptables=1";
+        }
+
+        if (owned.Length > 0 && bridgedPasses && routed.IsEmpty)
         {
             yield return "bridged frames pass the host's firewall (net.bridge.bridge-nf-call-iptables is 1): "
                 + "a foreign drop rule in forward also drops traffic between guests";

@@ -47,7 +47,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
         {
             Architecture = architecture,
             Qemu = qemu,
-            Machines = qemu is null ? null : QemuMachines.Parse((await _commands.AskAsync(qemu.Path, ["-machine", "help"], token)).Output, QemuMachines.Family(isArm)),
+            Machines = qemu is null ? null : QemuMachines.Parse((await _commands.AnswerAsync(qemu.Path, ["-machine", "help"], token)).Output, QemuMachines.Family(isArm)),
             CloudHypervisor = await FindAsync(options.CloudHypervisor, "cloud-hypervisor", faults, token),
             KvmFault = KvmDevice.Fault(),
             HasVhostNet = IsUsable("/dev/vhost-net"),
@@ -113,7 +113,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
             return null;
         }
 
-        (string output, string? failure) = await _commands.AskAsync(path, ["--version"], token);
+        (string output, string? failure) = await _commands.AnswerAsync(path, ["--version"], token);
         if (failure is null && VersionIn(output) is { } version)
         {
             return new InstalledProgram(path, version);

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Vms;
@@ -51,6 +52,19 @@ public sealed class LocalVmTests : IAsyncLifetime
             _table.Remove(vm);
             return Task.FromResult(TimeSpan.Zero);
         }
+    }
+
+    [Fact]
+    public async Task A_VM_keeps_its_state_while_the_host_is_slow()
+    {
+        _vm.Report(s => s with { State = VmState.Running });
+        Task running = _vm.RunAsync(_ => throw new LateAnswerException("systemctl", TimeSpan.FromSeconds(10)), CancellationToken.None);
+
+        VmStatus status = await _vm.Status.WhenAsync(s => s.Reason is not null, CancellationToken.None).WaitAsync(Patience);
+        Assert.Equal((VmState.Running, "this host is slow: systemctl did not answer within 10 s"), (status.State, status.Reason));
+
+        _table.Remove(VmSample.Record);
+        await running.WaitAsync(Patience);
     }
 
     [Fact]

@@ -33,6 +33,14 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
             NetworkDetail[] networks = await Task.WhenAll(Lan.Nodes.Select(n => n.DescribeNetworkAsync("cluster")));
             Assert.Equal(3, networks.Select(n => n.NodeSubnet).Distinct(StringComparer.Ordinal).Count());
             Assert.All(networks, n => Assert.Matches(@"^10\.244\.\d+\.0/24$", n.NodeSubnet!));
+            string gateway = networks[0].NodeSubnet![..^4] + "1";
+            Assert.Equal(
+                ("cni-cluster", gateway, 16000, "vxlan16000", null),
+                (networks[0].Bridge, networks[0].GatewayIp, networks[0].Vni, networks[0].VxlanDevice, networks[0].Domain));
+            Assert.Matches($@"cluster +routed +{gateway} .* cni-cluster ", (await A.KctlAsync("get", "networks")).Stdout);
+            await Until.SeenAsync(TimeSpan.FromSeconds(15), "the subnets are counted", async () =>
+                (await A.KctlAsync("describe", "network", "cluster")).Stdout is var text
+                && text.Contains(" 3 of 256\n", StringComparison.Ordinal) ? null : text);
 
             await using CniContainer one = await CniContainer.StartAsync(A, "one", CniContainer.On("cluster"));
             await using CniContainer two = await CniContainer.StartAsync(B, "two", CniContainer.On("cluster"));

@@ -20,6 +20,12 @@ public sealed class RoutedRequestTests
     }
 
     [Fact]
+    public void Encryption_is_refused_with_its_consequence() => Assert.Contains(
+        "clear text",
+        Assert.Throws<RefusedException>(() => RoutedRequest.Check("pods", Good with { Encryption = "wireguard" })).Message,
+        StringComparison.Ordinal);
+
+    [Fact]
     public void A_small_range_has_at_least_two_subnets() => Assert.Equal(27, RoutedRequest.Check("pods", Good with { PodCidr = " 10.244.0.0/26 " }).NodePrefix);
 
     [Fact]
