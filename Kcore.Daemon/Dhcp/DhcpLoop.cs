@@ -35,6 +35,7 @@ internal sealed partial class DhcpLoop(
     private static readonly TimeSpan _fullLook = TimeSpan.FromSeconds(5);
 
     private readonly ProcessEnds _ends = new();
+    private DhcpChecksums? _checksums;
     private readonly Dictionary<string, DnsmasqKeeper> _keepers = new(StringComparer.Ordinal);
     private readonly Dictionary<string, int?> _indexes = new(StringComparer.Ordinal);
     private ResolverKeeper? _resolver;
@@ -74,6 +75,7 @@ internal sealed partial class DhcpLoop(
                 && seen.Networks.TryGetValue(network.Name, out NetworkHealth? health) && health.IsReady
                 && BridgeIndex(network.Bridge, seen) is { } index)
             {
+                (_checksums ??= new DhcpChecksums(home, Logger)).Keep(network.Bridge, index);
                 await keeper.KeepAsync(network.ServerOn(index), full, processes, token);
             }
         }

@@ -1,0 +1,87 @@
+using System.Buffers.Binary;
+using Kcore.Netlink.Messages;
+
+namespace Kcore.Netlink.Route;
+
+// Traffic control (linux/rtnetlink.h, linux/pkt_cls.h, linux/tc_act/tc_csum.h).
+public sealed partial class RouteBatch
+{
+    private const ushort NewQueue = 36, DelQueue = 37, NewFilter = 44, DelFilter = 45;
+
+    /// <summary>TCA_KIND and TCA_OPTIONS. An action has the same numbers for its kind and its options.</summary>
+    private const ushort TcKind = 1, TcOptions = 2;
+
+    /// <summary>The handle and the parent of the queueing discipline clsact, and the parent of its filters for outgoing packets.</summary>
+    private const uint HooksHandle = 0xffff_0000, HooksParent = 0xffff_fff1, Outgoing = 0xffff_fff3;
+
+    /// <summary>The priority of the filter, which is the mark of Kcore, and ETH_P_IP in network byte order.</summary>
+    private const uint ChecksumFilter = (KcoreMark.LinkGroup << 16) | 0x0008;
+
+    /// <summary>Lets a link have filters (<c>tc qdisc add … clsact</c>). Fails with EEXIST if it can have them already.</summary>
+    public int AddFilterHooks(int linkIndex) => PutHooks("add", NewQueue, CreateNew, linkIndex);
+
+    /// <summary>Reverses <see cref="AddFilterHooks"/>, and deletes all filters.</summary>
+    public int DeleteFilterHooks(int linkIndex) => PutHooks("delete", DelQueue, 0, linkIndex);
+
+    /// <summary>
+    /// Completes the UDP checksum of the answers of a DHCP server that leave through a link. Needs <see cref="AddFilterHooks"/>. Fails with ENOENT if the kernel
+    /// lacks the classifier u32 or the action csum.
+    /// </summary>
+    public int AddDhcpChecksum(int linkIndex)
+    {
+        const ushort selector = 5, actions = 7, firstAction = 1, parameters = 1;
+        CheckIndex(linkIndex);
+        return Add("add the filter for DHCP checksums", linkIndex, NewFilter, CreateNew, (ref writer) =>
+        {
+            PutTcBody(ref writer, linkIndex, 0, Outgoing, ChecksumFilter);
+            writer.PutString(TcKind, "u32");
+            NestToken options = writer.BeginNested(TcOptions, marked: false);
+            NestToken list = writer.BeginNested(actions, marked: false);
+            NestToken action = writer.BeginNested(firstAction, marked: false);
+            writer.PutString(TcKind, "csum");
+            NestToken checksum = writer.BeginNested(TcOptions);
+
+            // struct tc_csum: index, capabilities, verdict (0 lets the packet pass), two counts, and TCA_CSUM_UPDATE_FLAG_UDP.
+            writer.Put(parameters, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 16, 0, 0, 0]);
+            writer.EndNested(checksum);
+            writer.EndNested(action);
+            writer.EndNested(list);
+
+            // struct tc_u32_sel with TC_U32_TERMINAL and two keys. A key has a mask, a value, its offset in the IP packet, and a mask for the offset.
+            writer.Put(selector,
+            [
+                1, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,
+                0, 0xff, 0, 0, 0, 17, 0, 0, 8, 0, 0, 0, 0, 0, 0, 0, // The protocol is UDP.
+                0xff, 0xff, 0xff, 0xff, 0, 67, 0, 68, 20, 0, 0, 0, 0, 0, 0, 0, // The source port is 67, and the destination port is 68.
+            ]);
+            writer.EndNested(options);
+        });
+    }
+
+    /// <summary>Reverses <see cref="AddDhcpChecksum"/>. Fails if the link has no such filter.</summary>
+    public int DeleteDhcpChecksum(int linkIndex)
+    {
+        CheckIndex(linkIndex);
+        return Add("delete the filter for DHCP checksums", linkIndex, DelFilter, 0, (ref writer) => PutTcBody(ref writer, linkIndex, 0, Outgoing, ChecksumFilter));
+    }
+
+    private int PutHooks(string verb, ushort type, ushort flags, int linkIndex)
+    {
+        CheckIndex(linkIndex);
+        return Add($"{verb} the queueing discipline clsact", linkIndex, type, flags, (ref writer) =>
+        {
+            PutTcBody(ref writer, linkIndex, HooksHandle, HooksParent, 0);
+            writer.PutString(TcKind, "clsact");
+        });
+    }
+
+    /// <summary><c>struct tcmsg</c>: family and padding, index, handle, parent, info.</summary>
+    private static void PutTcBody(ref MessageWriter writer, int linkIndex, uint handle, uint parent, uint info)
+    {
+        Span<byte> body = writer.Take(20);
+        BinaryPrimitives.WriteInt32LittleEndian(body[4..], linkIndex);
+        BinaryPrimitives.WriteUInt32LittleEndian(body[8..], handle);
+        BinaryPrimitives.WriteUInt32LittleEndian(body[12..], parent);
+        BinaryPrimitives.WriteUInt32LittleEndian(body[16..], info);
+    }
+}
