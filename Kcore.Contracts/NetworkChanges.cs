@@ -16,6 +16,9 @@ public sealed record ChangeNetworkRequest
 
     public string? ExternalIp { get; init; }
 
+    /// <summary><c>none</c> removes the router.</summary>
+    public string? VlanRouter { get; init; }
+
     public bool? EnableOutboundNat { get; init; }
 
     public bool? Isolated { get; init; }

@@ -21,6 +21,12 @@ public sealed record CreateNetworkRequest
 
     public int VlanId { get; init; }
 
+    /// <summary>
+    /// The router in the VLAN, through which guests reach the outside. It must be in the subnet of <see cref="ExternalIp"/>. With null or <c>none</c>, guests
+    /// use the default route of the host. Only for <c>nat</c> with <see cref="VlanId"/>.
+    /// </summary>
+    public string? VlanRouter { get; init; }
+
     /// <summary><c>--enable-outbound-nat</c>.</summary>
     public bool EnableOutboundNat { get; init; }
 
@@ -197,6 +203,9 @@ public sealed record NetworkDetail
 
     /// <summary>Name of the VLAN device on the node.</summary>
     public string? VlanDevice { get; init; }
+
+    /// <summary>The router in the VLAN, through which guests of a <c>nat</c> network reach the outside. Null if they use the default route of the host.</summary>
+    public string? VlanRouter { get; init; }
 
     /// <summary>Port forwards in the form <c>ADDRESS:PORT/PROTOCOL -> NIC:PORT</c>, sorted.</summary>
     public ImmutableArray<string> Published { get; init; } = [];

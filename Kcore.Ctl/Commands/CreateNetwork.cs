@@ -16,6 +16,11 @@ internal static class CreateNetwork
         var gatewayIp = new Option<string?>("--gateway-ip") { Description = "gateway of the guests, with the size of the network, such as 10.250.0.1/24", HelpName = "IPV4[/LENGTH]" };
         var netmask = new Option<string?>("--internal-netmask") { Description = "255.255.255.0 (default), 24 or /24; not needed if --gateway-ip has it", HelpName = "MASK" };
         var vlan = new Option<int>("--vlan-id") { Description = "VLAN ID on the uplink (default: no VLAN)", HelpName = "ID" };
+        var router = new Option<string?>("--vlan-router")
+        {
+            Description = "nat with --vlan-id: the router in the VLAN, through which guests reach the outside (default: they use the host's default route)",
+            HelpName = "IPV4",
+        };
         var enableNat = new Option<bool>("--enable-outbound-nat") { Description = "guests use the address of the host for outgoing connections (default, except for bridge)" };
         var noNat = new Option<bool>("--no-outbound-nat") { Description = "guests keep their own address for outgoing connections" };
         var target = new Option<string?>("--target-node") { Description = "nat and bridge: the node of the network (default: this one)", HelpName = "NODE" };
@@ -40,7 +45,7 @@ internal static class CreateNetwork
             "Create a network for guests, on all nodes (--type vxlan) or on one (nat, bridge).",
             "kctl create network lab --gateway-ip 10.40.0.1/24",
             "kctl create network private --type vxlan --gateway-ip 10.250.0.1/24 --wait",
-            "kctl create network lan --type bridge --gateway-ip 192.168.7.1/24 --uplink eth1") { name, type, externalIp, gatewayIp, netmask, vlan, enableNat, noNat, target, uplink, moveIp, publish, exclude, reuse, reserve, encryption, isolated, dhcp, adopt, ipv6, ipv6Prefix, podCidr, nodePrefix, wait, timeout };
+            "kctl create network lan --type bridge --gateway-ip 192.168.7.1/24 --uplink eth1") { name, type, externalIp, gatewayIp, netmask, vlan, router, enableNat, noNat, target, uplink, moveIp, publish, exclude, reuse, reserve, encryption, isolated, dhcp, adopt, ipv6, ipv6Prefix, podCidr, nodePrefix, wait, timeout };
         command.SetAction(parsed => (int)Run(
             open(parsed),
             new CreateNetworkRequest
@@ -51,6 +56,7 @@ internal static class CreateNetwork
                 GatewayIp = parsed.GetValue(gatewayIp),
                 InternalNetmask = parsed.GetValue(netmask),
                 VlanId = parsed.GetValue(vlan),
+                VlanRouter = parsed.GetValue(router),
                 EnableOutboundNat = parsed.GetValue(enableNat),
                 NoOutboundNat = parsed.GetValue(noNat),
                 TargetNode = parsed.GetValue(target),

@@ -17,6 +17,11 @@ internal static class SetNetwork
         var publish = new Option<string[]>("--publish") { Description = "forward one more port of the host to a guest: HOSTPORT:NIC:GUESTPORT[/udp]; repeatable. See also kctl publish", HelpName = "RULE" };
         var unpublish = new Option<string[]>("--unpublish") { Description = "stop forwarding this port of the host: HOSTPORT[/udp]; repeatable", HelpName = "PORT" };
         var externalIp = new Option<string?>("--external-ip") { Description = "address of the host that outgoing connections of guests use", HelpName = "IPV4" };
+        var router = new Option<string?>("--vlan-router")
+        {
+            Description = "nat with a VLAN: the router in the VLAN, through which guests reach the outside; none: they use the host's default route",
+            HelpName = "IPV4",
+        };
         var nat = new Option<bool?>("--enable-outbound-nat") { Description = "guests use the address of the host for outgoing connections; =false: their own" };
         var isolated = new Option<bool?>("--isolated") { Description = "vxlan: block traffic to and from other networks and hosts; =false: allow it" };
         var dhcp = new Option<bool?>("--dhcp") { Description = "vxlan: assign addresses by DHCP; =false: do not" };
@@ -27,7 +32,7 @@ internal static class SetNetwork
         var command = new CommandWithExamples(
             "network", "Change settings or published ports of a network. Its guests stay connected.", "kctl set network lab --publish 8080:web-01:80", "kctl set network private --dhcp --isolated=false")
         {
-            name, publish, unpublish, externalIp, nat, isolated, dhcp, adopt, ipv6, ipv6Prefix, target,
+            name, publish, unpublish, externalIp, router, nat, isolated, dhcp, adopt, ipv6, ipv6Prefix, target,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -45,6 +50,7 @@ internal static class SetNetwork
                 Publish = added.Length == 0 ? null : [.. added],
                 Unpublish = removed.Length == 0 ? null : [.. ports.Where(p => Array.Exists(removed, r => IsPort(p, r)))],
                 ExternalIp = parsed.GetValue(externalIp),
+                VlanRouter = parsed.GetValue(router),
                 EnableOutboundNat = parsed.GetValue(nat),
                 Isolated = parsed.GetValue(isolated),
                 Dhcp = parsed.GetValue(dhcp),

@@ -19,6 +19,7 @@ internal static class NetworkManifest
             GatewayIp = spec.Text("gatewayIp"),
             InternalNetmask = spec.Text("internalNetmask", "netmask"),
             VlanId = spec.Number("vlanId") ?? 0,
+            VlanRouter = spec.Text("vlanRouter"),
             EnableOutboundNat = outboundNat == true,
             NoOutboundNat = outboundNat == false,
             TargetNode = spec.Text("targetNode"),

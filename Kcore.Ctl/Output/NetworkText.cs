@@ -50,6 +50,11 @@ internal static class NetworkText
             labels.Add("Uplink", network.VlanDevice is { } vlan ? $"{vlan} on {uplink}" : uplink);
         }
 
+        if (network is { Type: "nat", Vlan: not 0 })
+        {
+            labels.Add("VLAN router", network.VlanRouter ?? "none: guests reach the outside by the default route of the host");
+        }
+
         if (!network.Published.OrEmpty().IsEmpty)
         {
             labels.Add("Published ports", $"{network.Published.Length}").Indent(network.Published);

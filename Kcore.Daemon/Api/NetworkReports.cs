@@ -111,6 +111,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             ExternalIp = spec.ExternalIp?.ToString(),
             Uplink = (spec.Type == NetworkType.Bridge && spec.Uplink != NetworkSpec.NoUplink) || spec.VlanId != 0 ? parent : null,
             VlanDevice = spec.VlanId != 0 && parent is not null ? DerivedNames.VlanDevice(parent, spec.VlanId) : null,
+            VlanRouter = spec.VlanRouter?.ToString(),
             Published = [.. Published(network, now)],
             DhcpRange = spec.IsTranslated && GuestRange.Of(spec) is var range ? $"{range.First} - {range.Last}" : null,
             Vni = overlay ? (int)vni : null,

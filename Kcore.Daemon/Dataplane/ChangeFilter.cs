@@ -99,6 +99,7 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
             || (link.Info.Master is { } bridge && OwnIndexes.Contains(bridge)),
         KernelChange.BridgePort port => OwnIndexes.Contains(port.LinkIndex) || Names.Contains(port.Name),
         KernelChange.Address { Info: var address } => OwnIndexes.Contains(address.LinkIndex) || IsInSubnet(address),
+        KernelChange.Route route when VlanRoute.IsTable(route.Info.Table) => true,
         // Hosts that use BGP receive thousands of route changes. If a route replaces one of Kcore's, the kernel reports it as a new route.
         KernelChange.Route route => (route.Removed && route.Info.LinkIndex is { } index && OwnIndexes.Contains(index)) || Networks.Contains(route.Info.Destination),
         // Guest traffic constantly creates and removes ARP entries. Only entries that Kcore sets are permanent.

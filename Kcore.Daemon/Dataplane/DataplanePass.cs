@@ -302,6 +302,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         observed.Owned.Links.Select(l => observed.Indexes[l.Name]).ToHashSet(),
         desired.Links.Select(l => l.Value.Name)
             .Concat(desired.Uplinks.Select(u => u.Value.Device))
+            .Concat(desired.Links.Select(l => (l.Value as Link.Vlan)?.Parent).OfType<string>())
             .Concat(observed.Owned.Links.Select(l => l.Name))
             .ToHashSet(StringComparer.Ordinal),
         plan.Refusals.Any(r => !r.IsGuestGone))

@@ -313,7 +313,7 @@ internal sealed partial class NicService(
 
         NicInfo info = Describe(record, catalog.Current.Current, state);
         return info.State == nameof(ObjectState.Ready) ? info : throw MoveCheck.Precondition(
-            $"NIC '{record.Name}' has {info.Address} but its device is not ready",
+            record.Address is null ? $"the device of NIC '{record.Name}' is not ready" : $"NIC '{record.Name}' has {info.Address} but its device is not ready",
             $"kctl describe nic {record.Name} --network {record.NetworkName}",
             info.Reason ?? "the data plane has not processed it yet", $"kctl detach nic {record.Name} --network {record.NetworkName} removes it");
     }

@@ -52,6 +52,7 @@ internal static class DataplaneRoom
         .AddLoop<Probers>((paths, token) => paths.Mesh.RunAsync(token))
         .AddUpkeep<DataplaneFeed>()
         .AddUpkeep<TransitRangeLoop>()
+        .AddUpkeep<VlanProber>()
         .AddUpkeep<DhcpLoop>()
         .AddUpkeep<HostBridgeLoop>()
         .AddUpkeep<FirewallLoop>()

@@ -53,6 +53,7 @@ internal static class Ifla
     internal const ushort OperationalState = 16;
     internal const ushort LinkInfo = 18;
     internal const ushort Alias = 20;
+    internal const ushort Statistics = 23;
     internal const ushort AddressFamilies = 26;
     internal const ushort Group = 27;
     internal const ushort NamespaceDescriptor = 28;
@@ -80,7 +81,12 @@ internal static class Ifla
     internal const ushort BridgeForwardDelay = 1;
     internal const ushort BridgeAgeing = 4;
     internal const ushort BridgeStp = 5;
+    internal const ushort BridgeVlanFiltering = 7;
     internal const ushort BridgeSnooping = 23;
+
+    /// <summary>IFLA_BRIDGE_FLAGS and IFLA_BRIDGE_VLAN_INFO (linux/if_bridge.h), inside <see cref="AddressFamilies"/> of a message with AF_BRIDGE.</summary>
+    internal const ushort BridgeFlags = 0;
+    internal const ushort BridgeVlan = 2;
 
     internal const ushort VlanId = 1;
     internal const ushort VlanProtocol = 5;

@@ -32,6 +32,15 @@ public static class ArpFrame
         return Build(EtherType, 1, mac, new byte[4], new byte[6], bytes);
     }
 
+    /// <summary>Builds an ARP request (RFC 826) for an IPv4 address. Some routers answer only requests from an address of their subnet.</summary>
+    public static byte[] Request(PhysicalAddress mac, IPAddress sender, IPAddress address)
+    {
+        byte[] own = sender.GetAddressBytes(), wanted = address.GetAddressBytes();
+        ArgumentOutOfRangeException.ThrowIfNotEqual(own.Length, 4, nameof(sender));
+        ArgumentOutOfRangeException.ThrowIfNotEqual(wanted.Length, 4, nameof(address));
+        return Build(EtherType, 1, mac, own, new byte[6], wanted);
+    }
+
     /// <summary>Returns the MAC and IPv4 address of the sender of an ARP request or reply. Returns null for any other frame.</summary>
     public static (PhysicalAddress Mac, IPAddress Address)? SenderOf(ReadOnlySpan<byte> frame) =>
         frame.Length >= 42 && frame[12..20].SequenceEqual<byte>([0x08, 0x06, 0, 1, 0x08, 0, 6, 4])

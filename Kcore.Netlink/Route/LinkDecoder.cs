@@ -182,7 +182,7 @@ internal static class LinkDecoder
 
     private static BridgeInfo Bridge(AttributeReader data)
     {
-        bool stp = false, snooping = false;
+        bool stp = false, snooping = false, filters = false;
         uint delay = 0, ageing = 0;
         while (data.TryRead(out NetlinkAttribute attribute))
         {
@@ -197,13 +197,16 @@ internal static class LinkDecoder
                 case Ifla.BridgeSnooping:
                     snooping = attribute.AsByte() != 0;
                     break;
+                case Ifla.BridgeVlanFiltering:
+                    filters = attribute.AsByte() != 0;
+                    break;
                 case Ifla.BridgeAgeing:
                     ageing = attribute.AsUInt32();
                     break;
             }
         }
 
-        return new BridgeInfo(stp, delay, snooping, ageing);
+        return new BridgeInfo(stp, delay, snooping, ageing) { FiltersVlans = filters };
     }
 
     private static VlanInfo Vlan(AttributeReader data)

@@ -88,7 +88,11 @@ public readonly record struct LinkSettings(int? ReversePathFilter, int? ArpIgnor
 /// <summary>The bridge settings that Kcore manages.</summary>
 /// <param name="ForwardDelay">In hundredths of a second, as in the kernel.</param>
 /// <param name="Ageing">In hundredths of a second, as in the kernel.</param>
-public sealed record BridgeInfo(bool Stp, uint ForwardDelay, bool MulticastSnooping, uint Ageing);
+public sealed record BridgeInfo(bool Stp, uint ForwardDelay, bool MulticastSnooping, uint Ageing)
+{
+    /// <summary>True if the bridge passes the frames of a VLAN only to its members. This includes the bridge device itself.</summary>
+    public bool FiltersVlans { get; init; }
+}
 
 /// <summary>Settings of a VLAN device. Its parent device is <see cref="LinkInfo.LinkedIndex"/>.</summary>
 /// <param name="Protocol">0x8100 for 802.1Q, 0x88a8 for 802.1ad.</param>

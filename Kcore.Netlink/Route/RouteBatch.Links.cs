@@ -248,6 +248,28 @@ public sealed partial class RouteBatch
         });
     }
 
+    /// <summary>Makes a bridge device itself a tagged member of a VLAN, as <c>bridge vlan add dev BRIDGE vid ID self</c> does.</summary>
+    public int AddBridgeVlan(int bridgeIndex, ushort id)
+    {
+        // BRIDGE_FLAGS_SELF (linux/if_bridge.h).
+        const ushort self = 2;
+        CheckIndex(bridgeIndex);
+        ArgumentOutOfRangeException.ThrowIfZero(id);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(id, (ushort)4094);
+        return Add($"add VLAN {id} to the bridge", bridgeIndex, Nlm.SetLink, 0, (ref writer) =>
+        {
+            Span<byte> body = writer.Take(Ifla.BodyBytes);
+            body[0] = Family.Bridge;
+            BinaryPrimitives.WriteInt32LittleEndian(body[4..], bridgeIndex);
+            NestToken bridge = writer.BeginNested(Ifla.AddressFamilies, marked: false);
+            writer.PutUInt16(Ifla.BridgeFlags, self);
+
+            // struct bridge_vlan_info: flags and id, 16 bits each.
+            writer.PutUInt32(Ifla.BridgeVlan, (uint)id << 16);
+            writer.EndNested(bridge);
+        });
+    }
+
     /// <summary>Adds an alternative name of up to 127 bytes. Fails with EEXIST if any link has this name.</summary>
     public int AddAltName(int linkIndex, string name)
     {

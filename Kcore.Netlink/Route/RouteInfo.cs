@@ -34,7 +34,7 @@ public sealed record RouteSpec
 
     public uint Table { get; init; } = MainTable;
 
-    /// <summary>Unicast, or local for an address of the host itself.</summary>
+    /// <summary>Unicast, local for an address of the host itself, or a kind without a link.</summary>
     public RouteKind Kind { get; init; } = RouteKind.Unicast;
 }
 
@@ -81,4 +81,7 @@ public enum RouteKind : byte
     BlackHole = 6,
     Unreachable = 7,
     Prohibit = 8,
+
+    /// <summary>The lookup leaves this table and continues with the next routing rule.</summary>
+    Throw = 9,
 }

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
+using System.Runtime.CompilerServices;
 using Kcore.Netlink.Interop;
 using Kcore.Netlink.Messages;
 
@@ -11,6 +12,7 @@ public sealed partial class RouteSocket
 {
     private const int DumpTriesMax = 16;
     private const ushort ExtendedMask = 29;
+    private const uint VlanRanges = 1 << 2;
     private const uint SkipStatistics = 1 << 3;
 
     /// <summary>Number of dumps that were repeated since the socket was opened, because the table changed while it was read.</summary>
@@ -64,6 +66,37 @@ public sealed partial class RouteSocket
             writer.PutUInt32(ExtendedMask, SkipStatistics);
         });
     }
+
+    /// <summary>Returns how many packets a link has received. Null if there is no such link.</summary>
+    public ulong? CountReceived(int linkIndex)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(linkIndex);
+        return Get("read the counters of a link", Nlm.GetLink, Nlm.NewLink, Received, Errno.ENODEV, (ref writer) =>
+            BinaryPrimitives.WriteInt32LittleEndian(writer.Take(Ifla.BodyBytes)[4..], linkIndex))?.Value;
+
+        // struct rtnl_link_stats64 begins with rx_packets (linux/if_link.h).
+        static StrongBox<ulong>? Received(scoped in NetlinkMessage message)
+        {
+            AttributeReader attributes = message.Attributes(Ifla.BodyBytes);
+            while (attributes.TryRead(out NetlinkAttribute attribute))
+            {
+                if (attribute.Type == Ifla.Statistics && BinaryPrimitives.TryReadUInt64LittleEndian(attribute.Value, out ulong packets))
+                {
+                    return new StrongBox<ulong>(packets);
+                }
+            }
+
+            return null;
+        }
+    }
+
+    /// <summary>Returns the VLANs of all bridges and their ports.</summary>
+    public IReadOnlyList<BridgeVlans> DumpBridgeVlans() =>
+        Dump("read the VLANs of the bridges", Nlm.GetLink, Nlm.NewLink, BridgeVlans.Decode, (ref writer) =>
+        {
+            writer.Take(Ifla.BodyBytes)[0] = Family.Bridge;
+            writer.PutUInt32(ExtendedMask, VlanRanges);
+        });
 
     /// <summary>Returns the IPv4 and IPv6 addresses of all links or of one link.</summary>
     public IReadOnlyList<AddressInfo> DumpAddresses(int? linkIndex = null) =>

@@ -54,6 +54,7 @@ public sealed class ManifestTests : IDisposable
               gatewayIp: 10.90.0.1
               internalNetmask: 255.255.0.0
               vlanId: 7
+              vlanRouter: 192.0.2.1
               enableOutboundNat: true
               targetNode: node-b
               allowedTcpPorts: [80, 443]
@@ -65,6 +66,7 @@ public sealed class ManifestTests : IDisposable
         Assert.Equal(
             ("web", "nat", "192.0.2.10", "10.90.0.1", "255.255.0.0", 7, true, false, "node-b", "eth1"),
             (full.Name, full.Type, full.ExternalIp, full.GatewayIp, full.InternalNetmask, full.VlanId, full.EnableOutboundNat, full.NoOutboundNat, full.TargetNode, full.Uplink));
+        Assert.Equal("192.0.2.1", full.VlanRouter);
         Assert.Equal([80, 443], full.AllowedTcpPorts!.Value.AsEnumerable());
         Assert.Equal([53], full.AllowedUdpPorts!.Value.AsEnumerable());
         Assert.Equal(["8080:web-01:80"], full.Publish!.Value.AsEnumerable());

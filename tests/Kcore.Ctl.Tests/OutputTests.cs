@@ -192,6 +192,7 @@ public sealed class OutputTests
             Allowed TCP ports: (none)
             Allowed UDP ports: (none)
             Uplink:            eth0.120 on eth0
+            VLAN router:       none: guests reach the outside by the default route of the host
             Published ports:   1
               10.0.0.1:80/tcp -> web:8080
             DHCP range:        10.40.0.100 - 10.40.0.199

@@ -15,6 +15,7 @@ public sealed class SetNetworkTests
     [InlineData("--unpublish 8080 --publish 8080:db:80", """{"publish":["8080:db:80"],"unpublish":["8080:web:80/tcp"]}""")]
     [InlineData("--enable-outbound-nat=off", """{"enableOutboundNat":false}""")]
     [InlineData("--dhcp --isolated=false --adopt off", """{"isolated":false,"dhcp":true,"adopt":"off"}""")]
+    [InlineData("--vlan-router 192.168.100.1", """{"vlanRouter":"192.168.100.1"}""")]
     [InlineData("--external-ip 192.0.2.9 --ipv6-prefix 2001:db8:5:1::/64", """{"externalIp":"192.0.2.9","ipv6Prefix":"2001:db8:5:1::/64"}""")]
     public void Only_the_named_settings_are_sent(string flags, string expected)
     {

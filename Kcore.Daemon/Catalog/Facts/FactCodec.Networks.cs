@@ -55,7 +55,8 @@ internal static partial class FactCodec
         string[]? hosts = f.List(21, v?.Ports.Hosts, PortRules.Max, static (ref w, host) => w.WriteString(host), static (ref r) => r.ReadString(WireLimits.NameBytes));
         UInt128[]? ids = f.List(22, v?.Ports.HostIds, PortRules.Max, static (ref w, id) => MapFields.WriteId(ref w, id), static (ref r) => MapFields.ReadId(ref r));
         ulong atIpv6 = f.OptionalNumber(23, v?.Ports.AtIpv6);
-        return v ?? Validated(spec with { Ports = Completed(spec.Ports, hosts, ids, atIpv6) });
+        IPAddress? router = f.OptionalAddress(24, v?.VlanRouter);
+        return v ?? Validated(spec with { Ports = Completed(spec.Ports, hosts, ids, atIpv6), VlanRouter = router });
     }
 
     private static NetworkSpec Validated(NetworkSpec spec)
@@ -81,6 +82,11 @@ internal static partial class FactCodec
         if (spec.IsRouted && !NodeSubnets.IsPossible(spec.PrefixLength, spec.NodePrefix))
         {
             throw new WireFormatException("not a subnet for each node");
+        }
+
+        if (spec.VlanRouter is { } router && VlanRequest.ObstacleTo(router, spec) is { } obstacle)
+        {
+            throw new WireFormatException(obstacle);
         }
 
         if (spec.Prefix6 is { } prefix && !prefix.Equals(IPAddress.IPv6Any) && !Ipv6.IsPrefix(prefix))

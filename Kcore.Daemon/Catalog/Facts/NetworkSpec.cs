@@ -44,6 +44,9 @@ internal sealed record NetworkSpec
     /// <summary>Maximum of <see cref="EmergencyReserve"/>.</summary>
     public const int EmergencyReserveMax = 64;
 
+    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on use <see cref="VlanRouter"/>.</summary>
+    public const int VlanRouterLevel = 10;
+
     public required NetworkType Type { get; init; }
 
     /// <summary>IPv4 address. Together with <see cref="PrefixLength"/> it defines the subnet.</summary>
@@ -61,6 +64,9 @@ internal sealed record NetworkSpec
 
     /// <summary>0 for no VLAN, otherwise 1 to 4094.</summary>
     public int VlanId { get; init; }
+
+    /// <summary>The router in the subnet of <see cref="ExternalIp"/>, for a nat network with a VLAN. Null if guests use the default route of the host.</summary>
+    public IPAddress? VlanRouter { get; init; }
 
     public required bool OutboundNat { get; init; }
 
@@ -162,6 +168,7 @@ internal sealed record NetworkSpec
         Compare("internalNetmask", Netmask, other.Netmask);
         Compare("externalIp", ExternalIp?.ToString(), other.ExternalIp?.ToString());
         Compare("vlanId", VlanId.ToString(CultureInfo.InvariantCulture), other.VlanId.ToString(CultureInfo.InvariantCulture));
+        Compare("vlanRouter", VlanRouter?.ToString(), other.VlanRouter?.ToString());
         Compare("enableOutboundNat", OutboundNat ? "true" : "false", other.OutboundNat ? "true" : "false");
         Compare("targetNode", TargetNode, other.TargetNode);
         Compare("uplink", Uplink, other.Uplink);
@@ -195,7 +202,7 @@ internal sealed record SpecDifference(string Field, string From, string To)
     /// <summary>
     /// True if the field can change while guests use the network. All other fields determine what guests have configured, or the addresses that the log assigns.
     /// </summary>
-    public bool IsChangeable => Field is "publish" or "externalIp" or "enableOutboundNat" or "isolated" or "dhcp" or "adopt" or "ipv6";
+    public bool IsChangeable => Field is "publish" or "externalIp" or "vlanRouter" or "enableOutboundNat" or "isolated" or "dhcp" or "adopt" or "ipv6";
 
     public override string ToString() => $"{Field}: {From} -> {To}";
 }

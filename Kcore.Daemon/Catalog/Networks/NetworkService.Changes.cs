@@ -68,6 +68,7 @@ internal sealed partial class NetworkService
         {
             Publish = [.. (now.Publish ?? []).Except(removed).Union(added)],
             ExternalIp = request.ExternalIp ?? now.ExternalIp,
+            VlanRouter = request.VlanRouter ?? now.VlanRouter,
             EnableOutboundNat = translates,
             NoOutboundNat = !translates,
             Isolated = request.Isolated ?? now.Isolated,

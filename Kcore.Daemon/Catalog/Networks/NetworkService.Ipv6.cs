@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Networks;
@@ -31,10 +32,13 @@ internal sealed partial class NetworkService
         }
     }
 
-    /// <summary>Names the hosts whose version ignores a part of the change, and the guests that have no IPv6 address yet. Null if there is nothing to say.</summary>
+    /// <summary>
+    /// Names the hosts whose version ignores a part of the change, a way out that avoids the VLAN, and the guests that have no IPv6 address yet. Null if there is
+    /// nothing to say.
+    /// </summary>
     private static ImmutableArray<string>? WarningsOf(Decision decision, CatalogSnapshot now)
     {
-        if (decision.Spec is not { } spec || (decision.Existing is not null && !decision.Changes.Any(c => c is "ipv6" or "publish" or "externalIp" or "nodes")))
+        if (decision.Spec is not { } spec || (decision.Existing is not null && !decision.Changes.Any(c => c is "ipv6" or "publish" or "externalIp" or "vlanRouter" or "nodes")))
         {
             return null;
         }
@@ -42,6 +46,7 @@ internal sealed partial class NetworkService
         ImmutableArray<string> warnings =
         [
             .. OlderNodes.Ignoring(spec, decision.Home, now),
+            .. (decision.Existing is null || decision.Changes.Contains("vlanRouter")) && VlanRequest.NoteOn(decision.Name, spec) is { } note ? (string[])[note] : [],
             .. decision.Existing is { } existing && decision.Changes.Contains("ipv6") && spec.Prefix6 is not null && now.View.NicsOf(existing.Uid).Any(n => n.Fact.Netns is null)
                 ? (string[])["VMs that run have their IPv6 address after kctl restart vm NAME"]
                 : [],

@@ -28,6 +28,7 @@ internal static class KctlCommand
             .. Option("--node-prefix", request.NodePrefix?.ToString(CultureInfo.InvariantCulture)),
             .. Option("--external-ip", request.ExternalIp),
             .. Option("--vlan-id", request.VlanId == 0 ? null : request.VlanId.ToString(CultureInfo.InvariantCulture)),
+            .. Option("--vlan-router", request.VlanRouter),
             .. Flag("--enable-outbound-nat", request.EnableOutboundNat && string.Equals(request.Type?.Trim(), "bridge", StringComparison.OrdinalIgnoreCase)),
             .. Flag("--no-outbound-nat", request.NoOutboundNat),
             .. Option("--target-node", request.TargetNode),

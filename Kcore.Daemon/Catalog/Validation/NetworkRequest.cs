@@ -151,7 +151,7 @@ internal static class NetworkRequest
             throw Invalid($"{MeshPool.Text} is reserved for the tunnel addresses of encrypted networks", $"subnet: {spec.Subnet}");
         }
 
-        spec = spec with { Excluded = ExcludeText.Parse(exclude, spec.Subnet, spec.Gateway) };
+        spec = spec with { Excluded = ExcludeText.Parse(exclude, spec.Subnet, spec.Gateway), VlanRouter = VlanRequest.RouterOf(request, spec) };
         CheckReserve(request, spec);
         return (name, spec);
     }
@@ -166,6 +166,7 @@ internal static class NetworkRequest
         InternalNetmask = spec.Netmask,
         ExternalIp = spec.ExternalIp is null ? null : spec.ExternalPrefix == 0 ? spec.ExternalIp.ToString() : $"{spec.ExternalIp}/{spec.ExternalPrefix}",
         VlanId = spec.VlanId,
+        VlanRouter = spec.VlanRouter?.ToString(),
         EnableOutboundNat = spec.OutboundNat,
         NoOutboundNat = !spec.OutboundNat,
         TargetNode = targetNode,

@@ -18,6 +18,7 @@ internal static class RoutedRequest
         [
             ("gateway-ip", request.GatewayIp is not null), ("internal-netmask", request.InternalNetmask is not null), ("external-ip", request.ExternalIp is not null),
             ("vlan-id", request.VlanId != 0), ("uplink", request.Uplink is not null), ("publish", request.Publish is { IsDefaultOrEmpty: false }),
+            ("vlan-router", request.VlanRouter is not null),
             ("exclude", request.Exclude is { IsDefaultOrEmpty: false }), ("encryption", request.Encryption is not null and not "none"), ("address-reuse", request.AddressReuse is not null),
             ("emergency-reserve", request.EmergencyReserve is not null), ("isolated", request.Isolated == true), ("dhcp", request.Dhcp == true), ("adopt", request.Adopt is not null),
             ("allowedTcpPorts", request.AllowedTcpPorts is { IsDefaultOrEmpty: false }), ("allowedUdpPorts", request.AllowedUdpPorts is { IsDefaultOrEmpty: false }),

@@ -39,7 +39,7 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
                     results.Add(new StepResult(step, "the rules of its group could not be written"));
                     break;
                 case DataplaneStep.WriteSysctl or DataplaneStep.RestoreSysctl or DataplaneStep.ReplaceNft
-                    or DataplaneStep.Enslave or DataplaneStep.ReleaseUplink
+                    or DataplaneStep.Enslave or DataplaneStep.RaiseCard or DataplaneStep.ReleaseUplink
                     or DataplaneStep.ConfigureGuest or DataplaneStep.CreateLink { Link: Link.Tap or Link.Veth }
                     or DataplaneStep.ChangeLink { From: null }:
                     Flush(pending, results);
@@ -117,6 +117,9 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
                     uplinks.Remember(s.Device, s.WasUp);
                     networkd?.Keep(s.Device, s.Index);
                     return Change(s.Index, new LinkChange { Master = names.IndexOf(s.Port.Bridge), Up = true });
+                case DataplaneStep.RaiseCard s:
+                    uplinks.Remember(s.Name, false);
+                    return Change(s.Index, new LinkChange { Up = true });
                 case DataplaneStep.ReleaseUplink s:
                     return Release(s);
                 case DataplaneStep.ConfigureGuest s:
@@ -153,7 +156,10 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
         if (error is null)
         {
             networkd?.Release(step.Name);
-            uplinks.Forget(step.Name);
+            if (!step.CarriesVlan)
+            {
+                uplinks.Forget(step.Name);
+            }
         }
 
         return error;

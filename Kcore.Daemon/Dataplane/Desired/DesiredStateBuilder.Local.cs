@@ -4,6 +4,7 @@ using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
@@ -11,8 +12,9 @@ namespace Kcore.Daemon.Dataplane.Desired;
 internal sealed partial class DesiredStateBuilder
 {
     private readonly HashSet<(IPAddress, TransportProtocol, int)> _published = [];
+    private readonly List<int> _routedVlans = [];
 
-    private void AddLocal(LocalNetworkIntent network)
+    private void AddLocal(LocalNetworkIntent network, DataplaneIntent intent)
     {
         if (Impossible(network) is { } reason)
         {
@@ -58,6 +60,7 @@ internal sealed partial class DesiredStateBuilder
         if (network.Nat is { } translated)
         {
             AddNat(network, translated);
+            AddVlanRoutes(network, translated, intent, origin);
         }
         else if (network.LocalNics.Any(n => n.Filter is not null))
         {
@@ -96,6 +99,7 @@ internal sealed partial class DesiredStateBuilder
             _devices.Add(vlan.Device);
             string? master = network.Nat is null ? network.Bridge : null;
             _links.Add(new(new Link.Vlan(vlan.Device, network.Mtu, Up: true, alias, vlan.Parent, vlan.Id, master), origin));
+            _entries.Add(new(new BridgeVlan(vlan.Parent, vlan.Id), origin));
             if (vlan.Address is { } external)
             {
                 _addresses.Add(new(new InterfaceAddress(vlan.Device, external, vlan.PrefixLength), origin));
@@ -114,16 +118,59 @@ internal sealed partial class DesiredStateBuilder
         }
     }
 
+    /// <summary>
+    /// Sends the packets of the guests to the router in their VLAN. This includes those for the host's own LANs. Otherwise the guests would bypass the firewall of
+    /// this router, and answers from published ports would take another way than the requests. Only the other networks of Kcore are reached directly.
+    /// </summary>
+    private void AddVlanRoutes(LocalNetworkIntent network, NatIntent nat, DataplaneIntent intent, Origin origin)
+    {
+        if (nat.Router is not { } router)
+        {
+            return;
+        }
+
+        int id = network.Vlan?.Id ?? 0;
+        uint table = VlanRoute.TableOf(id, _routedVlans.Count(other => other == id));
+        _routedVlans.Add(id);
+        IPNetwork all = new(IPAddress.Any, 0);
+        IPNetwork[] direct =
+        [
+            .. intent.Locals.Select(n => n.Nat).OfType<NatIntent>().Select(n => Subnets.Of(n.Gateway, n.PrefixLength)),
+            .. intent.Overlays.Where(o => o.PrefixLength is > 0 and <= 32).Select(o => Subnets.Of(o.Gateway, o.PrefixLength)),
+            .. intent.Routed.Select(r => r.Range),
+            .. intent.Transit is { Obstacle: null } transit ? (IPNetwork[])[transit.Range] : [],
+        ];
+        KernelEntry[] entries =
+        [
+            .. direct.Where(s => s.BaseAddress.AddressFamily == all.BaseAddress.AddressFamily).Except([router.Subnet]).Select(s => new VlanRoute(table, RouteKind.Throw, s)),
+            new VlanRoute(table, RouteKind.Unicast, router.Subnet, nat.Egress),
+            new VlanRoute(table, RouteKind.Unicast, all, nat.Egress, router.Address),
+
+            // The kernel removes the routes of a device that is down. The guests must not take the host's default route then.
+            new VlanRoute(table, RouteKind.Unreachable, all),
+            new RoutingRule(network.Bridge, table),
+        ];
+        _entries.AddRange(entries.Select(e => new Wanted<KernelEntry>(e, origin)));
+    }
+
     private void AddNat(LocalNetworkIntent network, NatIntent nat)
     {
+        bool hasVlan = network.Vlan is not null || nat.Router is not null;
+        string[] exits = [.. Exits(nat.Egress).Union(hasVlan && nat.Router is null ? Exits(_self.EgressInterface) : [])];
         List<(string, string)> elements =
         [
             ("inet bridges", network.Bridge),
             ("inet within", $"{network.Bridge} . {network.Bridge}"),
-            .. Exits(nat.Egress).SelectMany(device => Translation(nat.Gateway, nat.PrefixLength, device).Prepend(("inet egress", device))),
-            .. network.Prefix6 is { } prefix ? Exits(nat.Egress).SelectMany(device => Translation(Subnets.Element(prefix), device, v6: true)) : [],
+            .. exits.SelectMany(device => Translation(nat.Gateway, nat.PrefixLength, device).Prepend(("inet egress", device))),
+            .. network.Prefix6 is { } prefix ? exits.SelectMany(device => Translation(Subnets.Element(prefix), device, v6: true)) : [],
             .. Elements(network.LocalNics, ElementsOf),
         ];
+        if (hasVlan)
+        {
+            elements.AddRange([(NftSkeleton.Vlans, nat.Egress), (NftSkeleton.VlanGuests, Subnets.Element(Subnets.Of(nat.Gateway, nat.PrefixLength)))]);
+            elements.AddRange(network.Prefix6 is { } six ? [(NftSkeleton.VlanGuests6, Subnets.Element(six))] : []);
+        }
+
         elements.AddRange(Publish(network.Name, network.Bridge, nat.Ports));
         _nft = new NftContribution(network.Name, [.. elements]);
     }

@@ -105,7 +105,7 @@ internal sealed partial class DesiredStateBuilder
 
         foreach (LocalNetworkIntent network in intent.Locals.OrderBy(n => n.Name, StringComparer.Ordinal))
         {
-            builder.AddLocal(network);
+            builder.AddLocal(network, intent);
             networks.Add(builder.Take());
         }
 
@@ -398,6 +398,7 @@ internal sealed partial class DesiredStateBuilder
             elements.AddRange(overlay.Encrypted ? [(NftSkeleton.SecretSubnets, subnet)] : []);
         }
 
+        elements.AddRange(SegmentLimit.Elements(overlay, _mtu, _encryptedMtu));
         if (overlay.Isolated)
         {
             elements.Add((NftSkeleton.Isolated, overlay.Bridge));

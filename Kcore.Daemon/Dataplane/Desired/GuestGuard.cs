@@ -51,7 +51,7 @@ internal static class GuestGuard
     private const string Target = "@th,64,128";
 
     /// <summary>Accepts TCP over IPv6 before the checks for other frames.</summary>
-    private const string Usual6 = "meta l4proto tcp iifname . ether saddr . ip6 saddr @guest_pairs6 accept";
+    private const string Usual6 = "tcp flags & syn == 0 iifname . ether saddr . ip6 saddr @guest_pairs6 accept";
 
     private const string Targets6 = "bridge targets6";
 
@@ -77,12 +77,13 @@ internal static class GuestGuard
 
     /// <summary>
     /// These rules accept nearly all frames, so they come first. Frames from other nodes were checked there, and TCP needs no further checks. The name
-    /// prefix is safe, because no guest's port can have such a name (DesiredStateBuilder). Comparing it is much faster than a set lookup.
+    /// prefix is safe, because no guest's port can have such a name (DesiredStateBuilder). Comparing it is much faster than a set lookup. The first
+    /// packets of a TCP connection go on to <see cref="SegmentLimit"/>.
     /// </summary>
     private static readonly ImmutableArray<string> _usual =
     [
         $"iifname \"{DerivedNames.TunnelNames}*\" {NftSkeleton.NoGateway} accept",
-        "meta l4proto tcp iifname . ether saddr . ip saddr @guest_pairs accept",
+        "tcp flags & syn == 0 iifname . ether saddr . ip saddr @guest_pairs accept",
     ];
 
     /// <summary>
@@ -130,8 +131,8 @@ internal static class GuestGuard
 
     public static IEnumerable<NftSkeleton.ChainDefinition> Chains =>
     [
-        Chain([.. _usual, .. _checks]) with { NotFor = NftSkeleton.Uses.Ipv6 },
-        Chain([.. _usual, Usual6, .. _checks, .. Rules6]) with { For = NftSkeleton.Uses.Ipv6 },
+        Chain([.. _usual, SegmentLimit.Place, .. _checks]) with { NotFor = NftSkeleton.Uses.Ipv6 },
+        Chain([.. _usual, Usual6, SegmentLimit.Place, .. _checks, .. Rules6]) with { For = NftSkeleton.Uses.Ipv6 },
     ];
 
     private static NftSkeleton.ChainDefinition Chain(ImmutableArray<string> rules) => new(NftSkeleton.Bridge, "guests", "filter", "prerouting", -250, rules);

@@ -61,7 +61,10 @@ internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent
         NetworkSpec spec = network.Spec;
         bool nat = spec.IsTranslated, isAlone = spec.Uplink == NetworkSpec.NoUplink;
         string parent = isAlone ? node.EgressInterface : spec.Uplink ?? (nat && spec.VlanId == 0 ? node.EgressInterface : _lan);
-        VlanIntent? vlan = spec.VlanId == 0 ? null : new VlanIntent(parent, spec.VlanId, DerivedNames.VlanDevice(parent, spec.VlanId), spec.ExternalPrefix == 0 ? null : spec.ExternalIp, spec.ExternalPrefix);
+        VlanIntent? vlan = spec.VlanId == 0 ? null : new VlanIntent(parent, spec.VlanId, DerivedNames.VlanDevice(parent, spec.VlanId), spec.ExternalPrefix == 0 ? null : spec.ExternalIp, spec.ExternalPrefix)
+        {
+            Gateway = nat ? null : spec.Gateway,
+        };
         AttachmentRecord[] records = [.. attachments.On(network.Uid).Where(a => (a.Address is not null || !nat) && a.IsHere(view, self.Id))];
         int mtu = parent == underlay.Advertised.Interface ? underlay.Mtu : mtuOf(parent) ?? underlay.Mtu;
         string? obstacle = !nat || network.Prefix6 is null ? null
@@ -80,6 +83,9 @@ internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent
             Obstacle6 = obstacle,
             Nat = nat
                 ? new NatIntent(spec.Gateway, spec.PrefixLength, vlan?.Device ?? parent, GuestRange.Of(spec), [.. ports])
+                {
+                    Router = spec.VlanRouter is { } router ? (router, Subnets.Of(router, spec.ExternalPrefix)) : null,
+                }
                 : null,
             Uplink = nat || isAlone || vlan is not null ? null : parent,
             Vlan = vlan,

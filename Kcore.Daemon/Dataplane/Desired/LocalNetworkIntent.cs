@@ -44,8 +44,16 @@ internal sealed record LocalNetworkIntent
 /// <summary>How guests of a nat network reach the outside, and how they are reached from there.</summary>
 /// <param name="Egress">The gateway interface or the VLAN device. Packets that leave through it are masqueraded.</param>
 /// <param name="Range">The addresses for guests.</param>
-internal sealed record NatIntent(IPAddress Gateway, int PrefixLength, string Egress, GuestRange Range, ImmutableArray<PublishedPort> Ports);
+internal sealed record NatIntent(IPAddress Gateway, int PrefixLength, string Egress, GuestRange Range, ImmutableArray<PublishedPort> Ports)
+{
+    /// <summary>The router behind <see cref="Egress"/> and its subnet. Null if guests use the routes of the host.</summary>
+    public (IPAddress Address, IPNetwork Subnet)? Router { get; init; }
+}
 
 /// <summary>A VLAN device of Kcore on a device of the host.</summary>
 /// <param name="Address">The external address of a nat network, which Kcore assigns to the device; null if there is none.</param>
-internal sealed record VlanIntent(string Parent, int Id, string Device, IPAddress? Address = null, int PrefixLength = 0);
+internal sealed record VlanIntent(string Parent, int Id, string Device, IPAddress? Address = null, int PrefixLength = 0)
+{
+    /// <summary>The gateway that the guests of a bridge network have in the VLAN. Null for a nat network.</summary>
+    public IPAddress? Gateway { get; init; }
+}

@@ -54,6 +54,39 @@ internal static class NftSkeleton
     public const string Isolated = "inet isolated";
     public const string WaysOut = "inet ways_out";
 
+    /// <summary>The VLAN devices of nat networks. All guests with outbound NAT have the address of the host there.</summary>
+    public const string Vlans = "inet vlans";
+
+    /// <summary>The subnets of nat networks with a VLAN. Their guests have the address of the host on every device that does not lead to other guests.</summary>
+    public const string VlanGuests = "inet vlan_guests4";
+
+    /// <inheritdoc cref="VlanGuests"/>
+    public const string VlanGuests6 = "inet vlan_guests6";
+
+    /// <summary>The middle rule is needed on hosts where br_netfilter passes bridged frames to the forward hook.</summary>
+    private static readonly ImmutableArray<string> _forwarded =
+    [
+        "iifname @bridges oifname @egress accept",
+        "iifname . oifname @within accept",
+        "iifname @egress oifname @bridges accept",
+    ];
+
+    /// <summary>The kernel does not translate packets that fit no connection, such as a late FIN. They would leave with the address of the guest.</summary>
+    private static readonly ImmutableArray<string> _untranslated =
+    [
+        "ct state invalid oifname . ip saddr @nat4 drop",
+        "ct state invalid oifname . ip6 saddr @nat6 drop",
+    ];
+
+    /// <summary>Packets that are translated because of <see cref="Vlans"/> and <see cref="VlanGuests"/>.</summary>
+    private static readonly ImmutableArray<string> _onVlans =
+    [
+        "oifname != @bridges ip saddr @vlan_guests4",
+        "oifname != @bridges ip6 saddr @vlan_guests6",
+        "oifname @vlans ip saddr . ip saddr @inside4",
+        "oifname @vlans ip6 saddr . ip6 saddr @inside6",
+    ];
+
     /// <summary>The VXLAN identifier (RFC 7348 §5): 24 bits, after the UDP header and 4 bytes of the VXLAN header. nft has no name for this field.</summary>
     private const string Vni = "@th,96,24";
 
@@ -192,6 +225,9 @@ internal static class NftSkeleton
 
         /// <summary>A guest on this node is in a group that limits what it may connect to. <see cref="Groups"/> is set as well.</summary>
         Outgoing = 256,
+
+        /// <summary>A nat network has a VLAN.</summary>
+        Vlans = 512,
     }
 
     /// <param name="For">The chain exists only if the tables have all of these uses.</param>
@@ -225,6 +261,9 @@ internal static class NftSkeleton
         new(Inet, "secret4", "ipv4_addr", Interval: true),
         new(Inet, "routed6", "ipv6_addr", Interval: true, For: Uses.Ipv6),
         new(Inet, "secret6", "ipv6_addr", Interval: true, For: Uses.Ipv6),
+        new(Inet, "vlans", "ifname", For: Uses.Vlans),
+        new(Inet, "vlan_guests4", "ipv4_addr", Interval: true, For: Uses.Vlans),
+        new(Inet, "vlan_guests6", "ipv6_addr", Interval: true, For: Uses.Vlans),
         new(Inet, "isolated", "ifname"),
         new(Inet, "ways_out", "ifname . ifname"),
         new(Inet, "published4", "ipv4_addr . inet_proto . inet_service", Data: "ipv4_addr . inet_service"),
@@ -241,6 +280,7 @@ internal static class NftSkeleton
         new(Bridge, "guest_ips", "ifname . ipv4_addr"),
         new(Bridge, "guest_pairs", "ifname . ether_addr . ipv4_addr"),
         .. GuestGuard.Sets,
+        .. SegmentLimit.Sets,
         .. GroupFilter.Sets,
         .. OutgoingFilter.Sets,
     ];
@@ -300,13 +340,9 @@ internal static class NftSkeleton
         new(Inet, "pre", "nat", "prerouting", -100, [ToGuests, ToResolver], For: Uses.Translation) { Rules6 = [ToGuests6] },
         // Translates packets that the host itself sends to a published port.
         new(Inet, "pre_host", "nat", "output", -100, [ToGuests], For: Uses.Translation) { Rules6 = [ToGuests6] },
-        // The middle rule is needed on hosts where br_netfilter passes bridged frames to this hook.
-        new(Inet, "forward", "filter", "forward", -10,
-        [
-            "iifname @bridges oifname @egress accept",
-            "iifname . oifname @within accept",
-            "iifname @egress oifname @bridges accept",
-        ]),
+        new(Inet, "forward", "filter", "forward", -10, _forwarded, NotFor: Uses.Translation),
+        new(Inet, "forward", "filter", "forward", -10, [.. _untranslated, .. _forwarded], For: Uses.Translation),
+        new(Inet, "vlan_forward", "filter", "forward", -11, [.. _onVlans.Select(packets => $"ct state invalid {packets} drop")], For: Uses.Vlans),
         // The MTU of an overlay is smaller than that of the host. A container inside a VM often does not know this, and the ICMP errors that would tell the other side
         // are lost on some ways through the internet. So the largest segment that a guest asks for is limited to what the route to it can carry.
         new(Inet, "segments", "filter", "forward", -150, ["tcp flags & (syn | rst) == syn iifname @bridges oifname @egress tcp option maxseg size set rt mtu"], For: Uses.Tunnels),
@@ -322,9 +358,10 @@ internal static class NftSkeleton
         For: Uses.Isolation),
         new(Inet, "post", "nat", "postrouting", 100,
         [
-            // If a guest connects to a neighbour through the external address, the answer must come from that address (hairpin NAT).
-            "ct status dnat ip saddr . ip daddr @inside4 masquerade",
-            "ct status dnat ip6 saddr . ip6 daddr @inside6 masquerade",
+            // If a guest connects to a neighbour through the external address, the answer must come from that address (hairpin NAT). The containers of routed
+            // networks are on no bridge of Kcore, so they keep their address if kube-proxy translates the destination. For other hosts, see far_ports.
+            "ct status dnat oifname @bridges ip saddr . ip daddr @inside4 masquerade",
+            "ct status dnat oifname @bridges ip6 saddr . ip6 daddr @inside6 masquerade",
             "ip saddr . ip daddr @inside4 return",
             "ip6 saddr . ip6 daddr @inside6 return",
             $"{_toOtherHosts} ip saddr != @routed4 masquerade",
@@ -332,6 +369,7 @@ internal static class NftSkeleton
             "oifname . ip6 saddr @nat6 masquerade",
         ],
         For: Uses.Translation) { Rules6 = [$"oifname {{ \"{TransitIntent.Device}\", \"{TransitIntent.SecretDevice}\" }} ip6 saddr != @routed6 masquerade"] },
+        new(Inet, "vlan_post", "nat", "postrouting", 101, [.. _onVlans.Select(packets => $"{packets} masquerade")], For: Uses.Vlans),
         // The answers of a guest on another host must return to this host, which translates them back. So all clients of published ports get its address.
         // With masquerade, the kernel would end the connection when the guest moves to this host, because its packets then leave by another device.
         new(Inet, "far_ports", "nat", "postrouting", 99, [$"ct status dnat {ToOpened} @opened4 snat ip to oifname map @router4"], For: Uses.FarPorts)
@@ -359,20 +397,24 @@ internal static class NftSkeleton
         .. OutgoingFilter.Chains,
     ];
 
-    /// <summary>The listing lines of the skeleton for each combination of uses that has occurred.</summary>
-    private static readonly ConcurrentDictionary<Uses, ImmutableArray<string>> _skeletons = new();
+    /// <summary>The listing lines of the skeleton for each combination of uses and segment sizes that has occurred.</summary>
+    private static readonly ConcurrentDictionary<(Uses Uses, string? Sizes), ImmutableArray<string>> _skeletons = new();
 
     /// <summary>Returns the tables with these elements. The elements determine which sets and chains exist.</summary>
     public static NftTables With(IReadOnlyDictionary<string, ImmutableSortedSet<string>> elements)
     {
         Uses uses = UsesOf(elements);
         return new NftTables(
-            _skeletons.GetOrAdd(uses, Lines), SetsOf(uses).ToImmutableSortedDictionary(s => s.Key, s => elements.GetValueOrDefault(s.Key) ?? [], StringComparer.Ordinal));
+            _skeletons.GetOrAdd((uses, SizesOf(elements)), key => Lines(key.Uses, key.Sizes)),
+            SetsOf(uses).ToImmutableSortedDictionary(s => s.Key, s => elements.GetValueOrDefault(s.Key) ?? [], StringComparer.Ordinal));
     }
+
+    /// <summary>True for the elements of a nat network with a VLAN.</summary>
+    public static bool HasVlan(NftContribution network) => network.Elements.Any(e => e.Set == VlanGuests);
 
     public static IEnumerable<SetDefinition> SetsOf(NftTables tables) => SetsOf(UsesOf(tables.Elements));
 
-    public static IEnumerable<ChainDefinition> ChainsOf(NftTables tables) => ChainsOf(UsesOf(tables.Elements));
+    public static IEnumerable<ChainDefinition> ChainsOf(NftTables tables) => ChainsOf(UsesOf(tables.Elements), SizesOf(tables.Elements));
 
     public static string SetLine(string family, string name, string type, bool interval, string? data = null, bool isMemory = false) =>
         $"set {family} {name} {type}{(interval ? " interval" : "")}{(isMemory ? " timeout" : "")}{(data is null ? "" : $" : {data}")}";
@@ -394,6 +436,7 @@ internal static class NftSkeleton
         return (Has(Tunnels) ? Uses.Tunnels : Uses.None)
             | (Has(SecretVnis) ? Uses.Mesh : Uses.None)
             | (Has("inet nat4") || Has("inet nat6") || Has(Published) || Has(Published6) || Has(Resolvers) ? Uses.Translation : Uses.None)
+            | (Has(VlanGuests) ? Uses.Vlans : Uses.None)
             | (Has(Isolated) ? Uses.Isolation : Uses.None)
             | ((Has(Published) || Has(Published6)) && Has(Tunnels) ? Uses.FarPorts : Uses.None)
             | (GroupFilter.Closed.Any(Has) ? Uses.Groups : Uses.None)
@@ -404,16 +447,19 @@ internal static class NftSkeleton
         bool Has(string set) => elements.TryGetValue(set, out ImmutableSortedSet<string>? found) && !found.IsEmpty;
     }
 
+    private static string? SizesOf(IReadOnlyDictionary<string, ImmutableSortedSet<string>> elements) => elements.GetValueOrDefault(SegmentLimit.Sizes)?.Min;
+
     private static IEnumerable<SetDefinition> SetsOf(Uses uses) => Sets.Where(s => (uses & s.For) == s.For);
 
-    private static IEnumerable<ChainDefinition> ChainsOf(Uses uses) => Chains
+    private static IEnumerable<ChainDefinition> ChainsOf(Uses uses, string? sizes) => Chains
         .Where(c => (uses & c.For) == c.For && (uses & c.NotFor) == Uses.None)
-        .Select(c => uses.HasFlag(Uses.Ipv6) ? c with { Rules = [.. c.Rules, .. c.Rules6] } : c);
+        .Select(c => uses.HasFlag(Uses.Ipv6) ? c with { Rules = [.. c.Rules, .. c.Rules6] } : c)
+        .Select(c => c with { Rules = [.. c.Rules.SelectMany(r => r == SegmentLimit.Place ? SegmentLimit.Rules(sizes, uses) : [r])] });
 
-    private static ImmutableArray<string> Lines(Uses uses) => Arrange(
+    private static ImmutableArray<string> Lines(Uses uses, string? sizes) => Arrange(
         SetsOf(uses).Select(s => SetLine(s.Family, s.Name, s.Expression is null ? s.Type : Integer, s.Interval, s.Data, s.Memory is not null)),
-        ChainsOf(uses).Select(c => ChainLine(c.Family, c.Name, c.Type, c.Hook, c.Priority, "accept")),
-        ChainsOf(uses).SelectMany(c => c.Rules.Select(r => (Chain: $"{c.Family} {c.Name}", Comment: CommentOf(r)))));
+        ChainsOf(uses, sizes).Select(c => ChainLine(c.Family, c.Name, c.Type, c.Hook, c.Priority, "accept")),
+        ChainsOf(uses, sizes).SelectMany(c => c.Rules.Select(r => (Chain: $"{c.Family} {c.Name}", Comment: CommentOf(r)))));
 
     /// <summary>True if a listed element can be written back: it has the right number of parts and only characters that nft cannot misinterpret.</summary>
     public static bool IsPlainElement(string setKey, string element) =>

@@ -15,7 +15,7 @@ internal sealed record RoutingRule(string Device, uint Table, bool IsIpv6 = fals
 
     public override string Object => "rule";
 
-    public override string WhyGone => "no encrypted network of this node needs it";
+    public override string WhyGone => VlanRoute.IsTable(Table) ? "no network with a VLAN needs it" : "no encrypted network of this node needs it";
 
     public override bool OutlivesDevice => true;
 

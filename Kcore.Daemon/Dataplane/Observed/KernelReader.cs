@@ -79,6 +79,12 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         ImmutableArray<(InterfaceAddress Address, int LinkIndex)> addresses = OwnAddresses(allAddresses, owned);
         bool hasIpv6 = addresses.Select(a => a.Address).Concat(desired.Addresses.Select(a => a.Value)).Any(a => a.Local.AddressFamily == AddressFamily.InterNetworkV6);
         IReadOnlyList<RouteInfo> routes = addresses.IsEmpty && desired.Uplinks.IsEmpty && desired.Addresses.IsEmpty ? [] : ReadRoutes(byIndex, owned, hasIpv6);
+        RoutingRule[] rules = [.. ReadRules(hasIpv6)];
+        HashSet<int> used =
+        [
+            .. allAddresses.Where(a => !a.Address.IsIPv6LinkLocal).Select(a => a.LinkIndex),
+            .. links.Where(l => l is { Kind: not "veth", LinkNamespaceId: null } && !owned.ContainsKey(l.Index)).Select(l => l.LinkedIndex).OfType<int>(),
+        ];
         return new ObservedState
         {
             Owned = new NetworkState
@@ -91,11 +97,17 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
                 Neighbours = ReadNeighbours(owned),
                 Sysctls = AsSeen(desired, values),
                 Routes = addresses.IsEmpty ? [] : _remoteRoutes,
-                Entries = [.. ownedInfos.SelectMany(l => l.AltNames.Select(a => new AltName(l.Name, a))), .. ReadRules(hasIpv6)],
+                Entries =
+                [
+                    .. ownedInfos.SelectMany(l => l.AltNames.Select(a => new AltName(l.Name, a))),
+                    .. rules,
+                    .. VlanReader.Routes(desired, rules, socket, byIndex),
+                    .. VlanReader.Memberships(desired, socket, byName),
+                ],
                 Nft = nft,
             },
             GuestPorts = [.. GuestPorts(desired, links, owned)],
-            Foreign = [.. links.Where(l => !owned.ContainsKey(l.Index)).Select(l => AsForeign(l, byIndex))],
+            Foreign = [.. links.Where(l => !owned.ContainsKey(l.Index)).Select(l => AsForeign(l, byIndex) with { IsUsedByHost = used.Contains(l.Index) })],
             RememberedUplinks = uplinks.Before,
             Host = desired.Addresses.IsEmpty ? HostReach.Nothing : HostReach.Of(byIndex, allAddresses, routes, NameServers()) with
             {
@@ -283,7 +295,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
     }
 
     private IEnumerable<RoutingRule> ReadRules(bool hasIpv6) => socket.DumpRules().Concat(hasIpv6 ? socket.DumpRules(AddressFamily.InterNetworkV6) : [])
-        .Where(r => r is { Priority: RoutingRule.Priority, Incoming: not null, Table: TransitIntent.SecretTable })
+        .Where(r => r is { Priority: RoutingRule.Priority, Incoming: not null } && (r.Table == TransitIntent.SecretTable || VlanRoute.IsTable(r.Table)))
         .Select(r => new RoutingRule(r.Incoming!, r.Table, r.IsIpv6));
 
     /// <summary>Reads the main and the local routing table. Routes to guests of other nodes are stored separately.</summary>
@@ -347,6 +359,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         info.AltNames)
     {
         Up = info.IsUp,
+        FiltersVlans = info.Bridge is { FiltersVlans: true },
         AcceptsRouters = info.Settings.AcceptRouterAdvertisements == 1,
         Master = info.Master is { } master && byIndex.TryGetValue(master, out LinkInfo? of) ? of.Name : null,
     };

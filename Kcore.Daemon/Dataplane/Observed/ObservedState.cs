@@ -44,7 +44,7 @@ internal sealed record ObservedState
     /// <summary>True if the host forwards IPv6 packets without Kcore. It then ignores router advertisements on purpose.</summary>
     public bool IsIpv6Router { get; init; }
 
-    /// <summary>Devices of the host that Kcore made bridge ports. The value is true if the device was up before.</summary>
+    /// <summary>Devices of the host that Kcore made bridge ports or set up for a VLAN. The value is true if the device was up before.</summary>
     public FrozenDictionary<string, bool> RememberedUplinks { get; init; } = FrozenDictionary<string, bool>.Empty;
 
     /// <summary>The devices of the host's default routes.</summary>
@@ -78,6 +78,12 @@ internal sealed record ForeignLink(
 
     /// <summary>True if the host uses router advertisements (IPv6) from this device, unless it forwards packets.</summary>
     public bool AcceptsRouters { get; init; }
+
+    /// <summary>True for a bridge that passes the frames of a VLAN only to its members.</summary>
+    public bool FiltersVlans { get; init; }
+
+    /// <summary>True if the host has an address on the device, or another device on top of it.</summary>
+    public bool IsUsedByHost { get; init; }
 
     /// <summary>The bridge or other device that it is a port of. It may belong to Kcore or not.</summary>
     public string? Master { get; init; }

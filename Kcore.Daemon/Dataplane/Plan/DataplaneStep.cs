@@ -37,11 +37,18 @@ internal abstract record DataplaneStep(string Device, Origin Origin)
     /// <param name="WasUp">True if the device was up before Kcore used it. Stored until the device is released.</param>
     public sealed record Enslave(UplinkPort Port, int Index, bool WasUp, Origin Origin) : DataplaneStep(Port.Device, Origin);
 
+    /// <summary>Sets a device of the host up, because a VLAN device on it cannot be up otherwise. It is released like an uplink.</summary>
+    public sealed record RaiseCard(string Name, int Index, Origin Origin) : DataplaneStep(Name, Origin);
+
     /// <summary>Releases a device of the host and restores its previous state.</summary>
     /// <param name="Index">Null if the device no longer exists. Then only its record is removed.</param>
     /// <param name="Port">True if the device is still a port of a bridge of Kcore.</param>
     /// <param name="Lower">True if the device was down before and must be set down again.</param>
-    public sealed record ReleaseUplink(string Name, int? Index, bool Port, bool Lower, Origin Origin) : DataplaneStep(Name, Origin);
+    public sealed record ReleaseUplink(string Name, int? Index, bool Port, bool Lower, Origin Origin) : DataplaneStep(Name, Origin)
+    {
+        /// <summary>True if the device still carries a VLAN of Kcore. It then only leaves the bridge, and its record stays.</summary>
+        public bool CarriesVlan { get; init; }
+    }
 
     /// <param name="Old">The present entry, if this one replaces it.</param>
     public sealed record SetEntry(KernelEntry Entry, KernelEntry? Old, Origin Origin) : DataplaneStep(Entry.Device, Origin);

@@ -93,6 +93,7 @@ internal sealed class EntryComparison
     private bool IsPossible(KernelEntry entry) => entry switch
     {
         AltName name => !_observed.Indexes.ContainsKey(name.Name),
+        BridgeVlan vlan => _observed.Foreign.Any(f => f.Name == vlan.Device && f.FiltersVlans),
         RemoteRoute => !_links.OverlaysLeftAlone.Contains(TransitIntent.Name),
         _ => true,
     };

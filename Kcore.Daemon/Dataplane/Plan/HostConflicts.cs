@@ -13,7 +13,8 @@ namespace Kcore.Daemon.Dataplane.Plan;
 /// </summary>
 internal static class HostConflicts
 {
-    private static readonly string[] _routedSets = ["inet nat4", "inet nat6", "inet inside4", "inet inside6", NftSkeleton.Published, NftSkeleton.Published6];
+    private static readonly string[] _routedSets =
+        ["inet nat4", "inet nat6", "inet inside4", "inet inside6", NftSkeleton.Published, NftSkeleton.Published6, NftSkeleton.VlanGuests, NftSkeleton.VlanGuests6];
 
     /// <summary>Returns the desired state without the objects that conflict with the host. Returns the same object if there is no conflict.</summary>
     public static DesiredState Resolve(DesiredState desired, ObservedState observed)
@@ -103,8 +104,7 @@ internal static class HostConflicts
             yield break;
         }
 
-        // The elements have the form "device . subnet". Skip networks that use a VLAN or a device of their own, because they may be meant only for what is
-        // reached there.
+        // The elements have the form "device . subnet". Skip networks without outbound NAT, and those with a router in their VLAN.
         string[] devices = [.. nft.Elements.Where(e => e.Set == "inet nat4").Select(e => e.Element.Split(" . ")[0])];
         if (!devices.Contains(self.EgressInterface))
         {
@@ -113,7 +113,7 @@ internal static class HostConflicts
 
         string? reason = exit is null
             ? self.DefaultRouteDevice is { } last ? $"guests do not get out: this host has no default route any more; ip route add default via ROUTER dev {last}" : null
-            : devices.Contains(exit) ? null
+            : devices.Contains(exit) || NftSkeleton.HasVlan(nft) ? null
             : $"guests do not get out: they leave by {exit}, but have this host's address only on {self.EgressInterface}; set gatewayInterface: {exit} in /etc/kcore/kcored.yaml, then systemctl restart kcored";
         if (reason is not null)
         {
@@ -132,5 +132,5 @@ internal static class HostConflicts
         Refusals = [.. network.Refusals, new Refusal(gateway.Origin.Overlay, null, Blocks: true, "addr", gateway.Value.Device, reason)],
     };
 
-    private static ImmutableArray<Wanted<KernelEntry>> WithoutRules(WantedNetwork network) => network.Entries.RemoveAll(e => e.Value is RoutingRule);
+    private static ImmutableArray<Wanted<KernelEntry>> WithoutRules(WantedNetwork network) => network.Entries.RemoveAll(e => e.Value is RoutingRule or VlanRoute);
 }

@@ -60,6 +60,7 @@ internal sealed class LinkComparison
         }
 
         FindGone();
+        Cards = [.. uplinks.Raised(this)];
         Uplinks = [.. uplinks.Wanted(this)];
         ReleasedUplinks = [.. uplinks.Gone(desired.SparedDevices)];
         _moved.UnionWith(Uplinks.OfType<DataplaneStep.Enslave>().Select(s => s.Device));
@@ -68,6 +69,9 @@ internal sealed class LinkComparison
     public List<DataplaneStep> Bridges { get; } = [];
 
     public List<DataplaneStep> Tunnels { get; } = [];
+
+    /// <summary>The steps that set the cards of VLANs up.</summary>
+    public List<DataplaneStep> Cards { get; }
 
     public List<DataplaneStep> Uplinks { get; }
 

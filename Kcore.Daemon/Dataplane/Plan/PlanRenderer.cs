@@ -63,6 +63,7 @@ internal static class PlanRenderer
         DataplaneStep.ChangeLink s => ('~', "link", Differences(s.From, s.To)),
         DataplaneStep.DeleteLink s => ('-', "link", LinkComparison.KindOf(s.Link) + (s.Replaces ? " to be made anew" : "")),
         DataplaneStep.Enslave s => ('~', "uplink", $"master {s.Port.Bridge} up"),
+        DataplaneStep.RaiseCard => ('~', "uplink", "up"),
         DataplaneStep.ReleaseUplink s => ('~', "uplink", s.Index is null ? "forget, it is gone" : $"released{(s.Lower ? ", down" : "")} as before"),
         DataplaneStep.SetEntry s => (s.Old is null ? '+' : '~', s.Entry.Object, s.Entry.Text(s.Old)),
         DataplaneStep.RemoveEntry s => ('-', s.Entry.Object, s.Entry.Text(null)),

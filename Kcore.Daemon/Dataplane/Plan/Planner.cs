@@ -26,6 +26,7 @@ internal static class Planner
             .. nft is { Tables: not null } ? (DataplaneStep[])[nft] : [],
             .. links.Replaced,
             .. links.Bridges,
+            .. links.Cards,
             .. links.Tunnels,
             .. links.Uplinks,
             .. Sysctls(w => w is { Value.Device: not null, Origin.Nic: null }),
@@ -69,7 +70,9 @@ internal static class Planner
 
     private static DataplaneStep.ReplaceNft? Nft(DesiredState desired, NftTables? seen, LinkComparison links)
     {
-        NftTables? wanted = desired.NftWithout(links.OverlaysLeftAlone);
+        // A nat network that has lost the card of its VLAN keeps its rules. Otherwise its guests would leave untranslated by another card.
+        HashSet<string> without = [.. links.OverlaysLeftAlone.Where(name => !desired.Networks.Any(n => n.Nft is { } nft && nft.Overlay == name && NftSkeleton.HasVlan(nft)))];
+        NftTables? wanted = desired.NftWithout(without);
         if (wanted is not null && desired.DeletionsHeldBack is not null && seen is not null)
         {
             wanted = WithElementsOf(wanted, seen);

@@ -4,8 +4,8 @@ using Kcore.Daemon.Dataplane.Observed;
 namespace Kcore.Daemon.Dataplane.Plan;
 
 /// <summary>
-/// Compares the devices of the host that connect bridge networks to a physical network. They belong to the host and do not carry the mark of Kcore. Only
-/// devices that Kcore itself made a bridge port, according to its journal, are released again.
+/// Compares the devices of the host that connect networks to a physical network. They belong to the host and do not carry the mark of Kcore. Only
+/// devices that Kcore itself made a bridge port or set up, according to its journal, are released again.
 /// </summary>
 internal sealed class UplinkComparison
 {
@@ -47,10 +47,21 @@ internal sealed class UplinkComparison
         where !wanted.Value.Equals(seen) || links.IsMade(wanted.Value.Bridge)
         select new DataplaneStep.Enslave(wanted.Value, _observed.Indexes[wanted.Value.Device], WasUp(wanted.Value.Device), wanted.Origin);
 
+    /// <summary>The kernel refuses to set a VLAN device up while its card is down (net/8021q/vlan_dev.c). Nothing else sets a spare card up.</summary>
+    public IEnumerable<DataplaneStep> Raised(LinkComparison links) => (
+        from wanted in _desired.Links
+        where wanted.Value is Link.Vlan && links.IsWorkedOn(wanted.Origin)
+        from card in _observed.Foreign
+        where !card.Up && card.Name == ((Link.Vlan)wanted.Value).Parent
+        select new DataplaneStep.RaiseCard(card.Name, _observed.Indexes[card.Name], wanted.Origin)).DistinctBy(s => s.Name, StringComparer.Ordinal);
+
     public IEnumerable<DataplaneStep> Gone(IReadOnlySet<string> spared)
     {
         HashSet<string> wanted = [.. _desired.Uplinks.Select(w => w.Value.Device)];
+        HashSet<string?> cards =
+            [.. _desired.Links.Select(w => w.Value).Concat(_observed.Owned.Links.Where(l => spared.Contains(l.Name))).OfType<Link.Vlan>().Select(v => v.Parent)];
         return _observed.RememberedUplinks
+            .Where(r => !cards.Contains(r.Key) || _seen.ContainsKey(r.Key))
             .Where(r => !wanted.Contains(r.Key) && !(_seen.TryGetValue(r.Key, out UplinkPort? port) && spared.Contains(port.Bridge)))
             .OrderBy(r => r.Key, StringComparer.Ordinal)
             .Select(r =>
@@ -58,10 +69,15 @@ internal sealed class UplinkComparison
                 int? index = _observed.Indexes.TryGetValue(r.Key, out int found) ? found : null;
                 bool isPort = _seen.ContainsKey(r.Key);
 
-                // If the device is now a port of a foreign bridge, its state is left to the owner of that bridge.
-                bool ours = isPort || _observed.Foreign.FirstOrDefault(f => f.Name == r.Key) is { Master: null };
+                // If the device is now a port of a foreign bridge, its state is left to the owner of that bridge. The host may also have started to use the card
+                // of a VLAN, for example if kcored saw it first during the boot.
+                bool ours = isPort || _observed.Foreign.FirstOrDefault(f => f.Name == r.Key) is { Master: null, IsUsedByHost: false };
+                bool carriesVlan = cards.Contains(r.Key);
                 return new DataplaneStep.ReleaseUplink(
-                    r.Key, ours ? index : null, isPort, Lower: ours && !r.Value, new Origin("", null, "no network leads to it any more"));
+                    r.Key, ours ? index : null, isPort, Lower: ours && !r.Value && !carriesVlan, new Origin("", null, "no network leads to it any more"))
+                {
+                    CarriesVlan = carriesVlan,
+                };
             });
     }
 

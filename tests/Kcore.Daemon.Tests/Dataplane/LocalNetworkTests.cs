@@ -1,3 +1,4 @@
+using System.Net;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
@@ -118,14 +119,94 @@ public sealed class LocalNetworkTests
     }
 
     [Fact]
-    public void Nat_with_a_VLAN_masquerades_out_of_the_VLAN_device_A19()
+    public void Nat_with_a_VLAN_masquerades_out_of_the_VLAN_device_and_on_the_default_route_A19()
     {
         LocalNetworkIntent lan = Intents.Lan with { Vlan = Intents.Tagged.Vlan, Nat = Intents.Lan.Nat! with { Egress = "eth0.120" } };
         DesiredState desired = DesiredStateBuilder.From(Intents.With() with { Locals = [lan] });
 
-        Assert.Equal(["eth0.120 . 10.99.0.0/24"], desired.State.Nft!.Elements["inet nat4"]);
+        Assert.Equal(["eth0 . 10.99.0.0/24", "eth0.120 . 10.99.0.0/24"], desired.State.Nft!.Elements["inet nat4"]);
         Link.Vlan vlan = Assert.Single(desired.State.Links.OfType<Link.Vlan>());
         Assert.Null(vlan.Master);
+    }
+
+    [Fact]
+    public void Guests_use_the_router_in_their_VLAN_until_the_network_is_deleted()
+    {
+        ModelKernel kernel = Converged(Routed("eth0"));
+
+        Assert.Equal(
+            [
+                "route - throw 10.99.0.0/24 table 27500120",
+                "route - unreachable 0.0.0.0/0 table 27500120",
+                "route eth0.120 0.0.0.0/0 via 192.168.120.1 table 27500120",
+                "route eth0.120 192.168.120.0/24 table 27500120",
+                "rule kbr-lan table 27500120 first",
+            ],
+            kernel.State.Entries.Select(e => e.ToString()).Order(StringComparer.Ordinal));
+        Assert.Empty(Plan(kernel, Routed("eth0")).Steps);
+        Run(kernel);
+        Assert.Empty(kernel.State.Entries);
+    }
+
+    [Fact]
+    public void The_same_VLAN_id_on_two_cards_has_two_tables()
+    {
+        LocalNetworkIntent other = Routed("eth1") with { Name = "other", Bridge = "kbr-other", LocalNics = [] };
+        other = other with { Nat = other.Nat! with { Gateway = IPAddress.Parse("10.98.0.1"), Ports = [] } };
+
+        Assert.Equal([27_500_120u, 27_510_120u], Converged(Routed("eth0"), other).State.Entries.OfType<RoutingRule>().Select(r => r.Table).Order());
+    }
+
+    [Fact]
+    public void Guests_stay_translated_if_the_card_of_their_VLAN_disappears()
+    {
+        ModelKernel kernel = new();
+        kernel.Foreign.RemoveAll(f => f.Name == "eth1");
+        Run(kernel, Routed("eth1"));
+
+        Assert.Equal(["10.99.0.0/24"], kernel.State.Nft!.Elements[NftSkeleton.VlanGuests]);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_card_of_a_VLAN_is_set_up_and_goes_down_again_unless_the_host_uses_it(bool isUsedByHost)
+    {
+        ModelKernel kernel = Converged(Routed("eth2"));
+        int at = kernel.Foreign.FindIndex(f => f.Name == "eth2");
+        Assert.True(kernel.Foreign[at].Up);
+        Assert.Empty(Plan(kernel, Routed("eth2")).Steps);
+
+        kernel.Foreign[at] = kernel.Foreign[at] with { IsUsedByHost = isUsedByHost };
+        Run(kernel);
+        Assert.Equal(isUsedByHost, kernel.Foreign[at].Up);
+        Assert.Empty(Plan(kernel).Steps);
+    }
+
+    [Fact]
+    public void A_card_that_is_no_uplink_any_more_stays_up_for_its_VLAN()
+    {
+        ModelKernel kernel = Converged(Intents.Office with { Uplink = "eth2" }, Routed("eth2"));
+
+        Run(kernel, Routed("eth2"));
+        Assert.True(kernel.Foreign.Single(f => f.Name == "eth2") is { Up: true, Master: null });
+        Assert.Empty(Plan(kernel, Routed("eth2")).Steps);
+        Run(kernel);
+        Assert.False(kernel.Foreign.Single(f => f.Name == "eth2").Up);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_bridge_of_the_host_becomes_a_member_of_the_VLAN_if_it_filters_VLANs(bool filters)
+    {
+        ModelKernel kernel = new();
+        kernel.Foreign.Add(new("br0", "bridge", null, null, false, []) { Up = true, FiltersVlans = filters });
+        LocalNetworkIntent network = Intents.Tagged with { Vlan = new VlanIntent("br0", 122, "br0.122") };
+        Run(kernel, network);
+
+        Assert.Equal(filters, kernel.State.Entries.Contains(new BridgeVlan("br0", 122)));
+        Assert.Empty(Plan(kernel, network).Steps);
     }
 
     [Fact]
@@ -136,6 +217,12 @@ public sealed class LocalNetworkTests
 
         Assert.Empty(Plan(kernel, Intents.Tagged).Steps);
     }
+
+    private static LocalNetworkIntent Routed(string card) => Intents.Lan with
+    {
+        Vlan = new VlanIntent(card, 120, $"{card}.120", IPAddress.Parse("192.168.120.10"), 24),
+        Nat = Intents.Lan.Nat! with { Egress = $"{card}.120", Router = (IPAddress.Parse("192.168.120.1"), IPNetwork.Parse("192.168.120.0/24")) },
+    };
 
     private static ModelKernel Converged(params LocalNetworkIntent[] networks)
     {

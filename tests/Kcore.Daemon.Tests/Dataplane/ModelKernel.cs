@@ -29,6 +29,7 @@ internal sealed class ModelKernel
     private readonly Dictionary<string, Sysctl> _sysctls = [];
     private readonly Dictionary<(IPNetwork, uint), RemoteRoute> _routes = [];
     private readonly HashSet<RoutingRule> _rules = [];
+    private readonly HashSet<KernelEntry> _ofVlans = [];
     private readonly Dictionary<string, string> _remembered = [];
     private readonly Dictionary<string, bool> _uplinks = [];
     private readonly Dictionary<string, (GuestInterface Guest, GuestView.Interface View)> _guests = [];
@@ -64,7 +65,7 @@ internal sealed class ModelKernel
     public NetworkState State => new()
     {
         Links = [.. _links.Values],
-        Entries = [.. _altNames, .. _rules],
+        Entries = [.. _altNames, .. _rules, .. _ofVlans],
         Ports = [.. _ports.Values],
         Addresses = [.. _addresses],
         Uplinks = [.. Foreign.Where(f => f.Master is { } m && _links.ContainsKey(m)).Select(f => new UplinkPort(f.Name, f.Master!, f.Up))],
@@ -135,6 +136,7 @@ internal sealed class ModelKernel
                     Require(master);
                 }
 
+                Assert.False(s.Link is Link.Vlan vlan && Foreign.Exists(f => f.Name == vlan.Parent && !f.Up), "ENETDOWN");
                 _links[s.Link.Name] = s.Link;
                 _indexes[s.Link.Name] = _nextIndex++;
                 if (s.Link.Master is not null)
@@ -166,6 +168,10 @@ internal sealed class ModelKernel
                 });
                 _ports[s.Device] = new PortFlags(s.Device, Learning: true, Locked: false, NeighSuppress: false);
                 break;
+            case DataplaneStep.RaiseCard s:
+                _uplinks.TryAdd(s.Name, false);
+                ChangeForeign(s.Name, f => f with { Up = true });
+                break;
             case DataplaneStep.ReleaseUplink s:
                 if (s.Index is not null)
                 {
@@ -173,7 +179,7 @@ internal sealed class ModelKernel
                     ChangeForeign(s.Name, f => f with { Master = s.Port ? null : f.Master, Up = f.Up && !s.Lower });
                 }
 
-                Assert.True(_uplinks.Remove(s.Name));
+                Assert.True(s.CarriesVlan || _uplinks.Remove(s.Name));
                 break;
             case DataplaneStep.SetEntry s:
                 Set(s.Entry, s.Old);
@@ -198,7 +204,7 @@ internal sealed class ModelKernel
     private void Set(KernelEntry entry, KernelEntry? old)
     {
         bool isUplink = Foreign.Exists(f => f.Name == entry.Device && f.Master is not null);
-        Link? device = entry is PortFlags && isUplink ? null : Require(entry.Device);
+        Link? device = (entry is PortFlags && isUplink) || entry is BridgeVlan or VlanRoute { Device: VlanRoute.NoDevice } ? null : Require(entry.Device);
         switch (entry)
         {
             case AltName e:
@@ -219,6 +225,10 @@ internal sealed class ModelKernel
                 Assert.Contains(_addresses, a => a.Local.Equals(e.Source));
                 Assert.Equal(old, _routes.GetValueOrDefault((e.Destination, e.Table)));
                 _routes[(e.Destination, e.Table)] = e;
+                break;
+            case BridgeVlan or VlanRoute:
+                _ofVlans.RemoveWhere(e => e.Key.Equals(entry.Key));
+                _ofVlans.Add(entry);
                 break;
             case RoutingRule e:
                 Assert.True(_rules.Add(e), "EEXIST");
@@ -256,6 +266,9 @@ internal sealed class ModelKernel
             case RemoteRoute e:
                 // The kernel has already removed the route if its source address is gone.
                 Assert.True(_routes.Remove((e.Destination, e.Table)) || !_addresses.Any(a => a.Local.Equals(e.Source)), "ESRCH");
+                break;
+            case VlanRoute e:
+                Assert.True(_ofVlans.Remove(e), "ESRCH");
                 break;
             case RoutingRule e:
                 Assert.True(_rules.Remove(e), "ENOENT");
@@ -441,6 +454,7 @@ internal sealed class ModelKernel
         _indexes.Remove(device);
         _guests.Remove(device);
         _altNames.RemoveWhere(a => a.Device == device);
+        _ofVlans.RemoveWhere(e => e.Device == device);
         _addresses.RemoveWhere(a => a.Device == device);
         _lostRoutes.RemoveWhere(r => r.Address.Device == device);
         RemoveRoutes(r => r.Device == device || !_addresses.Any(a => a.Local.Equals(r.Source)));

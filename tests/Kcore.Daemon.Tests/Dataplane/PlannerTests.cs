@@ -20,7 +20,7 @@ public sealed class PlannerTests
         Assert.Equal(
             """
             ~ sysctl -               net/ipv4/ip_forward 0 -> 1                 (network prod has outbound NAT)
-            + nft    kcore           tables inet, bridge with 21 elements       (networks are on this node)
+            + nft    kcore           tables inet, bridge with 23 elements       (networks are on this node)
             + link   kbr-prod        bridge mtu 1450 mac 02:6b:00:00:38:7a      (network prod is on this node)
             + link   vxlan14458      vxlan 14458 local 192.0.2.11:4789 mtu 1450 master kbr-prod (network prod is on this node)
             ~ sysctl kbr-prod        net/ipv4/conf/kbr-prod/rp_filter default -> 2 (network prod is on this node)
@@ -411,7 +411,9 @@ public sealed class PlannerTests
         Same([.. wanted.Forwarding.Values.SelectMany(f => f.Bridge)], [.. reached.Forwarding.Values.SelectMany(f => f.Bridge)], at);
         Same([.. wanted.Neighbours.Values.SelectMany(n => n)], [.. reached.Neighbours.Values.SelectMany(n => n)], at);
         Same(wanted.Routes, reached.Routes, at);
-        Same(wanted.Entries, reached.Entries, at);
+
+        // The cards of the model are no bridges that filter VLANs.
+        Same(wanted.Entries.RemoveAll(e => e is BridgeVlan), reached.Entries, at);
         Assert.Equal(wanted.Nft, reached.Nft);
     }
 

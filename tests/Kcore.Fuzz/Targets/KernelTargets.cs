@@ -21,6 +21,7 @@ internal static class KernelTargets
     public static readonly Func<FuzzTarget>[] All =
     [
         () => Decoder("netlink-link", static (in message) => LinkDecoder.Decode(message)),
+        () => Decoder("netlink-bridge-vlans", static (in message) => BridgeVlans.Decode(message)),
         () => Decoder("netlink-address", static (in message) => AddressDecoder.Decode(message)),
         () => Decoder("netlink-neighbour", static (in message) => NeighbourDecoder.Decode(message)),
         () => Decoder("netlink-route", static (in message) => RouteDecoder.Decode(message)),

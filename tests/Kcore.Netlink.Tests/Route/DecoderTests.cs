@@ -68,6 +68,24 @@ public sealed class DecoderTests
     }
 
     [Fact]
+    public void A_bridge_that_filters_VLANs_is_read_with_its_VLANs()
+    {
+        LinkInfo? link = Decode(
+            "3C000000 1000 0000 00000000 00000000 00000100 4D000000 01000000 00000000"
+            + "1C00 1200" + "0B00 0100 62726964676500 00" + "0C00 0200" + "0500 0700 01000000",
+            static (in m) => LinkDecoder.Decode(m));
+        Assert.True(link!.Bridge!.FiltersVlans);
+
+        // VLAN 1 without a tag, the range 100 to 110, and VLAN 122.
+        BridgeVlans? vlans = Decode(
+            "44000000 1000 0200 00000000 00000000 07000100 4D000000 43100000 00000000"
+            + "2400 1A00" + "0800 0200 0600 0100" + "0800 0200 0800 6400" + "0800 0200 1000 6E00" + "0800 0200 0000 7A00",
+            static (in m) => BridgeVlans.Decode(m));
+        Assert.Equal(77, vlans!.LinkIndex);
+        Assert.Equal([1, .. Enumerable.Range(100, 11), 122], Enumerable.Range(1, 4094).Where(vlans.Contains));
+    }
+
+    [Fact]
     public void A_port_that_leaves_its_bridge_is_not_a_deleted_link()
     {
         List<KernelChange> changes = [];

@@ -113,6 +113,32 @@ public sealed class RouteBatchTests
         Assert.Throws<ArgumentOutOfRangeException>(() => _batch.CreateVlan(new VlanSpec { Name = "eth0.7", Parent = 2, Id = id }));
 
     [Fact]
+    public void A_bridge_itself_becomes_a_tagged_member_of_a_VLAN()
+    {
+        _batch.AddBridgeVlan(77, 122);
+        Hex.Equal(
+            "34000000 1300 0100" + Unstamped + "07000000 4D000000 00000000 00000000" + "1400 1A00" + "0600 0000 0200 0000" + "0800 0200 0000 7A00",
+            _batch.Message(0));
+    }
+
+    [Fact]
+    public void The_filter_for_DHCP_answers_is_the_one_that_tc_sends()
+    {
+        _batch.AddFilterHooks(77);
+        _batch.DeleteDhcpChecksum(77);
+        _batch.AddDhcpChecksum(77);
+        Hex.Equal("30000000 2400 0106" + Unstamped + "00000000 4D000000 0000FFFF F1FFFFFF 00000000" + "0B00 0100 636C7361637400 00", _batch.Message(0));
+        Hex.Equal("24000000 2D00 0100" + Unstamped + "00000000 4D000000 00000000 F3FFFFFF 0800636B", _batch.Message(1));
+
+        // tc filter add dev … egress prio 27491 protocol ip u32 match ip protocol 17 0xff match u32 0x00430044 0xffffffff at 20 action csum udp
+        Hex.Equal(
+            "98000000 2C00 0106" + Unstamped + "00000000 4D000000 00000000 F3FFFFFF 0800636B" + "0800 0100 75333200" + "6C00 0200"
+            + "3400 0700" + "3000 0100" + "0900 0100 6373756D00 000000" + "2000 0280" + "1C00 0100 00000000 00000000 00000000 00000000 00000000 10000000"
+            + "3400 0500 01000200 00000000 00000000 00000000" + "00FF0000 00110000 08000000 00000000" + "FFFFFFFF 00430044 14000000 00000000",
+            _batch.Message(2));
+    }
+
+    [Fact]
     public void Port_flags_travel_in_a_message_of_the_bridge_family()
     {
         _batch.ChangeBridgePort(77, new BridgePortChange { Learning = false, NeighbourSuppress = true });

@@ -136,6 +136,33 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_VLAN_without_a_router_names_the_way_out_and_can_get_a_router_later()
+    {
+        ChangeReceipt created = await _service.CreateAsync(Lan with { ExternalIp = "192.168.100.10", VlanId = 100, Uplink = "eth0" }, updates: false, default);
+        Assert.Equal(
+            "guests reach the outside by the default route of the host, not through VLAN 100. To use a router in the VLAN: kctl set network lan --vlan-router ROUTER",
+            Assert.Single(created.Warnings!.Value));
+
+        Assert.Null((await _service.ChangeAsync("lan", null, new ChangeNetworkRequest { VlanRouter = " 192.168.100.1" }, default)).Warnings);
+        await _service.ChangeAsync("lan", null, new ChangeNetworkRequest { ExternalIp = "192.168.100.11" }, default);
+        Assert.Equal("192.168.100.1", Assert.Single(View.LocalNetworks).Spec.VlanRouter?.ToString());
+
+        Assert.NotNull((await _service.ChangeAsync("lan", null, new ChangeNetworkRequest { VlanRouter = "none" }, default)).Warnings);
+        Assert.Null(Assert.Single(View.LocalNetworks).Spec.VlanRouter);
+    }
+
+    [Theory]
+    [InlineData(0, null, "192.168.100.1", "only a nat network with vlan-id")]
+    [InlineData(100, null, "192.168.100.1", "needs external-ip")]
+    [InlineData(100, "192.168.100.10", "router", "not an IPv4 address")]
+    [InlineData(100, "192.168.100.10", "192.168.101.1", "is not in 192.168.100.0/24")]
+    [InlineData(100, "192.168.100.10", "192.168.100.10", "an address of its own")]
+    [InlineData(100, "192.168.100.10", "192.168.100.255", "broadcast")]
+    [InlineData(100, "10.99.1.10/16", "10.99.1.1", "overlaps")]
+    public Task A_router_that_guests_cannot_use_is_refused(int vlan, string? external, string router, string cause) =>
+        RefusedAsync(ErrorCode.InvalidArgument, cause, Lan with { VlanId = vlan, ExternalIp = external, VlanRouter = router });
+
+    [Fact]
     public async Task A_VLAN_may_be_on_the_management_interface()
     {
         await _service.CreateAsync(Bridge("tagged", "eth0") with { VlanId = 120 }, updates: false, default);

@@ -92,6 +92,16 @@ public sealed class LocalIntentsTests
     }
 
     [Fact]
+    public void The_router_of_a_nat_network_is_behind_its_VLAN_device()
+    {
+        IPAddress router = IPAddress.Parse("192.168.100.1");
+        NetworkSpec spec = Nat with { VlanId = 100, ExternalIp = IPAddress.Parse("192.168.101.10"), ExternalPrefix = 23, VlanRouter = router };
+        NatIntent nat = Assert.Single(Build([Claim(Local(A, "lan", A, 1, 1, spec))])).Nat!;
+
+        Assert.Equal(("eth0.100", (router, IPNetwork.Parse("192.168.100.0/23"))), (nat.Egress, nat.Router!.Value));
+    }
+
+    [Fact]
     public void What_two_halves_of_a_split_made_does_not_overlap_here()
     {
         ImmutableArray<LocalNetworkIntent> locals = Build([Claim(Local(B, "first", A, 1, 1)), Claim(Local(C, "second", A, 2, 2)), Claim(Created(B, "prod", 3, uid: 3, Overlay("10.88.0.1")))]);
