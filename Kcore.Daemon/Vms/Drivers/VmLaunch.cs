@@ -60,7 +60,7 @@ internal sealed record VmLaunch(
 
     /// <summary>
     /// Whether the file system of the disk supports bypassing the page cache (<see cref="Netlink.Virtualization.DirectIo.IsSupported"/>). tmpfs does since
-    /// Linux 6.6.
+    /// Linux 6.6, and btrfs is not safe with it.
     /// </summary>
     public bool HasDirectIo { get; init; } = true;
 

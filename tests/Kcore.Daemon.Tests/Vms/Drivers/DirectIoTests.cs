@@ -1,0 +1,38 @@
+using Kcore.Netlink.Virtualization;
+using Kcore.TestKit.Processes;
+
+namespace Kcore.Daemon.Tests.Vms.Drivers;
+
+public sealed class DirectIoTests : IDisposable
+{
+    private readonly string _directory = Directory.CreateTempSubdirectory("kcore-direct-").FullName;
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    [SkippableTheory]
+    [InlineData("ext4", true)]
+    [InlineData("btrfs", false)]
+    public async Task A_disk_bypasses_the_page_cache_except_on_btrfs(string fileSystem, bool isDirect)
+    {
+        string program = $"/sbin/mkfs.{fileSystem}", volume = Path.Combine(_directory, "volume");
+        Skip.IfNot(Environment.IsPrivilegedProcess, "mounting a file system needs root");
+        Skip.IfNot(File.Exists(program), $"needs {program}");
+        using (FileStream file = File.Create(volume))
+        {
+            file.SetLength(128 << 20);
+        }
+
+        string place = Directory.CreateDirectory(Path.Combine(_directory, "place")).FullName, disk = Path.Combine(place, "disk0.raw");
+        await Command.OutputAsync(program, "-q", volume);
+        Skip.If((await Command.RunAsync("mount", ["-o", "loop", volume, place])).ExitCode != 0, $"this kernel cannot mount {fileSystem}");
+        try
+        {
+            await File.WriteAllBytesAsync(disk, new byte[4096]);
+            Assert.Equal(isDirect, DirectIo.IsSupported(disk));
+        }
+        finally
+        {
+            await Command.RunAsync("umount", ["--lazy", place]);
+        }
+    }
+}
