@@ -73,11 +73,19 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
         if (!Restarts)
         {
             // A unit does this itself, because it also starts without the daemon.
-            Directory.CreateDirectory(files.Sockets);
+            MakeSocketDirectory(files, SystemUser.Find(VmUnits.User));
             GuestTaps.Give(start.Devices);
         }
 
         Check(await supervisor.StartAsync(ProgramOf(vm, start), token));
+    }
+
+    /// <summary>Creates the directory in which the hypervisor binds its sockets.</summary>
+    /// <param name="user">The user of the hypervisor. Null if it runs as the user of the daemon.</param>
+    internal static void MakeSocketDirectory(VmFiles files, SystemUser? user)
+    {
+        Directory.CreateDirectory(files.Sockets);
+        user?.Give(files.Sockets);
     }
 
     /// <summary>Asks the guest to shut down, without waiting for it. Callers must repeat this, because a guest ignores the request while it boots.</summary>
