@@ -63,6 +63,12 @@ internal static class UefiVariables
         (long length, long volume) = Measure(path);
         (long templateLength, long templateVolume) = Measure(template);
 
+        if (volume == 0)
+        {
+            // The template for arm64 in Debian 12 has only zeros, and the firmware formats it at the first boot.
+            return templateVolume == 0 && length >= templateLength;
+        }
+
         // Firmware for ARM needs a file that is longer than the volume. Another volume belongs to another build of the firmware.
         return volume > 0 && length >= (volume == templateVolume ? templateLength : volume);
     }

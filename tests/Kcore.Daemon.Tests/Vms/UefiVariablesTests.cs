@@ -43,6 +43,22 @@ public sealed class UefiVariablesTests : IDisposable
         Assert.Equal(set, File.ReadAllBytes(_variables));
     }
 
+    [Theory]
+    [InlineData(VolumeBytes, false)]
+    [InlineData(VolumeBytes - 1, true)]
+    public void The_copy_of_a_template_of_zeros_is_replaced_only_if_it_is_short(int bytes, bool isReplaced)
+    {
+        File.WriteAllBytes(_template, new byte[VolumeBytes]);
+        File.WriteAllBytes(_variables, new byte[bytes]);
+        using (var hypervisor = new FileStream(_variables, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            UefiVariables.Ensure(_variables, _template);
+            hypervisor.WriteByte(7);
+        }
+
+        Assert.Equal(isReplaced ? 0 : 7, File.ReadAllBytes(_variables)[0]);
+    }
+
     private static byte[] Volume(int bytes)
     {
         byte[] volume = new byte[bytes];
