@@ -111,7 +111,9 @@ internal sealed partial class VmSupervision(
                     await _nics.TurnAsync(vm, process, token);
                 }
 
-                return run.IsStarting || run.End == VmEnd.Pending ? Soon : GuestLook;
+                bool isAsking = local.Monitor is QmpMonitor guest && run is { Process.IsStopped: false, Since: { } since }
+                    && await InstallerKeys.PressAsync(vm, _files.Disk, time.GetUtcNow() - since, guest, token);
+                return run.IsStarting || run.End == VmEnd.Pending || isAsking ? Soon : GuestLook;
         }
 
         bool IsPresent() => ReferenceEquals(table.Current.Current.Find(vm.Name), vm);

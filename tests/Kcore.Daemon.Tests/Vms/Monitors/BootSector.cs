@@ -19,6 +19,23 @@ internal static class BootSector
         .. PowerOff,
     ]);
 
+    /// <summary>Suspends the machine to RAM. It names no place to resume, so the BIOS boots it again when it wakes.</summary>
+    public static byte[] Suspends { get; } = Make(
+    [
+        0xba, 0x04, 0x06,       // mov dx, 0x604
+        0xb8, 0x00, 0x24,       // mov ax, 0x2400
+        0xef,                   // out dx, ax
+        .. Halt,
+    ]);
+
+    /// <summary>Waits for a key, then switches the machine off.</summary>
+    public static byte[] WaitsForKey { get; } = Make(
+    [
+        0x31, 0xc0,             // xor ax, ax
+        0xcd, 0x16,             // int 0x16
+        .. PowerOff,
+    ]);
+
     /// <summary>Reports a panic, like a kernel with a driver for pvpanic.</summary>
     public static byte[] Panics { get; } = Make(
     [
