@@ -75,5 +75,6 @@ internal sealed class RunningVms
     }
 
     /// <summary>Returns the id of the hypervisor's process. Its command line contains the name of the VM and the directory of the node.</summary>
-    private static async Task<string> ProcessAsync(TestVm vm) => (await Command.RunAsync("pgrep", ["-f", $"guest={vm.Name},.*{vm.Node.Directory}"])).Stdout.Trim();
+    private static async Task<string> ProcessAsync(TestVm vm) =>
+        (await Command.RunAsync("pgrep", ["-f", $"guest={vm.Name}[, ].*{vm.Node.Directory}"])).Stdout.Trim();
 }

@@ -38,7 +38,7 @@ internal static class QemuCommand
         return new VmCommand(
             qemu.Path,
             [
-                "-name", $"guest={Escape(launch.Name)},debug-threads=on",
+                "-name", $"guest={Escape(launch.Name)}",
                 "-nodefaults", "-no-user-config", "-display", "none",
                 "-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
                 "-M", Machine(launch, isArm, hasKvm),

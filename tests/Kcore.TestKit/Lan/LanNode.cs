@@ -230,13 +230,13 @@ public sealed class LanNode : IAsyncDisposable
     }
 
     /// <summary>Returns the process id of the encrypted mesh, or 0 if there is none.</summary>
-    public async Task<int> TunnelPidAsync() => await PidsAsync("wireguard-go", "") is [var pid, ..] ? pid : 0;
+    public async Task<int> TunnelPidAsync() => await PidsAsync("wireguard-go", _ => true) is [var pid, ..] ? pid : 0;
 
     /// <summary>Returns the process ids of the hypervisors of a VM.</summary>
-    public Task<IReadOnlyList<int>> HypervisorsAsync(string vm) => PidsAsync("qemu-system-x86_64", $"guest={vm},");
+    public Task<IReadOnlyList<int>> HypervisorsAsync(string vm) => PidsAsync("qemu-system-x86_64", a => a.Split(',')[0] == $"guest={vm}");
 
-    /// <param name="argument">Part of an argument of the program.</param>
-    private async Task<IReadOnlyList<int>> PidsAsync(string program, string argument)
+    /// <param name="isWanted">A condition that one argument of the program must meet.</param>
+    private async Task<IReadOnlyList<int>> PidsAsync(string program, Func<string, bool> isWanted)
     {
         List<int> found = [];
         CommandResult pids = await Command.RunAsync("ip", ["netns", "pids", Namespace]);
@@ -245,7 +245,7 @@ public sealed class LanNode : IAsyncDisposable
             try
             {
                 string[] arguments = Encoding.UTF8.GetString(await File.ReadAllBytesAsync($"/proc/{pid.Trim()}/cmdline")).Split('\0');
-                if (Path.GetFileName(arguments[0]) == program && arguments.Any(a => a.Contains(argument, StringComparison.Ordinal)))
+                if (Path.GetFileName(arguments[0]) == program && arguments.Any(isWanted))
                 {
                     found.Add(int.Parse(pid, CultureInfo.InvariantCulture));
                 }

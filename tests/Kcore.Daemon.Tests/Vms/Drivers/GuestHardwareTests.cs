@@ -16,7 +16,7 @@ public sealed class GuestHardwareTests
     [Fact]
     public void The_VM_of_a_cloud_image_keeps_its_command_line() => Assert.Equal(
         """
-        -name guest=web-01,debug-threads=on -nodefaults -no-user-config -display none
+        -name guest=web-01 -nodefaults -no-user-config -display none
         -sandbox on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny
         -M pc-q35-7.1,graphics=off,pflash0=firmware,pflash1=variables -accel kvm -cpu host
         -smp cpus=2,sockets=1,cores=2,threads=1 -m size=512M -smbios type=1,serial=ds=nocloud;dsmode=net

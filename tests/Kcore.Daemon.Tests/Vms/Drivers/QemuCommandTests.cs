@@ -99,7 +99,7 @@ public sealed class QemuCommandTests
 
             Assert.Equal(plain.Arguments.Length, command.Arguments.Length);
             Assert.Equal(text, Options(command.After("-name").Single())["guest"]);
-            Assert.Equal(["guest", "debug-threads"], Options(command.After("-name").Single()).Keys);
+            Assert.Equal(["guest"], Options(command.After("-name").Single()).Keys);
             Dictionary<string, string> console = Options(command.After("-chardev")[^1]);
             Assert.Equal("/" + text, console["logfile"]);
             Assert.Equal(Path.Combine("/run/" + text, "console"), console["path"]);
