@@ -105,6 +105,12 @@ internal sealed class VmBuilder(
         // Older versions wrote no label.
         disks.Claim(vm);
         HostCapabilities host = await hypervisors.CapabilitiesAsync(token);
+        if (isStarting && HypervisorChoice.ForStart(vm.Hypervisor, host) is var kind && kind != vm.Hypervisor)
+        {
+            // The record names the kind of the running hypervisor, so it changes only now.
+            vm = table.Change(vm, v => v with { Hypervisor = kind }) ?? vm;
+        }
+
         vm = await WithHardwareAsync(vm, files, host, token);
         HardwareChoice.CheckKnown(vm, host, $"kctl set vm {vm.Name} --machine {HardwareChoice.Newest}");
         SeedImage.Write(files.Seed, SeedText.For(vm.Name, vm.InstanceId ?? ordered[0].AttachmentId, [.. ordered.Select(NicOf)], vm.SshKeys, vm.UserData));

@@ -32,8 +32,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
         new("/usr/share/edk2/aarch64/QEMU_EFI-pflash.raw", "/usr/share/edk2/aarch64/vars-template-pflash.raw"),
     ];
 
-    private static readonly string[] _cloudHypervisorFirmware =
-        ["/usr/share/cloud-hypervisor/CLOUDHV.fd", "/usr/local/share/cloud-hypervisor/CLOUDHV.fd", "/usr/share/OVMF/CLOUDHV.fd"];
+    private static readonly string[] _cloudHypervisorFolders = ["/usr/share/cloud-hypervisor", "/usr/local/share/cloud-hypervisor", "/usr/share/OVMF"];
 
     private readonly UnitCommands _commands = new(time);
 
@@ -56,7 +55,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
             Tpm = InPath("swtpm"),
             CloudHypervisorFirmware = options.CloudHypervisorFirmware is { } named
                 ? Existing(named, faults)
-                : Array.Find(_cloudHypervisorFirmware, File.Exists),
+                : _cloudHypervisorFolders.Select(f => Path.Combine(f, CloudHypervisorCommand.FirmwareName(architecture))).FirstOrDefault(File.Exists),
             Faults = [.. faults],
         };
     }

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
@@ -10,6 +11,9 @@ internal static class CloudHypervisorCommand
     /// <summary>Id of the boot disk in requests to Cloud Hypervisor's API.</summary>
     public const string DiskId = "disk0";
 
+    /// <summary>Returns the file name of the UEFI firmware (docs/uefi.md in the sources of Cloud Hypervisor).</summary>
+    public static string FirmwareName(Architecture architecture) => architecture == Architecture.Arm64 ? "CLOUDHV_EFI.fd" : "CLOUDHV.fd";
+
     /// <exception cref="RefusedException">FailedPrecondition: Cloud Hypervisor or its firmware is missing, or its options cannot represent a path.</exception>
     public static VmCommand For(VmLaunch launch, HostCapabilities host)
     {
@@ -20,7 +24,7 @@ internal static class CloudHypervisorCommand
 
         if (launch.Firmware is not { } firmware)
         {
-            throw Refused(launch, "the firmware CLOUDHV.fd is missing");
+            throw Refused(launch, $"the firmware {FirmwareName(host.Architecture)} is missing");
         }
 
         string Path(string path) => Quote(path) ?? throw Refused(launch, $"Cloud Hypervisor cannot take the path '{path}': it holds a quote, a bracket or a blank at its end");

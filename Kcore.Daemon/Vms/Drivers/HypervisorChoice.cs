@@ -44,10 +44,15 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
         }
     }
 
+    /// <summary>Returns the hypervisor with which an existing VM starts now. The host may have got or lost KVM since the last start.</summary>
+    public static HypervisorKind ForStart(HypervisorKind last, HostCapabilities host) => last == HypervisorKind.CloudHypervisor ? last : QemuOn(host);
+
     /// <summary>The command that installs QEMU and its firmware on Debian and Ubuntu.</summary>
     public static string InstallQemu(Architecture architecture) => architecture == Architecture.Arm64
         ? "apt-get install qemu-system-arm qemu-efi-aarch64"
         : "apt-get install qemu-system-x86 ovmf";
+
+    private static HypervisorKind QemuOn(HostCapabilities host) => host.HasKvm ? HypervisorKind.QemuKvm : HypervisorKind.QemuTcg;
 
     private static HypervisorChoice WithCloudHypervisor() =>
         new(HypervisorKind.CloudHypervisor, ["Cloud Hypervisor is experimental in Kcore: --hypervisor qemu avoids it"]);
@@ -76,7 +81,7 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
             warnings.Add($"no UEFI firmware, so the VM boots by BIOS ({InstallQemu(host.Architecture)})");
         }
 
-        return new HypervisorChoice(host.HasKvm ? HypervisorKind.QemuKvm : HypervisorKind.QemuTcg, [.. warnings]);
+        return new HypervisorChoice(QemuOn(host), [.. warnings]);
     }
 
     private static string? CloudHypervisorFault(HostCapabilities host) => host switch
@@ -84,7 +89,7 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
         { CloudHypervisor: null } => "it is not installed",
         { CloudHypervisor.Version: var version } when version < OldestCloudHypervisor => $"version {version} is older than {OldestCloudHypervisor}",
         { KvmFault: { } fault } => $"it needs KVM ({fault})",
-        { CloudHypervisorFirmware: null } => "its firmware CLOUDHV.fd is missing",
+        { CloudHypervisorFirmware: null } => $"its firmware {CloudHypervisorCommand.FirmwareName(host.Architecture)} is missing",
         _ => null,
     };
 }

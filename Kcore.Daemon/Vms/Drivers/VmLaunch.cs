@@ -3,7 +3,7 @@ using System.Net.NetworkInformation;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
-/// <summary>The hypervisor of a VM, selected when the VM is created. The numbers are stored, so they must not change.</summary>
+/// <summary>The hypervisor of a VM. Each start chooses between the two kinds of QEMU again. The numbers are stored, so they must not change.</summary>
 internal enum HypervisorKind
 {
     CloudHypervisor = 1,

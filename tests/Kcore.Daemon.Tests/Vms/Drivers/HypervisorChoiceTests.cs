@@ -6,6 +6,24 @@ namespace Kcore.Daemon.Tests.Vms.Drivers;
 
 public sealed class HypervisorChoiceTests
 {
+    [Fact]
+    public void Each_start_chooses_between_KVM_and_emulation()
+    {
+        Assert.Equal(HypervisorKind.QemuKvm, HypervisorChoice.ForStart(HypervisorKind.QemuTcg, Launches.Full));
+        Assert.Equal(HypervisorKind.QemuTcg, HypervisorChoice.ForStart(HypervisorKind.QemuKvm, Launches.Full with { KvmFault = "no device" }));
+        Assert.Equal(HypervisorKind.CloudHypervisor, HypervisorChoice.ForStart(HypervisorKind.CloudHypervisor, Launches.Full));
+    }
+
+    [Fact]
+    public void On_arm64_the_errors_name_the_firmware_of_Cloud_Hypervisor_for_arm64()
+    {
+        HostCapabilities arm = Launches.Full with { Architecture = System.Runtime.InteropServices.Architecture.Arm64, CloudHypervisorFirmware = null };
+        Func<object>[] refused =
+            [() => HypervisorChoice.Choose(arm, "cloud-hypervisor"), () => CloudHypervisorCommand.For(Launches.Web with { Firmware = null }, arm)];
+
+        Assert.All(refused, r => Assert.Contains("CLOUDHV_EFI.fd", Assert.Throws<RefusedException>(r).Message, StringComparison.Ordinal));
+    }
+
     private static readonly HostCapabilities Empty = new() { Architecture = System.Runtime.InteropServices.Architecture.X64, KvmFault = "/dev/kvm: No such file or directory" };
 
     [Fact]
