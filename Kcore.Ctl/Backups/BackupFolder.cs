@@ -14,6 +14,9 @@ internal static class BackupFolder
     /// <summary>A member of the manifest: the id by which cloud-init in the guest recognises its VM.</summary>
     public const string Instance = "instanceId";
 
+    /// <summary>A member of the manifest: the UUID that the guest reads from its firmware.</summary>
+    public const string Uuid = "uuid";
+
     /// <summary>A member of the manifest: the moment of the backup, of which the node of the VM remembers what has changed since then.</summary>
     public const string Point = "point";
 

@@ -10,7 +10,8 @@ namespace Kcore.Ctl.Backups;
 /// <param name="Open">Calls its argument with the name and the content of each disk. The VM boots from the first one.</param>
 /// <param name="UefiVariables">The content of <see cref="Routes.UefiVariables"/>.</param>
 /// <param name="Instance">The id by which cloud-init in the guest recognises its VM. Null for a copy, which is configured as a new VM.</param>
-internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[] UefiVariables, string? Instance = null)
+/// <param name="Uuid">The UUID of the VM. Null for a copy, which gets a new one.</param>
+internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[] UefiVariables, string? Instance = null, string? Uuid = null)
 {
     /// <summary>Asks the node whether it would create the VM.</summary>
     /// <param name="bytes">The data on each disk. Null if it is not known yet.</param>
@@ -41,7 +42,8 @@ internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[]
                     Paths.With(Paths.With(Paths.With(target, "bytes", bytes.ToString(CultureInfo.InvariantCulture)), "disk", further?.Name), "storage", further?.StorageName),
                     disk => DiskDifference.Copy(session, further is null ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", source, disk));
             });
-            session.Client.Post(Paths.With(Paths.With(target, "image", (request.Disks ?? []).FirstOrDefault()?.Image), "instance", Instance), UefiVariables);
+            string complete = Paths.With(target, "image", (request.Disks ?? []).FirstOrDefault()?.Image);
+            session.Client.Post(Paths.With(Paths.With(complete, "instance", Instance), "uuid", Uuid), UefiVariables);
             try
             {
                 return CreateVm.Send(session, Routes.Vms, request);

@@ -69,7 +69,8 @@ internal static class RestoreVm
                 use(d, backup.Nbd);
             }),
             Convert.FromBase64String(BackupFolder.Member(disk, BackupFolder.UefiVariables) ?? ""),
-            copy is null ? BackupFolder.Member(disk, BackupFolder.Instance) : null);
+            copy is null ? BackupFolder.Member(disk, BackupFolder.Instance) : null,
+            copy is null ? BackupFolder.Member(disk, BackupFolder.Uuid) : null);
         (CreateVmRequest possible, Problem? unprotected) = Protectable(session, request);
         byte[] receipt = source.Create(session, possible);
         if (unprotected is not null)

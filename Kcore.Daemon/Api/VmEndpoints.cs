@@ -29,7 +29,9 @@ internal sealed class VmEndpoints(
         {
             using var uefiVariables = new MemoryStream();
             await context.Request.Body.CopyToAsync(uefiVariables, context.RequestAborted);
-            writer.Complete(ApiMessage.Value(context, "name"), Query(context, "id"), Query(context, "image"), context.Request.Query["instance"], uefiVariables.ToArray());
+            writer.Complete(
+                ApiMessage.Value(context, "name"), Query(context, "id"), Query(context, "image"), context.Request.Query["instance"], uefiVariables.ToArray(),
+                context.Request.Query["uuid"]);
             await ApiMessage.Reply(context, new ChangeReceipt("received", "Disk", ApiMessage.Value(context, "name"), self.Name), ApiJson.Default.ChangeReceipt);
         });
         routes.MapDelete(Routes.Disks + "/{name}", context =>

@@ -51,10 +51,13 @@ internal sealed record DiskLabel(
     /// <summary>When a copy was last known to be complete and flushed. Null if it never was.</summary>
     public DateTimeOffset? FlushedAt { get; init; }
 
+    /// <summary>The UUID that the guest on the disk knows (<see cref="VmRecord.Identity"/>). Null if it knows none.</summary>
+    public Guid? Uuid { get; init; }
+
     /// <summary>The part of the id that names of kept disks contain.</summary>
     public string ShortId => Vm[..ShownDigits];
 
-    public static DiskLabel Of(VmRecord vm) => new(IdOf(vm.Id), vm.CreatedAt, vm.Image.Asked, vm.Image.Sha256, vm.Image.Source);
+    public static DiskLabel Of(VmRecord vm) => new(IdOf(vm.Id), vm.CreatedAt, vm.Image.Asked, vm.Image.Sha256, vm.Image.Source) { Uuid = vm.Identity?.Uuid };
 
     /// <summary>Returns the label, or null if there is none that can be read.</summary>
     /// <exception cref="IOException">The disk of the host cannot be read.</exception>

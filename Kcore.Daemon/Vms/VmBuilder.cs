@@ -133,6 +133,7 @@ internal sealed class VmBuilder(
             [.. wanted.Select(n => VmNics.LaunchOf(n.Nic, n.Info!))])
         {
             Machine = vm.Machine,
+            Identity = vm.Identity,
             HasDirectIo = DirectIo.IsSupported(files.Disk),
             HasPorts = vm.HasPorts,
             PluggedDisks = further,

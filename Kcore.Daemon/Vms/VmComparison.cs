@@ -11,7 +11,10 @@ namespace Kcore.Daemon.Vms;
 internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArray<string> Immutable, Func<VmRecord, VmRecord> Apply)
 {
     /// <param name="isos">The ISO files for the CD drives. Files without a digest equal those that were requested in the same way.</param>
-    public static VmComparison Of(VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null, ImmutableArray<VmImage>? isos = null, bool? bootsFromIso = null)
+    /// <param name="identity">For a VM that has none yet.</param>
+    public static VmComparison Of(
+        VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null, ImmutableArray<VmImage>? isos = null,
+        bool? bootsFromIso = null, MachineIdentity? identity = null)
     {
         ImmutableArray<string> changed = Differing(
             ("cpu", cpus is not null && cpus != vm.Cpus),
@@ -19,7 +22,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             ("storageSizeBytes", disk is not null && disk != vm.DiskBytes),
             ("restart", restart is not null && restart != vm.Restart),
             ("desiredState", wanted is not null && wanted != vm.IsWanted),
-            ("machine", machine is not null && machine != vm.Machine),
+            ("machine", (machine is not null && machine != vm.Machine) || (identity is not null && vm.Identity is null)),
             ("isos", isos is { } files && !(files.Length == vm.Isos.Length && files.Zip(vm.Isos).All(p => p.First.Asked == p.Second.Asked && (p.First.Sha256 ?? p.Second.Sha256) == p.Second.Sha256))),
             ("boot", bootsFromIso is not null && bootsFromIso != vm.BootsFromIso));
         return new VmComparison(changed, [], v => (wanted == true && !v.IsWanted ? v.Started() : v) with
@@ -30,6 +33,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             Restart = restart ?? v.Restart,
             IsWanted = wanted ?? v.IsWanted,
             Machine = machine ?? v.Machine,
+            Identity = v.Identity ?? identity,
             Isos = changed.Contains("isos") ? isos!.Value : v.Isos,
             BootsFromIso = bootsFromIso ?? v.BootsFromIso,
 

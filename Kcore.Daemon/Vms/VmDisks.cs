@@ -8,6 +8,7 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Snapshots;
 
@@ -102,12 +103,15 @@ internal sealed partial class VmDisks(VmDirectories directories)
             _further.KeepAll(vm.Name);
         }
 
+        string? instance = InstanceOf(files.Seed);
         VmRecord continued = vm with
         {
+            // A guest keeps its UUID, or the older hardware without one. A copy has no instance id, and is a new machine.
+            Identity = label.Uuid is { } uuid ? MachineIdentity.Of(uuid) : instance is null ? vm.Identity : null,
             DiskBytes = Math.Max(disk.Length, vm.DiskBytes ?? 0),
             CreatedAt = label.CreatedAt,
             Image = vm.Image with { Sha256 = label.Sha256 ?? vm.Image.Sha256, Source = label.Source ?? vm.Image.Source },
-            InstanceId = InstanceOf(files.Seed),
+            InstanceId = instance,
             Disks = keepsFurther ? [] : [.. further.Select(ExistingOf).Concat(vm.Disks).DistinctBy(d => d.Name).Select((disk, port) => disk with { Port = port })],
         };
         string created = label.CreatedAt.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture);

@@ -28,7 +28,8 @@ internal static class VmJson
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
-            (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString()),
+            (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
+            r.Identity),
         VmRowContext.Default.Row);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
@@ -71,6 +72,7 @@ internal static class VmJson
                 InstanceId = row.InstanceId,
                 StopSeconds = row.StopSeconds,
                 Machine = row.Machine,
+                Identity = row.Identity,
                 Firmware = (VmFirmware?)row.Firmware,
                 IsFirmwareRequested = row.IsFirmwareRequested,
                 Starts = row.Starts,
@@ -161,7 +163,8 @@ internal static class VmJson
         string? RollbackSnapshot = null, ProtectionRow? Protection = null, VmDisk[]? Disks = null, bool HasPorts = false,
         int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsFirmwareRequested = false,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Predecessor = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Predecessor = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MachineIdentity? Identity = null);
 
     internal sealed record ImageRow(string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source);
 

@@ -118,6 +118,9 @@ internal sealed record VmRecord
     /// </summary>
     public string? Machine { get; init; }
 
+    /// <summary>Null for a VM with the hardware of an older version.</summary>
+    public MachineIdentity? Identity { get; init; }
+
     /// <summary>Chosen when the disk exists. Null until then, and for VMs of older versions until their next start is prepared.</summary>
     public VmFirmware? Firmware { get; init; }
 

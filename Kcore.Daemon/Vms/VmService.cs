@@ -123,7 +123,10 @@ internal sealed class VmService(
         string? machine = request.Machine is null ? null : HardwareChoice.CheckMachine(name, request.Machine, await hypervisors.CapabilitiesAsync(token));
         ImmutableArray<VmImage>? isos = VmRequest.CheckIsos(request.Isos, caller);
         bool? bootsFromIso = VmRequest.CheckBoot(request.Boot, vm.Os is not null || isos is { IsEmpty: false });
-        VmComparison Compare() => VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso);
+        bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
+        MachineIdentity? identity = asksNewest ? NewIdentity() : null;
+        VmComparison Compare() =>
+            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity);
         VmComparison difference = Compare();
         if (difference.Changed.Contains("isos"))
         {
@@ -133,9 +136,10 @@ internal sealed class VmService(
 
         using IDisposable? resize = await ReserveForResizeAsync(vm, difference, token);
         ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun: false, token);
-        return difference.Changed.IsEmpty
+        VmReceipt receipt = difference.Changed.IsEmpty
             ? Receipt(protect.IsEmpty ? "unchanged" : "updated", vm, protect)
             : WithFields(protect, await ChangeAsync(Find(name), difference, token));
+        return asksNewest ? receipt with { Warnings = [.. receipt.Warnings, .. OlderHardware(vm)] } : receipt;
     }
 
     public async Task<VmReceipt> StartAsync(string name, CancellationToken token)
@@ -144,7 +148,7 @@ internal sealed class VmService(
         LocalVm local = loop.Of(vm);
         if (vm.IsWanted && local.Status.Current.State is VmState.Running or VmState.Paused)
         {
-            return Receipt("unchanged", vm, []);
+            return Receipt(await TryWakeAsync(local, token) ? "started" : "unchanged", vm, []);
         }
 
         VmStatus before = local.Status.Current;
@@ -231,6 +235,38 @@ internal sealed class VmService(
         time,
         token);
 
+    /// <summary>Wakes a guest that has suspended itself, and waits until its status says so.</summary>
+    /// <returns>False if the guest is not suspended.</returns>
+    private async Task<bool> TryWakeAsync(LocalVm local, CancellationToken token)
+    {
+        try
+        {
+            if (local.Status.Current.State != VmState.Paused || local.Status.Current.Process is { IsStopped: true }
+                || local.Monitor is not QmpMonitor guest || !await guest.TryWakeAsync(token))
+            {
+                return false;
+            }
+        }
+        catch (IOException e)
+        {
+            string name = local.First.Name;
+            throw new RefusedException(ErrorCode.Unavailable, $"the hypervisor of VM '{name}' does not answer", [e.Message], $"kctl describe vm {name}");
+        }
+
+        await WithinAsync(local, t => local.Status.WhenAsync(s => s.State != VmState.Paused, t), Grace, token);
+        return true;
+    }
+
+    /// <summary>Returns null while the cluster has an older node, because the VM could not move there.</summary>
+    private MachineIdentity? NewIdentity() => OlderNodes.Below(MachineIdentity.Level, catalog.Current.Current) is null ? MachineIdentity.New() : null;
+
+    /// <summary>Returns a warning if <see cref="NewIdentity"/> has none for the VM.</summary>
+    private ImmutableArray<string> OlderHardware(VmRecord vm) =>
+        vm.Identity is null && OlderNodes.Below(MachineIdentity.Level, catalog.Current.Current) is { } older
+            ? [$"VM '{vm.Name}' has no UUID and no balloon device, because node {older.Name} runs version {older.Version}; "
+                + $"after its upgrade: kctl set vm {vm.Name} --machine {HardwareChoice.Newest}"]
+            : [];
+
     private static RefusedException Gone(string name) => new(ErrorCode.NotFound, $"VM '{name}' does not exist", next: "kctl get vms");
 
     private static TimeSpan Patience(StopVmRequest request) => request.TimeoutSeconds switch
@@ -245,7 +281,10 @@ internal sealed class VmService(
         s.Refusal is not null || s.State is VmState.Running or VmState.Stopped or VmState.Paused or VmState.Failed;
 
     private ImmutableArray<string> WarningsOf(VmRecord created, HypervisorChoice choice) =>
-        [.. choice.Warnings, .. VmReports.WarningsOf(created), .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>()];
+        [
+            .. choice.Warnings, .. VmReports.WarningsOf(created), .. OlderHardware(created),
+            .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),
+        ];
 
     private VmReceipt Receipt(string verb, VmRecord vm, ImmutableArray<string> fields) => new(verb, reports.Summarise(vm), fields, []);
 
@@ -272,6 +311,7 @@ internal sealed class VmService(
         MemoryBytes = request.MemoryBytes,
         DiskBytes = request.DiskBytes,
         Hypervisor = hypervisor,
+        Identity = NewIdentity(),
         Image = request.Image,
         Disks = request.Disks,
         HasPorts = hypervisor != HypervisorKind.CloudHypervisor,

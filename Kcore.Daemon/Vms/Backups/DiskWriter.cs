@@ -110,8 +110,9 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
     /// <param name="image">The image of the VM in its manifest, by which the disk is recognised.</param>
     /// <param name="instance">The id by which cloud-init in the guest recognises its VM. Null for a copy, which is configured as a new VM.</param>
     /// <param name="uefiVariables">As from <see cref="UefiVariables.Pack"/>.</param>
+    /// <param name="uuid">The UUID of the VM. Null for a copy, and for a VM that had none.</param>
     /// <exception cref="RefusedException">NotFound: this node has received no disk with this id, or another VM has its name by now.</exception>
-    public void Complete(string vm, string id, string image, string? instance, byte[] uefiVariables)
+    public void Complete(string vm, string id, string image, string? instance, byte[] uefiVariables, string? uuid = null)
     {
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
         if (!IsReceived(vm, files, id) || File.Exists(files.Disk) || DiskLabel.Read(files.Label) is not { } label)
@@ -119,6 +120,9 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
             throw Missing(vm);
         }
 
+        Guid? known = uuid is null ? null
+            : Guid.TryParse(uuid, out Guid parsed) ? parsed
+            : throw new RefusedException(ErrorCode.InvalidArgument, $"the UUID '{uuid}' in the backup of VM '{vm}' is damaged");
         if (instance is not null)
         {
             SeedImage.Write(files.Seed, SeedText.For(vm, instance, [], [], null));
@@ -133,7 +137,7 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
             throw new RefusedException(ErrorCode.InvalidArgument, $"the UEFI variables of VM '{vm}' are damaged: {e.Message}");
         }
 
-        (label with { CreatedAt = time.GetUtcNow(), Image = image, IsRestored = true }).Write(files.Label);
+        (label with { CreatedAt = time.GetUtcNow(), Image = image, IsRestored = true, Uuid = known }).Write(files.Label);
         foreach (VmDisk disk in FurtherIn(label))
         {
             File.Move(UnfinishedOf(vm, disk), _further.PathOf(vm, disk));

@@ -37,13 +37,14 @@ internal static class CloudHypervisorCommand
                 "--memory", $"size={launch.MemoryBytes >> 20}M",
                 "--firmware", firmware,
                 "--disk",
-                $"path={Path(launch.Disk)},image_type=raw,id={DiskId}",
+                $"path={Path(launch.Disk)},image_type=raw,id={DiskId}{(launch is { Identity: not null, Cpus: > 1 } ? $",num_queues={launch.Cpus}" : "")}",
                 $"path={Path(launch.Seed)},image_type=raw,readonly=on,id=seed",
 
                 // Do not set mtu=: it changes the MTU of the TAP device, which requires CAP_NET_ADMIN. The seed tells the guest its MTU.
                 .. launch.Nics.IsEmpty ? [] : launch.Nics.Select(nic => $"tap={Path(nic.Device)},mac={DerivedNames.MacText(nic.Mac)}").Prepend("--net"),
                 "--serial", $"socket={Path(System.IO.Path.Combine(launch.Sockets, VmSockets.Console))}",
                 "--console", "off",
+                .. launch.Identity is { } identity ? (string[])["--platform", $"uuid={identity.Uuid}", "--balloon", "size=0,free_page_reporting=on"] : [],
             ]);
     }
 

@@ -18,6 +18,9 @@ internal static class QemuCommand
     /// <summary>The first version with the option <c>-action</c>.</summary>
     private static readonly Version _panicAction = new(6, 0);
 
+    /// <summary>Hides the sleep states of ACPI. An idle desktop would otherwise suspend itself and leave the network.</summary>
+    private static readonly string[] _noSleep = ["-global", "ICH9-LPC.disable_s3=1", "-global", "ICH9-LPC.disable_s4=1"];
+
     /// <exception cref="RefusedException">FailedPrecondition: QEMU is not installed, or this architecture requires UEFI firmware that is missing.</exception>
     public static VmCommand For(VmLaunch launch, HostCapabilities host)
     {
@@ -51,6 +54,8 @@ internal static class QemuCommand
                 // cloud-init can also find the seed by its label, but it looks for the label early, when the disk may not be available yet. Without dsmode=net, it
                 // would use the seed before the network is up, when it cannot fetch what an #include in the user data names.
                 "-smbios", "type=1,serial=ds=nocloud;dsmode=net",
+                .. Identity(launch, isArm),
+                .. isArm ? [] : _noSleep,
                 .. GuestHardware.Clock(launch.Os),
                 .. Firmware(launch),
                 .. launch.HasSecureBoot ? (string[])["-global", GuestHardware.ProtectsVariables] : [],
@@ -77,6 +82,17 @@ internal static class QemuCommand
         launch.FirmwareVariables is null ? "" : ",pflash1=variables",
         launch.HasSecureBoot ? ",smm=on" : "");
 
+    private static string[] Identity(VmLaunch launch, bool isArm) => launch.Identity is not { } identity ? [] :
+    [
+        "-uuid", identity.Uuid.ToString(),
+
+        // QEMU has this device only for x86. It needs DMA for the firmware's configuration, which the oldest machine types lack.
+        .. isArm || launch.Machine is "pc-q35-2.4" or "pc-q35-2.5" ? [] : (string[])["-device", $"vmgenid,guid={identity.Generation}"],
+
+        // The guest reports its free pages, and QEMU returns them to the host. The slot is the last one before the ports, so other devices keep theirs.
+        .. GuestHardware.HasVirtio(launch.Os) ? (string[])["-device", "virtio-balloon-pci,id=balloon,addr=0x17,free-page-reporting=on"] : [],
+    ];
+
     private static IEnumerable<string> Firmware(VmLaunch launch) =>
     [
         .. launch.Firmware is { } code ? BlockDevice("firmware", code, isReadOnly: true) : [],
@@ -87,6 +103,7 @@ internal static class QemuCommand
     [
         "-blockdev", HotPlug.Node(DiskNode, launch.Disk, launch.HasDirectIo).ToJsonString(),
 
+        // QEMU gives each virtio disk one queue for each processor, from the machine types of version 5.2 on.
         // If the disk of the host is full, pause the guest until there is space. Report other errors to the guest.
         "-device", $"{GuestHardware.Disk(launch.Os)},drive={DiskNode},id={DiskNode},bootindex={GuestHardware.DiskOrder(launch)},werror=enospc,rerror=report",
         .. BlockDevice("seed", launch.Seed, isReadOnly: true),

@@ -37,6 +37,9 @@ internal sealed record VmLaunch(
     /// <summary>Machine type of QEMU with its version (<see cref="QemuMachines"/>). Null for other hypervisors.</summary>
     public string? Machine { get; init; }
 
+    /// <inheritdoc cref="VmRecord.Identity"/>
+    public MachineIdentity? Identity { get; init; }
+
     /// <summary>Null for a cloud image, which has no screen and no CD drives.</summary>
     public GuestSystem? Os { get; init; }
 

@@ -85,7 +85,29 @@ internal sealed class QmpMonitor : IVmMonitor
         return type.ToString() is var name && name.EndsWith(Suffix, StringComparison.Ordinal) ? name[..^Suffix.Length] : null;
     }
 
-    public Task PressPowerButtonAsync(CancellationToken token) => ExecuteAsync("system_powerdown", null, token);
+    public async Task PressPowerButtonAsync(CancellationToken token)
+    {
+        // The button does not wake a suspended guest. Such a guest obeys the next press.
+        if (!await TryWakeAsync(token))
+        {
+            await ExecuteAsync("system_powerdown", null, token);
+        }
+    }
+
+    /// <summary>Wakes a guest that has suspended itself to RAM.</summary>
+    /// <returns>False if the guest is in another state.</returns>
+    public async Task<bool> TryWakeAsync(CancellationToken token)
+    {
+        try
+        {
+            await ExecuteAsync("system_wakeup", null, token);
+            return true;
+        }
+        catch (MonitorRefusedException)
+        {
+            return false;
+        }
+    }
 
     public Task ContinueAsync(CancellationToken token) => ExecuteAsync("cont", null, token);
 
@@ -132,7 +154,7 @@ internal sealed class QmpMonitor : IVmMonitor
         "io-error" => (GuestState.Paused, "the host cannot write to the VM's disk"),
         "guest-panicked" => (GuestState.Panicked, "the guest's kernel panicked"),
         "internal-error" => (GuestState.Paused, "KVM reported an internal error"),
-        "suspended" => (GuestState.Paused, "the guest suspended itself"),
+        "suspended" => (GuestState.Paused, "the guest suspended itself; kctl start vm wakes it"),
         "shutdown" => (GuestState.Paused, "the guest shut down"),
         _ => (GuestState.Paused, $"QEMU reports '{status}'"),
     };

@@ -136,6 +136,7 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
                     // The disk of the other node may have later writes, so it must not count as older than this copy.
                     _ = label.FlushedAt ?? throw Missing(id);
                     Flush(vm);
+                    table.Change(vm, v => v.Phase == VmPhase.Standby ? v with { Identity = v.Identity?.NextGeneration() } : v);
                     Seal(vm, label.History.Diverged(), bases: [], label.FlushedAt, isRepaired: true);
                     break;
             }

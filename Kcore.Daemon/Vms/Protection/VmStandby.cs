@@ -153,6 +153,9 @@ internal sealed class VmStandby(
             {
                 Phase = VmPhase.Ready,
 
+                // A copy that may lack writes takes the guest back in time.
+                Identity = role == DiskRole.Disk || isSound ? v.Identity : v.Identity?.NextGeneration(),
+
                 // As for PrepareNicsAsync. The VM could not start without one of its NICs, except those that it does not have yet.
                 Nics = present.Length > 0 ? [.. v.Nics.Where(n => n.Stage == VmNicStage.Joining || present.Contains(n))] : v.Nics,
                 Protection = row.Ending == CopyEnding.None ? protection : null,

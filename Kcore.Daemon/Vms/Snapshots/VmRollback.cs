@@ -40,6 +40,7 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
             {
                 Phase = VmPhase.Ready,
                 RollbackSnapshot = null,
+                Identity = v.Identity?.NextGeneration(),
                 DiskBytes = bytes,
                 Disks = disks,
                 HasPorts = v.HasPorts || !disks.IsEmpty,

@@ -5,6 +5,7 @@ using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
 
 namespace Kcore.Daemon.Tests.Vms.Backups;
 
@@ -61,6 +62,30 @@ public sealed class DiskWriterTests : IAsyncLifetime
         _writer.Forget(VmSample.Record.Name, id);
         Assert.Equal(label, File.ReadAllBytes(_files.Label));
         Assert.Equal([_files.Label, _files.Disk + ".part"], Directory.GetFiles(_files.Directory).Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public void A_restored_VM_has_its_UUID_and_a_new_generation()
+    {
+        MachineIdentity before = MachineIdentity.New();
+        Assert.Throws<RefusedException>(() => Restore("instance", "no UUID"));
+
+        MachineIdentity? after = Restore("instance", before.Uuid.ToString());
+
+        Assert.Equal(before.Uuid, after?.Uuid);
+        Assert.NotEqual(before.Generation, after?.Generation);
+    }
+
+    [Theory]
+    [InlineData("instance", false)]
+    [InlineData(null, true)]
+    public void Without_a_UUID_in_the_backup_only_a_copy_gets_one(string? instance, bool hasUuid) => Assert.Equal(hasUuid, Restore(instance, null) is not null);
+
+    private MachineIdentity? Restore(string? instance, string? uuid)
+    {
+        _writer.Complete(VmSample.Record.Name, Received, "debian-12", instance, [], uuid);
+        var disks = new VmDisks(new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run")));
+        return disks.Settle(VmSample.Record with { Identity = MachineIdentity.New() }).Vm.Identity;
     }
 
     [Fact]

@@ -20,6 +20,7 @@ public sealed class GuestHardwareTests
         -sandbox on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny
         -M pc-q35-7.1,graphics=off,pflash0=firmware,pflash1=variables -accel kvm -cpu host
         -smp cpus=2,sockets=1,cores=2,threads=1 -m size=512M -smbios type=1,serial=ds=nocloud;dsmode=net
+        -global ICH9-LPC.disable_s3=1 -global ICH9-LPC.disable_s4=1
         -blockdev {"driver":"raw","node-name":"firmware","read-only":true,"file":{"driver":"file","filename":"/usr/share/OVMF/OVMF_CODE_4M.fd"}}
         -blockdev {"driver":"raw","node-name":"variables","read-only":false,"file":{"driver":"file","filename":"/var/lib/kcore-vm/web-01/vars.fd"}}
         -blockdev {"driver":"raw","node-name":"disk0","discard":"unmap","file":{"driver":"file","filename":"/var/lib/kcore-vm/web-01/disk0.raw","aio":"threads","cache":{"direct":true}}}
@@ -85,7 +86,7 @@ public sealed class GuestHardwareTests
         Assert.Equal(("/bin/sh", "/usr/bin/swtpm /a/tpm.state /run/tpm /usr/bin/qemu-system-x86_64"), (command.Program, string.Join(' ', command.Arguments[3..7])));
         Assert.Contains(Tpm.Device, command.After("-device"));
         Assert.EndsWith(",smm=on", Assert.Single(command.After("-M")), StringComparison.Ordinal);
-        Assert.Equal([GuestHardware.ProtectsVariables], command.After("-global"));
+        Assert.Contains(GuestHardware.ProtectsVariables, command.After("-global"));
     }
 
     [Fact]

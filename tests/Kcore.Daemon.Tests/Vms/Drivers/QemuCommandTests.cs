@@ -88,6 +88,24 @@ public sealed class QemuCommandTests
     }
 
     [Fact]
+    public void The_devices_of_a_VM_with_a_UUID_are_those_that_its_machine_and_its_system_support()
+    {
+        VmLaunch launch = Launches.Web with { Identity = MachineIdentity.New() };
+        HostCapabilities arm = Launches.Full with { Architecture = System.Runtime.InteropServices.Architecture.Arm64 };
+        static string[] Added(VmLaunch vm, HostCapabilities host) =>
+        [
+            .. QemuCommand.For(vm, host).After("-device").Except(QemuCommand.For(vm with { Identity = null }, host).After("-device"))
+                .Select(d => d.Split(',')[0]),
+        ];
+
+        Assert.Equal(["vmgenid", "virtio-balloon-pci"], Added(launch, Launches.Full));
+        Assert.Equal(["vmgenid"], Added(launch with { Os = GuestSystem.Windows }, Launches.Full));
+        Assert.Equal(["virtio-balloon-pci"], Added(launch with { Machine = "pc-q35-2.4" }, Launches.Full));
+        Assert.Equal(["virtio-balloon-pci"], Added(launch, arm));
+        Assert.Empty(QemuCommand.For(launch, arm).After("-global"));
+    }
+
+    [Fact]
     public void No_name_or_path_breaks_out_of_its_argument() =>
         Prop.ForAll(ArbMap.Default.ArbFor<NonNull<string>>(), raw =>
         {

@@ -24,6 +24,8 @@ internal sealed class CloudHypervisorMock : IAsyncDisposable
         ["--net"] = ["tap", "ip", "mask", "mac", "host_mac", "mtu", "iommu", "num_queues", "queue_size", "id"],
         ["--serial"] = ["socket", "file", "off", "null", "pty", "tty"],
         ["--console"] = ["off", "null", "pty", "tty", "file"],
+        ["--platform"] = ["num_pci_segments", "iommu_segments", "serial_number", "uuid", "oem_strings"],
+        ["--balloon"] = ["size", "deflate_on_oom", "free_page_reporting"],
         ["--firmware"] = [],
     };
 

@@ -52,6 +52,23 @@ public sealed class QmpMonitorQemuTests : IDisposable
     }
 
     [SkippableFact]
+    public async Task The_power_button_wakes_a_guest_that_has_suspended_itself()
+    {
+        await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.Suspends, launch => launch with { HasDirectIo = false });
+        await using var monitor = (QmpMonitor)await guest.ConnectAsync();
+        await QemuGuest.ReportsAsync(monitor, GuestState.Paused);
+        using (var disk = new FileStream(guest.Launch.Disk, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            disk.Write(BootSector.ObeysPowerButton);
+        }
+
+        await monitor.PressPowerButtonAsync(CancellationToken.None);
+
+        await QemuGuest.ReportsAsync(monitor, GuestState.Running);
+        Assert.False(await monitor.TryWakeAsync(CancellationToken.None));
+    }
+
+    [SkippableFact]
     public async Task A_disk_grows_while_the_guest_runs_and_a_signal_ends_it()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton);

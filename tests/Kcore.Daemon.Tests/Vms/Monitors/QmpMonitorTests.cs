@@ -45,8 +45,8 @@ public sealed class QmpMonitorTests : IDisposable
         (QmpMonitor monitor, StreamReader commands, StreamWriter answers) = await ConnectAsync();
         await using QmpMonitor _ = monitor;
 
-        Task late = monitor.PressPowerButtonAsync(CancellationToken.None);
-        Assert.Equal("""{"execute":"system_powerdown","id":2}""", await commands.ReadLineAsync());
+        Task late = monitor.ContinueAsync(CancellationToken.None);
+        Assert.Equal("""{"execute":"cont","id":2}""", await commands.ReadLineAsync());
         await PassesAsync(late);
         await Assert.ThrowsAsync<IOException>(() => late);
 
