@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
@@ -10,6 +11,9 @@ internal static class CloudHypervisorCommand
     /// <summary>Id of the boot disk in requests to Cloud Hypervisor's API.</summary>
     public const string DiskId = "disk0";
 
+    /// <summary>Returns the file name of the UEFI firmware (docs/uefi.md in the sources of Cloud Hypervisor).</summary>
+    public static string FirmwareName(Architecture architecture) => architecture == Architecture.Arm64 ? "CLOUDHV_EFI.fd" : "CLOUDHV.fd";
+
     /// <exception cref="RefusedException">FailedPrecondition: Cloud Hypervisor or its firmware is missing, or its options cannot represent a path.</exception>
     public static VmCommand For(VmLaunch launch, HostCapabilities host)
     {
@@ -20,7 +24,7 @@ internal static class CloudHypervisorCommand
 
         if (launch.Firmware is not { } firmware)
         {
-            throw Refused(launch, "the firmware CLOUDHV.fd is missing");
+            throw Refused(launch, $"the firmware {FirmwareName(host.Architecture)} is missing");
         }
 
         string Path(string path) => Quote(path) ?? throw Refused(launch, $"Cloud Hypervisor cannot take the path '{path}': it holds a quote, a bracket or a blank at its end");
@@ -33,13 +37,14 @@ internal static class CloudHypervisorCommand
                 "--memory", $"size={launch.MemoryBytes >> 20}M",
                 "--firmware", firmware,
                 "--disk",
-                $"path={Path(launch.Disk)},image_type=raw,id={DiskId}",
+                $"path={Path(launch.Disk)},image_type=raw,id={DiskId}{(launch is { Identity: not null, Cpus: > 1 } ? $",num_queues={launch.Cpus}" : "")}",
                 $"path={Path(launch.Seed)},image_type=raw,readonly=on,id=seed",
 
                 // Do not set mtu=: it changes the MTU of the TAP device, which requires CAP_NET_ADMIN. The seed tells the guest its MTU.
                 .. launch.Nics.IsEmpty ? [] : launch.Nics.Select(nic => $"tap={Path(nic.Device)},mac={DerivedNames.MacText(nic.Mac)}").Prepend("--net"),
                 "--serial", $"socket={Path(System.IO.Path.Combine(launch.Sockets, VmSockets.Console))}",
                 "--console", "off",
+                .. launch.Identity is { } identity ? (string[])["--platform", $"uuid={identity.Uuid}", "--balloon", "size=0,free_page_reporting=on"] : [],
             ]);
     }
 

@@ -3,7 +3,7 @@ using System.Net.NetworkInformation;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
-/// <summary>The hypervisor of a VM, selected when the VM is created. The numbers are stored, so they must not change.</summary>
+/// <summary>The hypervisor of a VM. Each start chooses between the two kinds of QEMU again. The numbers are stored, so they must not change.</summary>
 internal enum HypervisorKind
 {
     CloudHypervisor = 1,
@@ -37,6 +37,9 @@ internal sealed record VmLaunch(
     /// <summary>Machine type of QEMU with its version (<see cref="QemuMachines"/>). Null for other hypervisors.</summary>
     public string? Machine { get; init; }
 
+    /// <inheritdoc cref="VmRecord.Identity"/>
+    public MachineIdentity? Identity { get; init; }
+
     /// <summary>Null for a cloud image, which has no screen and no CD drives.</summary>
     public GuestSystem? Os { get; init; }
 
@@ -60,7 +63,7 @@ internal sealed record VmLaunch(
 
     /// <summary>
     /// Whether the file system of the disk supports bypassing the page cache (<see cref="Netlink.Virtualization.DirectIo.IsSupported"/>). tmpfs does since
-    /// Linux 6.6.
+    /// Linux 6.6, and btrfs is not safe with it.
     /// </summary>
     public bool HasDirectIo { get; init; } = true;
 
