@@ -234,6 +234,12 @@ public sealed record VmDetail
     /// <summary>The id by which cloud-init in the guest recognises its VM. Null from older nodes.</summary>
     public string? InstanceId { get; init; }
 
+    /// <summary>The UUID that the guest reads from its firmware. Null for a VM with the hardware of an older version, and from older nodes.</summary>
+    public string? Uuid { get; init; }
+
+    /// <summary>Changes when the disks go back in time. Null if <see cref="Uuid"/> is.</summary>
+    public string? GenerationId { get; init; }
+
     /// <summary>The oldest one comes first. Null from older nodes.</summary>
     public ImmutableArray<SnapshotInfo>? Snapshots { get; init; }
 

@@ -268,6 +268,11 @@ internal static class BackupVm
         JsonObject manifest = ManifestList.OneVm(client, vm);
         VmDetail detail = Replies.Read(client.Get(Paths.Vm(vm)), Replies.Json.VmDetail);
         manifest[BackupFolder.Instance] = detail.InstanceId;
+        if (detail.Uuid is { } uuid)
+        {
+            manifest[BackupFolder.Uuid] = uuid;
+        }
+
         if (UefiVariablesOf(client, vm) is { } variables)
         {
             manifest[BackupFolder.UefiVariables] = variables;

@@ -108,6 +108,11 @@ internal static class VmText
             .Add("Restart", $"{vm.Restart}, {vm.Restarts} so far")
             .Add("Created", Time(vm.CreatedAt))
             .Add("Started", vm.StartedAt is { } started ? Time(started) : "-");
+        if (vm.Uuid is { } uuid)
+        {
+            labels.Add("UUID", uuid);
+        }
+
         if (vm.Progress is { } progress)
         {
             labels.Add("Progress", $"{progress.What}: {(progress.TotalBytes is { } total ? ByteSize.Text(progress.DoneBytes, total) : ByteSize.Text(progress.DoneBytes))}");

@@ -50,6 +50,9 @@ internal sealed record AttachmentRecord
     /// <summary>The device on the host side.</summary>
     public required string Device { get; init; }
 
+    /// <summary>The number of queues with which a VM of Kcore opens the TAP device. Only this node knows it.</summary>
+    public int Queues { get; init; } = 1;
+
     /// <summary>Absolute path; null for a TAP.</summary>
     public string? Netns { get; init; }
 
@@ -174,7 +177,7 @@ internal static class AttachmentJson
             r.Wanted?.ToString(), r.Address?.ToString(), r.Releasing, r.Local, r.AllowSpoofing,
             r.Grant, r.Instead is { } instead ? instead.ToString() : null,
             r.PreparedFor is { } move ? move.ToString() : null, r.Since, r.NetnsIdentity, r.Keep, r.Port,
-            r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6),
+            r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues),
         RowContext.Default.Row);
 
     /// <summary>Returns null if the row is damaged.</summary>
@@ -215,6 +218,7 @@ internal static class AttachmentJson
                 Prefix6 = row.Prefix6 is null ? null : IPAddress.Parse(row.Prefix6),
                 Aliases = row.Aliases,
                 UsesIpv6 = row.UsesIpv6,
+                Queues = row.Queues,
             };
         }
         catch (Exception e) when (e is JsonException or FormatException or OverflowException)
@@ -228,7 +232,7 @@ internal static class AttachmentJson
         string? Wanted, string? Address, bool Releasing, bool Local = false, bool AllowSpoofing = false,
         ulong? Grant = null, string? Instead = null, string? PreparedFor = null, ulong Since = 0, string? NetnsIdentity = null,
         bool Keep = false, string? Port = null, int? RestSeconds = null, bool HasRested = false, string? Owner = null, string? Prefix6 = null, string? Aliases = null,
-        bool UsesIpv6 = false);
+        bool UsesIpv6 = false, int Queues = 1);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

@@ -134,6 +134,9 @@ internal sealed record AttachmentSet(ImmutableSortedDictionary<AttachmentId, Att
 
     private static bool IsWatched(AttachmentRecord record) => record.Rest is not null || record.Port is not null;
 
+    /// <summary>Returns the NIC that has this device on the host. Null if there is none.</summary>
+    public AttachmentRecord? WithDevice(string device) => Devices.GetValueOrDefault(device, []).FirstOrDefault(r => !r.Releasing);
+
     /// <summary>
     /// The seed from which the device name and the MAC of another NIC with this name are derived. Null if the name already has the maximum number of NICs.
     /// </summary>

@@ -85,7 +85,7 @@ internal abstract record Link(string Name, int Mtu, bool Up, string? Alias, stri
     /// <summary>An 802.1Q device.</summary>
     public sealed record Vlan(string Name, int Mtu, bool Up, string? Alias, string? Parent, int Id, string? Master) : Link(Name, Mtu, Up, Alias, Master);
 
-    public sealed record Tap(string Name, int Mtu, bool Up, string? Alias, string? Master) : Link(Name, Mtu, Up, Alias, Master);
+    public sealed record Tap(string Name, int Mtu, bool Up, string? Alias, string? Master, bool IsMultiQueue = false) : Link(Name, Mtu, Up, Alias, Master);
 
     /// <summary>
     /// A device that another program has added to a bridge of Kcore. Kcore configures it as a port, but never creates, renames or deletes it.

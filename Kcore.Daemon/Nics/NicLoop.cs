@@ -109,6 +109,7 @@ internal sealed partial class NicLoop(
                 Name = nic.Name,
                 Mac = nic.Mac,
                 Device = device,
+                Queues = before?.Queues ?? 1,
                 Netns = nic.Netns,
                 NetnsIdentity = before?.NetnsIdentity ?? IdentityOf(nic.Netns),
                 Ifname = nic.Ifname,

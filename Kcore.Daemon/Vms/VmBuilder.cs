@@ -130,7 +130,7 @@ internal sealed class VmBuilder(
             vm.Name, vm.Hypervisor, vm.Cpus, vm.MemoryBytes, files.Disk, files.Seed,
             vm.Hypervisor == HypervisorKind.CloudHypervisor ? host.CloudHypervisorFirmware : uefi?.Code,
             uefi is null ? null : files.FirmwareVariables, files.ConsoleLog, files.Sockets,
-            [.. wanted.Select(n => VmNics.LaunchOf(n.Nic, n.Info!))])
+            [.. wanted.Select(n => nics.LaunchOf(n.Nic, n.Info!))])
         {
             Machine = vm.Machine,
             Identity = vm.Identity,

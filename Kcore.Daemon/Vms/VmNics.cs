@@ -38,8 +38,17 @@ internal sealed class VmNics(LocalNode self, CatalogHub catalog, NicService nics
 
     /// <summary>Attaches one NIC and waits until its device exists. Idempotent.</summary>
     /// <exception cref="RefusedException">The NIC cannot be attached.</exception>
-    public Task<NicInfo> AttachAsync(VmRecord vm, VmNic nic, CancellationToken token) => nics.AttachAsync(
-        new AttachNicRequest { Name = vm.Name, Network = nic.Network, Mac = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac), Ip = nic.Address?.ToString() }, token);
+    public async Task AttachAsync(VmRecord vm, VmNic nic, CancellationToken token)
+    {
+        string? mac = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac);
+        NicInfo made = await nics.AttachAsync(new AttachNicRequest { Name = vm.Name, Network = nic.Network, Mac = mac, Ip = nic.Address?.ToString() }, token);
+        await nics.SetQueuesAsync(made.Device, NicQueues.For(vm), token);
+    }
+
+    /// <summary>Prepares the devices for the hypervisor that starts next. No hypervisor of the VM may run on this node.</summary>
+    /// <param name="queues">Receives a MAC address, and returns the number of queues of its NIC.</param>
+    public Task SetQueuesAsync(VmRecord vm, Func<string, int> queues, CancellationToken token) =>
+        Task.WhenAll(Of(vm).OfType<NicInfo>().Select(n => nics.SetQueuesAsync(n.Device, queues(n.Mac), token)));
 
     /// <summary>The error for a VM that needs an address while no quorum can assign one.</summary>
     /// <param name="verb">What was not done, such as <c>created</c>.</param>
@@ -79,8 +88,12 @@ internal sealed class VmNics(LocalNode self, CatalogHub catalog, NicService nics
     /// <summary>Returns what the hypervisor needs for the NICs that are attached.</summary>
     public IEnumerable<VmLaunchNic> LaunchOf(VmRecord vm) => vm.Nics.Zip(Of(vm)).Where(n => n.Second is not null).Select(n => LaunchOf(n.First, n.Second!));
 
-    public static VmLaunchNic LaunchOf(VmNic nic, NicInfo info) =>
-        new(info.Device, PhysicalAddress.Parse(info.Mac), info.Mtu) { Port = nic.Port, Id = HotPlug.NicPrefix + nic.Network };
+    public VmLaunchNic LaunchOf(VmNic nic, NicInfo info) => new(info.Device, PhysicalAddress.Parse(info.Mac), info.Mtu)
+    {
+        Port = nic.Port,
+        Id = HotPlug.NicPrefix + nic.Network,
+        Queues = nics.QueuesOf(info.Device),
+    };
 
     /// <summary>Returns the attachment ids of all attached NICs.</summary>
     public ImmutableArray<AttachmentId> AttachmentsOf(VmRecord vm) =>

@@ -100,6 +100,8 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
             Progress = status.Progress,
             Spec = vm.Phase == VmPhase.Unreadable ? null : VmRequest.Of(vm, self.Name, vm.Protection is { IsChosen: true, Peer: { } copy } ? catalog.Current.Current.NameOf(copy) : null),
             InstanceId = vm.InstanceId ?? nics.Of(vm).FirstOrDefault()?.AttachmentId,
+            Uuid = vm.Identity?.Uuid.ToString(),
+            GenerationId = vm.Identity?.Generation.ToString(),
             Copy = protection.Describe(vm),
             Snapshots = [.. SnapshotFiles.Of(directories.Of(vm.Name)).Select(s => _snapshots.Describe(s, self.Name))],
         };

@@ -88,6 +88,7 @@ internal static class LinkDecoder
             AltNames = altNames,
             Settings = settings,
             Kind = details.Kind,
+            IsMultiQueue = details.IsMultiQueue,
             Bridge = details.Bridge,
             Vxlan = details.Vxlan,
             Vlan = details.Vlan,
@@ -96,7 +97,7 @@ internal static class LinkDecoder
     }
 
     /// <summary>The content of the attribute IFLA_LINKINFO.</summary>
-    private readonly record struct LinkDetails(string? Kind, BridgeInfo? Bridge, VxlanInfo? Vxlan, VlanInfo? Vlan, BridgePortInfo? Port);
+    private readonly record struct LinkDetails(string? Kind, BridgeInfo? Bridge, VxlanInfo? Vxlan, VlanInfo? Vlan, BridgePortInfo? Port, bool IsMultiQueue);
 
     /// <summary>
     /// Decodes IFLA_AF_SPEC, which contains the complete settings arrays of IPv4 and IPv6. The positions are defined in linux/ip.h (counted from 1) and
@@ -177,7 +178,21 @@ internal static class LinkDecoder
             kind == "bridge" ? Bridge(data) : null,
             kind == "vxlan" ? Vxlan(data) : null,
             kind == "vlan" ? Vlan(data) : null,
-            portKind == "bridge" ? Port(portData) : null);
+            portKind == "bridge" ? Port(portData) : null,
+            kind == "tun" && IsMultiQueue(data));
+    }
+
+    private static bool IsMultiQueue(AttributeReader data)
+    {
+        while (data.TryRead(out NetlinkAttribute attribute))
+        {
+            if (attribute.Type == Ifla.TunMultiQueue)
+            {
+                return attribute.AsByte() != 0;
+            }
+        }
+
+        return false;
     }
 
     private static BridgeInfo Bridge(AttributeReader data)

@@ -36,6 +36,9 @@ public sealed record LinkInfo
     /// <summary>IFLA_INFO_KIND, such as "bridge", "vxlan", "veth" or "tun". Null for hardware devices and loopback.</summary>
     public string? Kind { get; init; }
 
+    /// <summary>Whether the link is a TAP or TUN device with several queues (IFLA_TUN_MULTI_QUEUE).</summary>
+    public bool IsMultiQueue { get; init; }
+
     public PhysicalAddress? Mac { get; init; }
 
     /// <summary>In bytes.</summary>

@@ -43,7 +43,17 @@ public static unsafe class TapDevice
     /// <exception cref="NetlinkException">Same errors as for <see cref="Create"/>.</exception>
     public static void SetOwner(string name, uint owner)
     {
-        using SafeFileHandle device = Attach(name);
+        SafeFileHandle attached;
+        try
+        {
+            attached = Attach(name);
+        }
+        catch (NetlinkException e) when (e.Errno == Errno.EINVAL)
+        {
+            attached = Attach(name, multiQueue: true);
+        }
+
+        using SafeFileHandle device = attached;
         Control(device, TUNSETOWNER, owner, $"set the owner of the TAP {name}");
     }
 

@@ -173,7 +173,7 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
     {
         home.Run(() =>
         {
-            TapDevice.Create(tap.Name);
+            TapDevice.Create(tap.Name, tap.IsMultiQueue);
             return true;
         });
         LinkInfo? made = socket.FindLink(tap.Name);

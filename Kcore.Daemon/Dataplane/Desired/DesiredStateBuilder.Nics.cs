@@ -204,8 +204,8 @@ internal sealed partial class DesiredStateBuilder
         string alias = KernelFacts.Alias($"net={network} nic={nic.Name} attachment={nic.AttachmentId}");
         switch (nic.Attachment)
         {
-            case NicAttachment.Tap:
-                _links.Add(new(new Link.Tap(nic.Device, mtu, Up: true, alias, bridge), origin));
+            case NicAttachment.Tap tap:
+                _links.Add(new(new Link.Tap(nic.Device, mtu, Up: true, alias, bridge, tap.IsMultiQueue), origin));
                 break;
             case NicAttachment.Adopted port:
                 _links.Add(new(new Link.Adopted(nic.Device, port.Identity, bridge), origin));

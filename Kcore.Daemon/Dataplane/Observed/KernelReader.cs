@@ -288,7 +288,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
             "vlan" when info.Vlan is { } v => new Link.Vlan(
                 info.Name, info.Mtu, info.IsUp, info.Alias,
                 info.LinkedIndex is { } parent && byIndex.TryGetValue(parent, out LinkInfo? carrier) ? carrier.Name : null, v.Id, master),
-            "tun" when info.Name != MeshIntent.Device => new Link.Tap(info.Name, info.Mtu, info.IsUp, info.Alias, master),
+            "tun" when info.Name != MeshIntent.Device => new Link.Tap(info.Name, info.Mtu, info.IsUp, info.Alias, master, info.IsMultiQueue),
             "veth" => new Link.Veth(info.Name, info.Mtu, info.IsUp, info.Alias, master),
             _ => null,
         };

@@ -167,7 +167,7 @@ internal sealed class LinkComparison
         if (_owned.TryGetValue(link.Name, out Link? seen))
         {
             int index = _observed.Indexes[link.Name];
-            if (seen.GetType() != link.GetType() || IsPairBroken(link))
+            if (seen.GetType() != link.GetType() || IsPairBroken(link) || HasOtherQueues(seen, link))
             {
                 Replaced.Add(new DataplaneStep.DeleteLink(seen, index, Replaces: true, wanted.Origin));
                 Create(wanted, steps);
@@ -232,6 +232,9 @@ internal sealed class LinkComparison
     /// <summary>True if the host's end of the pair exists but the guest's end is not where it should be, because another program moved or renamed it.</summary>
     private bool IsPairBroken(Link link) =>
         link is Link.Veth && _observed.Guests.GetValueOrDefault(link.Name) is GuestView.NoInterface;
+
+    /// <summary>The kernel cannot change whether an existing TAP device has several queues.</summary>
+    private static bool HasOtherQueues(Link seen, Link wanted) => (seen, wanted) is (Link.Tap s, Link.Tap w) && s.IsMultiQueue != w.IsMultiQueue;
 
     private void CompareGuest(string device)
     {

@@ -84,22 +84,37 @@ internal static class HotPlug
             backend["vhost"] = true;
         }
 
+        if (nic.Queues > 1)
+        {
+            backend["queues"] = nic.Queues;
+        }
+
         return backend;
     }
 
     /// <summary>Returns the arguments of <c>device_add</c>.</summary>
-    public static JsonObject Device(VmLaunchNic nic) => new()
+    public static JsonObject Device(VmLaunchNic nic)
     {
-        ["driver"] = GuestHardware.Nic(system: null),
-        ["bus"] = Port(nic.Port!.Value),
-        ["netdev"] = nic.Id,
-        ["id"] = nic.Id,
-        ["mac"] = DerivedNames.MacText(nic.Mac),
-        ["host_mtu"] = nic.Mtu,
+        JsonObject device = new()
+        {
+            ["driver"] = GuestHardware.Nic(system: null),
+            ["bus"] = Port(nic.Port!.Value),
+            ["netdev"] = nic.Id,
+            ["id"] = nic.Id,
+            ["mac"] = DerivedNames.MacText(nic.Mac),
+            ["host_mtu"] = nic.Mtu,
 
-        // As for the other NICs.
-        ["romfile"] = "",
-    };
+            // As for the other NICs.
+            ["romfile"] = "",
+        };
+        if (nic.Queues > 1)
+        {
+            device["mq"] = true;
+            device["vectors"] = NicQueues.Vectors(nic.Queues);
+        }
+
+        return device;
+    }
 
     /// <summary>Returns the arguments of <c>blockdev-add</c>.</summary>
     public static JsonObject Node(PluggedDisk disk) => Node(disk.Id, disk.Path, disk.HasDirectIo);

@@ -1,8 +1,8 @@
 namespace Kcore.Daemon.Vms.Drivers;
 
 /// <summary>
-/// The ids that a guest reads from its hardware. A VM with them also has a balloon device. VMs of older versions have none of this until a user requests the
-/// newest hardware. The names of the properties are stored, so they must not change.
+/// The ids that a guest reads from its hardware. A VM with them also has a balloon device and <see cref="NicQueues"/>. VMs of older versions have none of
+/// this until a user requests the newest hardware. The names of the properties are stored, so they must not change.
 /// </summary>
 /// <param name="Uuid">The UUID of the system in SMBIOS. It stays the same for the life of the guest, also after a restore. A copy gets another one.</param>
 /// <param name="Generation">

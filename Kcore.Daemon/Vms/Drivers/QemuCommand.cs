@@ -124,8 +124,11 @@ internal static class QemuCommand
     // vhost moves packets inside the kernel. QEMU ends if it is requested without /dev/vhost-net. The option ROM is disabled, because no VM boots from the network.
     private static string[] Nic(VmLaunchNic nic, int index, GuestSystem? system, bool hasVhost) =>
     [
-        "-netdev", $"tap,id=nic{index},ifname={Escape(nic.Device)},script=no,downscript=no{(hasVhost ? ",vhost=on" : "")}",
-        "-device", $"{GuestHardware.Nic(system)},netdev=nic{index},mac={DerivedNames.MacText(nic.Mac)}{(GuestHardware.HasVirtio(system) ? $",host_mtu={nic.Mtu}" : "")},romfile=",
+        "-netdev", $"tap,id=nic{index},ifname={Escape(nic.Device)},script=no,downscript=no{(hasVhost ? ",vhost=on" : "")}"
+            + (nic.Queues > 1 ? $",queues={nic.Queues}" : ""),
+        "-device", $"{GuestHardware.Nic(system)},netdev=nic{index},mac={DerivedNames.MacText(nic.Mac)}"
+            + $"{(GuestHardware.HasVirtio(system) ? $",host_mtu={nic.Mtu}" : "")},romfile="
+            + (nic.Queues > 1 ? $",mq=on,vectors={NicQueues.Vectors(nic.Queues)}" : ""),
     ];
 
     /// <summary>

@@ -80,6 +80,9 @@ internal sealed record VmLaunchNic(string Device, PhysicalAddress Mac, int Mtu)
     /// <summary>Number of its PCIe port (<see cref="HotPlug"/>). Null for a NIC that the guest has from its start to its end.</summary>
     public int? Port { get; init; }
 
+    /// <summary>Number of queue pairs. QEMU cannot open a TAP device that was made for several queues with one, nor the reverse.</summary>
+    public int Queues { get; init; } = 1;
+
     /// <summary>Name of the device and of its backend in QMP. Used only with a port.</summary>
     public string Id { get; init; } = "";
 }

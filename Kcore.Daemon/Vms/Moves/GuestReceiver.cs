@@ -37,6 +37,7 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
         guest.Check(vm, self.Name, host, HostProcessor.Read());
         await EndAsync(vm, token);
         VmFiles files = directories.Of(vm.Name);
+        await nics.SetQueuesAsync(vm, mac => NicQueues.In(guest.Arguments).ElementAtOrDefault(guest.Macs.IndexOf(mac)) is > 1 and var n ? n : 1, token);
         ImmutableArray<NicInfo?> present = nics.Of(vm);
         VmStart start = guest.StartOn(
             vm,

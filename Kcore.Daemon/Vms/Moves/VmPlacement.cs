@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Gossip;
 
@@ -66,6 +67,15 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition,
                 $"node {now.NameOf(to)} runs version {older.Version} of Kcore, which cannot take the further disks of VM '{vm.Name}'",
                 [$"it can after an upgrade of kcored on {now.NameOf(to)}"],
+                "kctl get nodes -o wide");
+        }
+
+        if (vm.Identity is not null && now.View.Nodes.GetValueOrDefault(to) is { Level: < MachineIdentity.Level } unaware)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {now.NameOf(to)} runs version {unaware.Version} of Kcore, which would start VM '{vm.Name}' without its UUID",
+                [$"it can take the VM after an upgrade of kcored on {now.NameOf(to)}"],
                 "kctl get nodes -o wide");
         }
 

@@ -135,7 +135,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmNics nics, VmRun
                 : devices.Contains(id) || info is null ? null
                 : info.State != nameof(ObjectState.Ready) ? Later(info)
                 : !devices.Contains(HotPlug.Port(port)) ? $"the VM was started before it could get NICs while it runs; it gets this one at its next start (kctl restart vm {vm.Name})"
-                : await PlugAsync(guest, VmNics.LaunchOf(nic, info), HotPlug.HasVhost(arguments), token);
+                : await PlugAsync(guest, nics.LaunchOf(nic, info), HotPlug.HasVhost(arguments), token);
             if (reason is not null)
             {
                 waiting[nic.Network] = reason;

@@ -188,6 +188,12 @@ internal sealed partial class VmSupervision(
             local.Report(s => s with { State = VmState.Starting, Reason = null });
         }
 
+        if (vm.Starts != _startsSeen || !File.Exists(_files.Start))
+        {
+            // This can replace the TAP devices. In all other cases, a booting host may be starting the VM with them at this moment.
+            await nics.SetQueuesAsync(vm, _ => NicQueues.For(vm), token);
+        }
+
         if (await PrepareAsync(vm, isStarting: true, token) is not { } start)
         {
             local.Report(s => s with { State = VmState.Starting, Reason = "its networks are not ready yet (kctl get nics)" });

@@ -6,6 +6,17 @@ namespace Kcore.Netlink.Tests.Tap;
 
 public sealed class TapDeviceTests
 {
+    [SkippableTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_TAP_reports_whether_it_has_several_queues_and_gets_an_owner_either_way(bool multiQueue)
+    {
+        using KernelSandbox box = KernelSandbox.Open();
+        box.Namespace.Run(() => TapDevice.Create("tap-1", multiQueue));
+        box.Namespace.Run(() => TapDevice.SetOwner("tap-1", 1000));
+        Assert.Equal(multiQueue, box.Socket.FindLink("tap-1")!.IsMultiQueue);
+    }
+
     [SkippableFact]
     public void A_TAP_persists_until_deleted_and_both_may_be_repeated()
     {

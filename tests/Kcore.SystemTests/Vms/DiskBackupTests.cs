@@ -55,9 +55,13 @@ public sealed class DiskBackupTests(VmNodes nodes, ITestOutputHelper output) : V
 
         await Nodes.WebAsync();
         Assert.NotEqual(0, (await b.KctlAsync("restore", "vm", vm.Name, "--from", folder, "--as", "web")).ExitCode);
+        VmDetail before = await vm.DetailAsync();
         await vm.DeleteAsync();
         (await b.KctlAsync("restore", "vm", vm.Name, "--from", folder)).OrThrow();
         var restored = new TestVm(b, vm.Created);
+        VmDetail after = await restored.DetailAsync();
+        Assert.Equal(before.Uuid, after.Uuid);
+        Assert.NotEqual(before.GenerationId, after.GenerationId);
         VmSummary now = await restored.SummaryAsync();
         Assert.Equal((b.Name, "Running", vm.Address), (now.Node, now.State, now.Address));
         await ResizeIsRefusedAsync(restored);

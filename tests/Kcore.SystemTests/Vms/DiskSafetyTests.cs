@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
@@ -118,6 +119,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await StatusSaysAsync(c.A, "kctl failover vm db");
         Assert.Contains("Next: kctl failover vm late --force", (await c.C.KctlAsync("failover", "vm", "late")).Stderr, StringComparison.Ordinal);
         (await c.A.KctlAsync("delete", "vm", "gone", "--keep-disk")).OrThrow();
+        VmDetail current = await c.A.VmAsync("db"), outdated = await c.A.VmAsync("late");
         KctlResult[] results = await Task.WhenAll(
             c.C.KctlAsync(["failover", "vm", "db"], Patience), c.C.KctlAsync(["failover", "vm", "late", "--force"], Patience));
 
@@ -126,6 +128,9 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await UntilAsync("the last copy of the deleted VM is kept", () => KeptOn(c.B) is ["gone"]);
         await Task.WhenAll(ProtectedAsync(c.B, "db"), ProtectedAsync(c.B, "late"));
         Assert.Equal(["db", "late"], [TextIn(DiskOf(c.B, "db")), TextIn(DiskOf(c.B, "late"))]);
+        Assert.Equal(current.GenerationId, (await c.B.VmAsync("db")).GenerationId);
+        Assert.Equal(outdated.Uuid, (await c.B.VmAsync("late")).Uuid);
+        Assert.NotEqual(outdated.GenerationId, (await c.B.VmAsync("late")).GenerationId);
         (await c.B.KctlAsync("start", "vm", "db")).OrThrow();
     });
 

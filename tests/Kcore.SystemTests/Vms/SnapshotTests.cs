@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Kcore.Contracts;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
@@ -21,7 +22,11 @@ public sealed class SnapshotTests(VmNodes nodes, ITestOutputHelper output) : VmT
         }
 
         string second = await HashAsync(disk);
+        VmDetail original = await vm.DetailAsync();
         (await Nodes.C.KctlAsync("rollback", "vm", $"{vm.Name}/first")).OrThrow();
+        VmDetail rolledBack = await vm.DetailAsync();
+        Assert.Equal(original.Uuid, rolledBack.Uuid);
+        Assert.NotEqual(original.GenerationId, rolledBack.GenerationId);
         Assert.Equal(first, await HashAsync(disk));
 
         string[] kept = (await Nodes.B.KctlAsync("get", "snapshots", vm.Name, "-o", "name")).OrThrow().Stdout.Split('\n', StringSplitOptions.RemoveEmptyEntries);
@@ -31,6 +36,7 @@ public sealed class SnapshotTests(VmNodes nodes, ITestOutputHelper output) : VmT
         var copy = new TestVm(Nodes.B, vm.Created with { Vm = vm.Created.Vm with { Name = "kept-02" } });
         Assert.Equal(second, await HashAsync((await copy.DetailAsync()).Disks[0].Path));
         Assert.NotEqual(vm.Address, (await copy.SummaryAsync()).Address);
+        Assert.NotEqual(original.Uuid, Assert.IsType<string>((await copy.DetailAsync()).Uuid));
 
         await copy.DeleteAsync();
         await vm.DeleteAsync();

@@ -41,6 +41,22 @@ public sealed class MachineIdentityTests : IDisposable
     }
 
     [Fact]
+    public void Only_virtio_NICs_of_the_newest_hardware_have_several_queues()
+    {
+        VmRecord vm = VmSample.Record with { Identity = Identity, Cpus = 3 };
+        VmRecord[] all =
+        [
+            vm, vm with { Cpus = 64 }, vm with { Cpus = 1 }, vm with { Identity = null }, vm with { Os = GuestSystem.Windows },
+            vm with { Hypervisor = HypervisorKind.CloudHypervisor },
+        ];
+        VmLaunchNic nic = Launches.Web.Nics[0];
+        VmLaunch launch = Launches.Web with { HasPorts = true, Nics = [nic with { Queues = 3 }, nic, nic with { Queues = 8, Port = 1, Id = "nic-a" }] };
+
+        Assert.Equal([3, 8, 1, 1, 1, 1], all.Select(NicQueues.For));
+        Assert.Equal([3, 1, 8], NicQueues.In(QemuCommand.For(launch, Launches.Full).Arguments));
+    }
+
+    [Fact]
     public void Cloud_Hypervisor_gets_the_UUID_the_balloon_and_a_disk_queue_for_each_processor()
     {
         var options = CloudHypervisorMock.Read(CloudHypervisorCommand.For(Launches.Web with { Identity = Identity }, Launches.Full));

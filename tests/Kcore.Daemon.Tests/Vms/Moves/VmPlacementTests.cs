@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
@@ -69,6 +70,19 @@ public sealed class VmPlacementTests
         Problem refusal = Assert.Single(placement.Refusing).Problem;
         Assert.Equal("node node-b runs version 0.1.0 of Kcore, which cannot take the further disks of VM 'web-01'", refusal.Message);
         Assert.Contains("it can after an upgrade of kcored on node-b", refusal.Details);
+    }
+
+    [Fact]
+    public void A_VM_with_a_UUID_moves_only_to_a_node_whose_version_keeps_it()
+    {
+        NodeFact newer = Now([]).View.Nodes[C] with { Level = MachineIdentity.Level };
+        CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
+
+        VmPlacement placement = VmPlacement.Of(Vm with { Identity = MachineIdentity.New() }, A, Free, now);
+
+        Assert.Equal([C], placement.Nodes.ToArray());
+        Assert.Equal(
+            "node node-b runs version 0.1.0 of Kcore, which would start VM 'web-01' without its UUID", Assert.Single(placement.Refusing).Problem.Message);
     }
 
     [Fact]
