@@ -9,13 +9,20 @@ namespace Kcore.Ctl.Backups;
 /// <summary>The disks of a VM or of a snapshot, which the node of the VM serves.</summary>
 internal static class RemoteDisk
 {
+    /// <summary>The node answers after the guest has frozen and thawed its file systems, which may take more than a minute.</summary>
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+
+    /// <summary>Passes a connection that uses NBD to <paramref name="use"/>.</summary>
+    /// <param name="path">The path of the disk in the API.</param>
+    public static void Open(Session session, string path, Action<Socket> use) => session.Client.Within(Patience).Upgrade(path, Routes.DiskProtocol, use);
+
     /// <param name="path">The path of the disk in the API.</param>
     /// <param name="since">As for <see cref="NbdClient"/>.</param>
     /// <param name="disk">Name of the disk.</param>
     /// <exception cref="CommandFailure">The node refuses, or no daemon answers.</exception>
     /// <exception cref="InvalidDataException">The connection has ended early, or <paramref name="use"/> has failed to read or write.</exception>
     public static void Use(Session session, string path, Action<NbdClient> use, string? since = null, string disk = NbdClient.BootDisk) =>
-        session.Client.Upgrade(path, Routes.DiskProtocol, socket =>
+        Open(session, path, socket =>
         {
             using var stream = new NetworkStream(socket);
             try
@@ -51,7 +58,7 @@ internal static class RemoteDisk
 
         // The node keeps the moment for as long as this connection exists.
         string moment = Paths.With(path, "moment", Guid.NewGuid().ToString("n"));
-        session.Client.Upgrade(Paths.With(moment, "disks", string.Join(',', further)), Routes.DiskProtocol, _ =>
+        Open(session, Paths.With(moment, "disks", string.Join(',', further)), _ =>
         {
             foreach (string disk in (string[])[NbdClient.BootDisk, .. further])
             {

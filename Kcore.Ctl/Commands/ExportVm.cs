@@ -65,7 +65,7 @@ internal static class ExportVm
                 File.Delete(socket);
                 listener.Bind(new UnixDomainSocketEndPoint(socket));
                 listener.Listen(1);
-                session.Client.Upgrade(path, Routes.DiskProtocol, disk =>
+                RemoteDisk.Open(session, path, disk =>
                 {
                     Task relay = RelayAsync(listener, disk);
                     string source = $"nbd+unix:///{NbdClient.ExportOf(name)}?socket={socket}";

@@ -31,6 +31,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     /// <summary>The control connection to the hypervisor. Null unless the VM runs.</summary>
     public IVmMonitor? Monitor { get; set; }
 
+    /// <summary>Freezes the file systems of the guest for backups and snapshots.</summary>
+    public GuestAgent Agent { get; } = new(time);
+
     /// <summary>Whether the guest is paused for a moment, and somebody else continues it.</summary>
     public bool IsHeld { get => Volatile.Read(ref _isHeld); private set => Volatile.Write(ref _isHeld, value); }
 

@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Vms.Backups;
 /// the temporary file cannot grow, reading fails, and the guest goes on.
 /// </summary>
 /// <param name="further">The further disks of the VM. The guest may lack some of them.</param>
-internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, TimeProvider time, params ImmutableArray<SourceDisk> further)
+internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agent, params ImmutableArray<SourceDisk> further)
 {
     /// <summary>The name of the boot disk for NBD clients (<see cref="SourceDisk.Export"/>).</summary>
     public const string Export = "disk";
@@ -57,7 +57,7 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, TimeProvider ti
         }
 
         // The moment that is read is the one when the disks begin to use the filters. One command changes all of them, and writes to any disk wait until it is done.
-        bool isFrozen = await GuestAgent.FrozenAsync(guest, files.Agent, () => UseAsync(present.Select(d => (d, d.Own(Filter))), token), time, token);
+        bool isFrozen = await agent.FrozenAsync(guest, files.Agent, () => UseAsync(present.Select(d => (d, d.Own(Filter))), token), token);
         foreach (SourceDisk disk in present)
         {
             string? changes = await MarksOf(disk).FreezeAsync(name, token);

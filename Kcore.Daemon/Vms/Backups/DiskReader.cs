@@ -188,7 +188,7 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
         }
 
         VmFiles files = directories.Of(vm.Name);
-        var point = new DiskPoint(guest, files, time, [.. disks.Skip(1)]);
+        var point = new DiskPoint(guest, files, local.Agent, [.. disks.Skip(1)]);
 
         // An earlier one may have been interrupted by a restart of the daemon.
         await point.EndAsync(token);

@@ -1,103 +1,163 @@
-using System.Text;
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Drivers;
 
 namespace Kcore.Daemon.Vms.Monitors;
 
 /// <summary>
-/// Freezes the file systems of a guest that runs the program qemu-guest-agent (docs/interop/qemu-ga-ref). They are then as after an orderly shutdown, while reads continue
-/// and writes wait.
+/// Freezes and thaws the file systems of one guest that runs qemu-guest-agent. While they are frozen, they are as after an orderly shutdown, and writes wait.
+/// The connection stays open until the agent has confirmed the thaw. Without a client, the agent repeats the write of an answer for ever, and executes no
+/// further command (ga_channel_write_all in QEMU's qga/channel-posix.c).
 /// </summary>
-internal sealed class GuestAgent : IAsyncDisposable
+/// <remarks>The parameter <c>socketPath</c> is the path of <see cref="VmSockets.Agent"/>.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close, and ForgetAsync closes the connection.")]
+internal sealed class GuestAgent(TimeProvider time)
 {
     /// <summary>How long the agent may take for an answer that needs no work. A guest with an emulated processor is slow.</summary>
     private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(3);
 
-    /// <summary>How long the guest may take to write what it has in memory.</summary>
-    private static readonly TimeSpan FreezePatience = TimeSpan.FromSeconds(10);
+    /// <summary>How long the guest may take to run the hooks of its databases, and to write what it has in memory.</summary>
+    private static readonly TimeSpan FreezePatience = TimeSpan.FromSeconds(60);
 
-    private readonly Stream _stream;
-    private readonly QmpReader _reader;
-    private readonly TimeProvider _time;
+    /// <summary>How long a backup waits for the thaw. Then it leaves the thaw to the loop of the VM.</summary>
+    private static readonly TimeSpan ThawPatience = TimeSpan.FromSeconds(10);
 
-    private GuestAgent(Stream stream, TimeProvider time) => (_stream, _reader, _time) = (stream, new QmpReader(stream), time);
+    /// <summary>How long the loop of the VM waits for the agent in one turn.</summary>
+    private static readonly TimeSpan Glance = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>
+    /// An unanswered thaw is sent again after this time, because a restart of the agent loses it. The time doubles, so that a slow agent catches up.
+    /// </summary>
+    private static readonly TimeSpan FirstRepeat = TimeSpan.FromSeconds(30);
+
+    private readonly SemaphoreSlim _turn = new(1, 1);
+    private AgentLine? _line;
+
+    /// <summary>The thaw that the agent has not answered yet.</summary>
+    private (long SentAt, TimeSpan RepeatAfter)? _thaw;
+    private volatile FileSystems _state;
+
+    private enum FileSystems
+    {
+        /// <summary>The agent was not asked yet, or is silent. An earlier daemon may have left them frozen.</summary>
+        Unknown = 0,
+        Thawed = 1,
+
+        /// <summary>A freeze was sent, and the agent has not been asked to thaw yet.</summary>
+        Freezing = 2,
+
+        /// <summary>They are frozen or may be so, and the agent has not confirmed the thaw in time.</summary>
+        Overdue = 3,
+    }
 
     /// <summary>Performs work, which must be short, while the file systems of the guest are frozen. Performs it also if they cannot be frozen.</summary>
-    /// <param name="socketPath">The path of <see cref="VmSockets.Agent"/>.</param>
     /// <returns>Whether the file systems were frozen.</returns>
-    public static async Task<bool> FrozenAsync(QmpMonitor guest, string socketPath, Func<Task> work, TimeProvider time, CancellationToken token)
+    public async Task<bool> FrozenAsync(QmpMonitor guest, string socketPath, Func<Task> work, CancellationToken token)
     {
-        await using GuestAgent? agent = await FindAsync(guest, socketPath, time, token);
+        using Turn turn = await Turn.TakeAsync(_turn, token);
         try
         {
-            bool isFrozen = agent is not null && await agent.TryAsync("guest-fsfreeze-freeze", FreezePatience, token) is { ValueKind: JsonValueKind.Number } count && count.GetInt64() > 0;
+            bool isFrozen = await RunsAsync(guest, token) && await FreezeAsync(socketPath, token);
             await work();
             return isFrozen;
         }
         finally
         {
-            if (agent is not null)
+            if (_state == FileSystems.Freezing)
             {
-                await agent.TryAsync("guest-fsfreeze-thaw", FreezePatience, CancellationToken.None);
+                await ThawAsync(socketPath, ThawPatience, CancellationToken.None);
             }
         }
     }
 
-    /// <summary>Thaws the file systems, which an earlier process may have left frozen. Does nothing if they are not frozen.</summary>
-    public static async Task ThawAsync(QmpMonitor guest, string socketPath, TimeProvider time, CancellationToken token)
+    /// <summary>Thaws file systems that a backup or an earlier daemon may have left frozen. The loop of the VM calls this in each turn.</summary>
+    /// <returns>Why the guest may be unable to write. Null if nothing indicates this.</returns>
+    public async Task<string?> TurnAsync(QmpMonitor guest, string socketPath, CancellationToken token)
     {
-        await using GuestAgent? agent = await FindAsync(guest, socketPath, time, token);
-        await (agent?.TryAsync("guest-fsfreeze-thaw", FreezePatience, token) ?? Task.FromResult<JsonElement?>(null));
-    }
-
-    public ValueTask DisposeAsync() => _stream.DisposeAsync();
-
-    /// <summary>Connects to the agent. Returns null at once if the guest runs none, and soon if it does not answer.</summary>
-    private static async Task<GuestAgent?> FindAsync(QmpMonitor guest, string socketPath, TimeProvider time, CancellationToken token)
-    {
-        JsonElement devices = await guest.ExecuteAsync("query-chardev", null, token);
-        if (!devices.EnumerateArray().Any(d => d.GetProperty("label").ToString() == VmSockets.Agent && d.GetProperty("frontend-open").GetBoolean()))
+        if (_state != FileSystems.Thawed && await _turn.WaitAsync(TimeSpan.Zero, token))
         {
-            return null;
+            using var turn = new Turn(_turn);
+            if (_state == FileSystems.Unknown && !await RunsAsync(guest, token))
+            {
+                await CloseAsync(FileSystems.Thawed);
+            }
+            else if (_state != FileSystems.Thawed)
+            {
+                await ThawAsync(socketPath, Glance, token);
+            }
         }
 
-        // The agent may still send answers to earlier connections.
-        long number = time.GetTimestamp();
-        var agent = new GuestAgent(await VmMonitors.OpenAsync(socketPath, token), time);
-        if (await agent.TryAsync("guest-sync", AnswerPatience, token, new JsonObject { ["id"] = number }, value => value.ValueKind == JsonValueKind.Number && value.GetInt64() == number) is not null)
-        {
-            return agent;
-        }
-
-        await agent.DisposeAsync();
-        return null;
+        return _state == FileSystems.Overdue
+            ? "its file systems may still be frozen after a backup or a snapshot; the thaw is repeated until qemu-guest-agent confirms it"
+            : null;
     }
 
-    /// <param name="isExpected">Selects the answer. By default it is the next message.</param>
-    /// <returns>Null if the agent refuses or does not answer in time. It then executes the command later, or never.</returns>
-    private async Task<JsonElement?> TryAsync(string command, TimeSpan patience, CancellationToken token, JsonObject? arguments = null, Func<JsonElement, bool>? isExpected = null)
+    /// <summary>Closes the connection. Call this when the hypervisor has ended or is new.</summary>
+    public async Task ForgetAsync()
     {
-        using var limit = new TimeLimit(patience, _time, token);
+        using Turn turn = await Turn.TakeAsync(_turn);
+        await CloseAsync(FileSystems.Unknown);
+    }
+
+    /// <summary>Whether a program of the guest has opened the channel of the agent.</summary>
+    private static async Task<bool> RunsAsync(QmpMonitor guest, CancellationToken token) => (await guest.ExecuteAsync("query-chardev", null, token))
+        .EnumerateArray().Any(d => d.GetProperty("label").ToString() == VmSockets.Agent && d.GetProperty("frontend-open").GetBoolean());
+
+    private async Task<bool> FreezeAsync(string socketPath, CancellationToken token)
+    {
+        (_state, _thaw) = (_state == FileSystems.Thawed ? FileSystems.Unknown : _state, null);
         try
         {
-            JsonObject message = new() { ["execute"] = command, ["arguments"] = arguments ?? [] };
-            await _stream.WriteAsync(Encoding.UTF8.GetBytes(message.ToJsonString() + "\n"), limit.Token);
-            while (await _reader.ReadAsync(limit.Token) is { } next)
+            // A silent agent must not get the command, because it would freeze the guest at some later time.
+            _line ??= new AgentLine(await VmMonitors.OpenAsync(socketPath, token), time);
+            await _line.SendAsync();
+            if (!await _line.IsAnsweredAsync(AnswerPatience, token))
             {
-                JsonElement? answer = (next as QmpMessage.Return)?.Value;
-                if (isExpected is null || (answer is { } value && isExpected(value)))
-                {
-                    return answer;
-                }
+                return false;
+            }
+
+            _state = FileSystems.Freezing;
+            await _line.SendAsync("guest-fsfreeze-freeze");
+            return await _line.IsAnsweredAsync(FreezePatience, token)
+                && _line.Answer is QmpMessage.Return { Value: { ValueKind: JsonValueKind.Number } value } && value.TryGetInt64(out long count) && count > 0;
+        }
+        catch (IOException)
+        {
+            await CloseAsync(_state);
+            return false;
+        }
+    }
+
+    private async Task ThawAsync(string socketPath, TimeSpan patience, CancellationToken token)
+    {
+        try
+        {
+            _line ??= new AgentLine(await VmMonitors.OpenAsync(socketPath, token), time);
+            if (_thaw is not { } sent || time.GetElapsedTime(sent.SentAt) >= sent.RepeatAfter)
+            {
+                _thaw = (time.GetTimestamp(), _thaw?.RepeatAfter * 2 ?? FirstRepeat);
+                await _line.SendAsync("guest-fsfreeze-thaw", "guest-fsfreeze-status");
+            }
+
+            if (await _line.IsAnsweredAsync(patience, token))
+            {
+                // An agent that refuses to tell the status has no commands to freeze.
+                bool isThawed = _line.Answer is QmpMessage.Error || (_line.Answer is QmpMessage.Return status && status.Value.ToString() == "thawed");
+                await CloseAsync(isThawed ? FileSystems.Thawed : FileSystems.Overdue);
             }
         }
-        catch (Exception e) when (e is IOException or InvalidDataException || (e is OperationCanceledException && !token.IsCancellationRequested))
+        catch (IOException)
         {
-            // The caller continues without the agent.
+            await CloseAsync(_state);
         }
 
-        return null;
+        _state = _state == FileSystems.Freezing ? FileSystems.Overdue : _state;
+    }
+
+    private async Task CloseAsync(FileSystems state)
+    {
+        await (_line?.DisposeAsync() ?? ValueTask.CompletedTask);
+        (_line, _thaw, _state) = (null, null, state);
     }
 }

@@ -90,7 +90,7 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
 
     /// <summary>Makes the copies share the blocks of the disks.</summary>
     /// <returns>False if a file system cannot do this, or if the guest may write to one disk while another one is copied.</returns>
-    private async Task<bool> TryShareAsync(LocalVm local, VmFiles files, IReadOnlyCollection<DiskPair> copies, CancellationToken token)
+    private static async Task<bool> TryShareAsync(LocalVm local, VmFiles files, IReadOnlyCollection<DiskPair> copies, CancellationToken token)
     {
         if (!copies.All(c => DiskCopy.TryShare(c.From.SafeFileHandle, c.To)))
         {
@@ -98,7 +98,7 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
         }
 
         // Share the blocks again, because the guest has completed its files now.
-        bool isFrozen = local.Monitor is QmpMonitor guest && await GuestAgent.FrozenAsync(guest, files.Agent, () => ShareAgain(copies), time, token);
+        bool isFrozen = local.Monitor is QmpMonitor guest && await local.Agent.FrozenAsync(guest, files.Agent, () => ShareAgain(copies), token);
         return isFrozen || copies.Count == 1 || local.Status.Current.Process is null;
     }
 

@@ -56,7 +56,7 @@ public sealed class DiskPointTests : IDisposable
             Series series = all[random.Next(all.Length)];
             (bool isBusy, bool isInterrupted) = (random.Next(2) == 0, random.Next(3) == 0);
             string id = $"{series.Id}.{Guid.NewGuid():n}";
-            var point = new DiskPoint(monitor, files, TimeProvider.System);
+            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System));
             await point.EndAsync(CancellationToken.None);
 
             // Writes around the moment may be in the backup or not. If one were lost, a later backup would differ.
@@ -82,7 +82,7 @@ public sealed class DiskPointTests : IDisposable
         foreach (Series series in all)
         {
             string id = $"{series.Id}.{Guid.NewGuid():n}";
-            var point = new DiskPoint(monitor, files, TimeProvider.System);
+            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System));
             await point.EndAsync(CancellationToken.None);
             await point.BeginAsync(new PointName(id, series.Last), CancellationToken.None);
             using (NetworkStream stream = await VmMonitors.OpenAsync(files.Reading, CancellationToken.None))
@@ -153,7 +153,7 @@ public sealed class DiskPointTests : IDisposable
         string? since = null;
         for (int round = 0; round < 10; round++)
         {
-            var point = new DiskPoint(monitor, files, TimeProvider.System, data, new SourceDisk("unplugged", data.Path));
+            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System), data, new SourceDisk("unplugged", data.Path));
             string id = $"{series}.{Guid.NewGuid():n}";
             Assert.Equal([boot, data], (await point.BeginAsync(new PointName(id, since), CancellationToken.None)).ToArray());
             byte[] read = new byte[2];

@@ -1,4 +1,4 @@
-using System.Net.Sockets;
+using System.Collections.Concurrent;
 using System.Text.Json;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.TestKit;
@@ -6,94 +6,191 @@ using Kcore.TestKit;
 namespace Kcore.Daemon.Tests.Vms.Monitors;
 
 /// <summary>Answers as QEMU and as the agent of a guest.</summary>
-public sealed class GuestAgentTests : IDisposable
+public sealed class GuestAgentTests : IAsyncLifetime
 {
+    private const string Freeze = "guest-fsfreeze-freeze", Thaw = "guest-fsfreeze-thaw", Status = "guest-fsfreeze-status", Sync = "guest-sync";
+
+    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(1);
+
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-agent-").FullName;
     private readonly SteppedTime _time = new();
-    private readonly List<string> _done = [];
+    private readonly ConcurrentQueue<string> _done = [];
+    private readonly TaskCompletionSource _stuck = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly GuestAgent _agent;
+    private readonly FakeQmpServer _qemu, _guest;
+    private QmpMonitor _monitor = null!;
+    private bool _isOpen = true, _isFrozen, _refuses, _losesCommands;
+    private int _failingThaws;
 
-    public void Dispose() => Directory.Delete(_directory, recursive: true);
+    /// <summary>The command that does not end before <see cref="_released"/>.</summary>
+    private string? _slow;
+
+    public GuestAgentTests()
+    {
+        _agent = new GuestAgent(_time);
+        _guest = new FakeQmpServer(Socket, AnswerAsync);
+        _qemu = FakeQmpServer.Qemu(
+            Path.Combine(_directory, "control"),
+            (command, _) => command == "query-chardev" ? $$"""[{"label": "agent", "frontend-open": {{(_isOpen ? "true" : "false")}}}]""" : "{}");
+    }
+
+    private string Socket => Path.Combine(_directory, "agent");
+
+    private IEnumerable<string> Done => _done.Where(d => d is not (Sync or Status));
+
+    public async Task InitializeAsync() => _monitor = await QmpMonitor.ConnectAsync(Path.Combine(_directory, "control"), TimeProvider.System, default);
+
+    public async Task DisposeAsync()
+    {
+        await _agent.ForgetAsync().WaitAsync(_patience);
+        await _monitor.DisposeAsync();
+        _qemu.Dispose();
+        _guest.Dispose();
+        Directory.Delete(_directory, recursive: true);
+    }
 
     [Fact]
     public async Task The_file_systems_are_frozen_only_during_the_work()
     {
-        Assert.True(await FreezeAsync(isOpen: true, command => command switch
-        {
-            "guest-sync" => """{"return": 99}""" + "\n" + """{"return": $id}""",
-            _ => """{"return": 2}""",
-        }));
-        Assert.Equal(["guest-sync", "guest-fsfreeze-freeze", "work", "guest-fsfreeze-thaw"], _done);
+        Assert.True(await FreezeAsync());
+        Assert.Null(await TurnAsync());
+        Assert.Equal([Freeze, "work", Thaw], Done);
     }
 
     [Fact]
-    public async Task They_are_thawed_also_if_the_guest_takes_too_long_to_freeze_them()
+    public async Task A_busy_guest_may_take_most_of_a_minute_to_freeze()
     {
-        Assert.False(await FreezeAsync(isOpen: true, command => command == "guest-sync" ? """{"return": $id}""" : null));
-        Assert.Equal(["guest-sync", "guest-fsfreeze-freeze", "work", "guest-fsfreeze-thaw"], _done);
+        _slow = Freeze;
+        Task<bool> backup = FreezeAsync();
+        await _stuck.Task.WaitAsync(_patience);
+        _time.Advance(TimeSpan.FromSeconds(55));
+        _released.SetResult();
+
+        Assert.True(await backup);
+        Assert.False(_isFrozen);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_missing_or_silent_agent_does_not_prevent_the_work(bool isOpen)
+    [Fact]
+    public async Task A_freeze_that_outlasts_the_backup_is_reported_until_it_is_thawed()
     {
-        Assert.False(await FreezeAsync(isOpen, _ => null));
-        Assert.Equal(isOpen ? ["guest-sync", "work"] : ["work"], _done);
+        _slow = Freeze;
+        Task<bool> backup = FreezeAsync();
+        await _stuck.Task.WaitAsync(_patience);
+        Assert.False(await OutwaitAsync(backup));
+        Assert.Contains("may still be frozen", await OutwaitAsync(TurnAsync()), StringComparison.Ordinal);
+
+        // The agent thaws without a further turn, and only because its answer to the freeze still has a reader.
+        _released.SetResult();
+        await Until.SeenAsync(_patience, "the agent thaws", () => Task.FromResult(Done.Contains(Thaw) ? null : "not yet"));
+        Assert.Null(await TurnAsync());
+        Assert.False(_isFrozen);
     }
 
-    /// <param name="isOpen">Whether the guest has opened the channel.</param>
-    /// <param name="answer">Returns what the agent answers to a command. Null if it does not answer.</param>
-    private async Task<bool> FreezeAsync(bool isOpen, Func<string, string?> answer)
+    [Fact]
+    public async Task The_thaw_is_repeated_until_the_status_confirms_it()
     {
-        string control = Path.Combine(_directory, "control"), agent = Path.Combine(_directory, "agent");
-        using Socket qemu = Serve(control, """{"QMP": {"version": {"qemu": {"micro": 22, "minor": 2, "major": 7}, "package": ""}, "capabilities": []}}""", (command, id) =>
-            $$"""{"return": {{(command == "query-chardev" ? $$"""[{"label": "agent", "frontend-open": {{(isOpen ? "true" : "false")}}}]""" : "{}")}}, "id": {{id}}}""");
-        using Socket guest = Serve(agent, null, (command, id) =>
+        _failingThaws = 2;
+        Assert.True(await FreezeAsync());
+        Assert.NotNull(await TurnAsync());
+        Assert.Null(await TurnAsync());
+        Assert.Equal([Freeze, "work", Thaw, Thaw, Thaw], Done);
+    }
+
+    [Fact]
+    public async Task A_thaw_that_a_restart_of_the_agent_has_lost_is_sent_again()
+    {
+        (_isFrozen, _losesCommands) = (true, true);
+        await OutwaitAsync(TurnAsync());
+        await Until.SeenAsync(_patience, "the request is lost", () => Task.FromResult(_done.Contains(Sync) ? null : "not yet"));
+        _losesCommands = false;
+        _time.Advance(TimeSpan.FromMinutes(1));
+
+        Assert.Null(await TurnAsync());
+        Assert.False(_isFrozen);
+    }
+
+    [Fact]
+    public async Task A_new_daemon_thaws_once_what_an_earlier_one_has_left_frozen()
+    {
+        _isFrozen = true;
+        Assert.Null(await TurnAsync());
+        Assert.Null(await TurnAsync());
+        Assert.Equal([Thaw], Done);
+    }
+
+    [Fact]
+    public async Task An_agent_that_refuses_to_freeze_is_no_problem()
+    {
+        _refuses = true;
+        Assert.False(await FreezeAsync());
+        Assert.Null(await TurnAsync());
+    }
+
+    [Fact]
+    public async Task A_silent_agent_gets_no_freeze_and_does_not_prevent_the_work()
+    {
+        _slow = Sync;
+        Task<bool> backup = FreezeAsync();
+        await _stuck.Task.WaitAsync(_patience);
+        Assert.False(await OutwaitAsync(backup));
+        Assert.Null(await OutwaitAsync(TurnAsync()));
+        _released.SetResult();
+        Assert.Null(await TurnAsync());
+        Assert.DoesNotContain(Freeze, Done);
+        Assert.Contains("work", Done);
+    }
+
+    [Fact]
+    public async Task A_guest_without_an_agent_is_not_asked()
+    {
+        _isOpen = false;
+        Assert.False(await FreezeAsync());
+        Assert.Null(await TurnAsync());
+        Assert.Equal(["work"], _done);
+    }
+
+    private Task<bool> FreezeAsync() => _agent.FrozenAsync(_monitor, Socket, () => Task.Run(() => _done.Enqueue("work")), default).WaitAsync(_patience);
+
+    private Task<string?> TurnAsync() => _agent.TurnAsync(_monitor, Socket, default).WaitAsync(_patience);
+
+    /// <summary>Lets time pass until a call has given up on the agent.</summary>
+    private async Task<T> OutwaitAsync<T>(Task<T> call)
+    {
+        while (await Task.WhenAny(call, Task.Delay(10)) != call)
         {
-            _done.Add(command);
-            string? text = answer(command)?.Replace("$id", id, StringComparison.Ordinal);
-            if (text is null)
-            {
-                _time.Advance(TimeSpan.FromMinutes(1));
-            }
+            _time.Advance(TimeSpan.FromSeconds(1));
+        }
 
-            return text;
-        });
-        await using QmpMonitor monitor = await QmpMonitor.ConnectAsync(control, TimeProvider.System, CancellationToken.None);
-        return await GuestAgent.FrozenAsync(
-            monitor,
-            agent,
-            () =>
-            {
-                _done.Add("work");
-                return Task.CompletedTask;
-            },
-            _time,
-            CancellationToken.None);
+        return await call;
     }
 
-    /// <summary>Answers each line of one client.</summary>
-    private static Socket Serve(string path, string? greeting, Func<string, string, string?> answer)
+    private async Task<string?> AnswerAsync(string command, JsonElement message)
     {
-        var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        listener.Bind(new UnixDomainSocketEndPoint(path));
-        listener.Listen();
-        _ = Task.Run(async () =>
+        const string Refusal = """{"error": {"desc": "refused"}}""";
+        bool isLost = _losesCommands;
+        _done.Enqueue(command);
+        if (command == _slow)
         {
-            using var stream = new NetworkStream(await listener.AcceptAsync(), ownsSocket: true);
-            using var reader = new StreamReader(stream);
-            await using var writer = new StreamWriter(stream) { AutoFlush = true };
-            await writer.WriteAsync(greeting is null ? "" : greeting + "\n");
-            while (await reader.ReadLineAsync() is { } line)
-            {
-                JsonElement message = JsonDocument.Parse(line).RootElement;
-                string id = (message.TryGetProperty("id", out JsonElement own) ? own : message.GetProperty("arguments").TryGetProperty("id", out JsonElement sync) ? sync : default).ToString();
-                if (answer(message.GetProperty("execute").ToString(), id) is { } text)
-                {
-                    await writer.WriteAsync(text + "\n");
-                }
-            }
-        });
-        return listener;
+            _stuck.TrySetResult();
+            await _released.Task;
+        }
+
+        switch (command)
+        {
+            case var _ when isLost:
+                return null;
+            case Sync:
+                // The first request may find an answer to an earlier connection.
+                return (_done.Count == 1 ? """{"return": 99}""" + "\n" : "") + $$"""{"return": {{message.GetProperty("arguments").GetProperty("id")}}}""";
+            case var _ when _refuses:
+            case Thaw when _failingThaws-- > 0:
+                return Refusal;
+            case Status:
+                return $$"""{"return": "{{(_isFrozen ? "frozen" : "thawed")}}"}""";
+            default:
+                _isFrozen = command == Freeze;
+                return """{"return": 2}""";
+        }
     }
 }

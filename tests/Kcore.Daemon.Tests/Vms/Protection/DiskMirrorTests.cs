@@ -417,7 +417,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     private async Task BackUpAsync(WrittenDisk disk, Task writing, Func<Task> meanwhile)
     {
         await writing;
-        var point = new DiskPoint(_monitor, _files, TimeProvider.System);
+        var point = new DiskPoint(_monitor, _files, new GuestAgent(TimeProvider.System));
         await point.BeginAsync(null, CancellationToken.None);
         byte[] expected = [.. disk.Content], found = new byte[expected.Length];
         Task other = meanwhile();
