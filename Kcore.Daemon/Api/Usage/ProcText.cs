@@ -21,14 +21,6 @@ internal static class ProcText
         return TimeSpan.FromSeconds((double)ticks.Where((_, column) => column is not (3 or 4)).Sum() / TicksPerSecond);
     }
 
-    /// <param name="meminfo">The text of /proc/meminfo.</param>
-    public static (long Total, long Available) Memory(string meminfo)
-    {
-        return (Value("MemTotal:"), Value("MemAvailable:"));
-
-        long Value(string name) => meminfo.Split('\n').FirstOrDefault(l => l.StartsWith(name, StringComparison.Ordinal)) is { } line ? Number(Words(line)[1]) * 1024 : 0;
-    }
-
     /// <param name="dev">The text of /proc/net/dev.</param>
     public static ImmutableDictionary<string, DeviceTraffic> Devices(string dev) => dev.Split('\n')
         .Select(line => line.Split(':', 2))

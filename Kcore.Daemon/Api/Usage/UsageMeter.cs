@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Starting;
 
 namespace Kcore.Daemon.Api.Usage;
 
@@ -46,7 +47,7 @@ internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, Vm
 
     public UsageReading Read()
     {
-        (long memory, long available) = ProcText.Memory(File.ReadAllText("/proc/meminfo"));
+        (long memory, long? available) = HostMemory.Read();
         ImmutableDictionary<string, DeviceTraffic> devices = ProcText.Devices(File.ReadAllText("/proc/net/dev"));
         var drops = kernel.Status.Current.Drops.ToLookup(d => d.Nic, d => (long)d.Count.Packets, StringComparer.Ordinal);
         DriveInfo disk = new(Directory.Exists(directories.Data) ? directories.Data : "/");
@@ -72,7 +73,8 @@ internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, Vm
         }
 
         return new UsageReading(
-            TimeSpan.FromTicks(time.GetElapsedTime(0).Ticks), ProcText.BusyTime(File.ReadAllText("/proc/stat")), Environment.ProcessorCount, memory, memory - available, disk.TotalSize, disk.TotalSize - disk.AvailableFreeSpace)
+            TimeSpan.FromTicks(time.GetElapsedTime(0).Ticks), ProcText.BusyTime(File.ReadAllText("/proc/stat")), Environment.ProcessorCount,
+            memory, memory - (available ?? 0), disk.TotalSize, disk.TotalSize - disk.AvailableFreeSpace)
         {
             Guests = guests.ToImmutable(),
         };

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Kcore.Contracts;
@@ -37,25 +36,12 @@ internal sealed record VmStart(
     /// <summary>Why the VM cannot start on this host at the moment; null if nothing is missing.</summary>
     public string? Obstacle() => Obstacle(d => Directory.Exists("/sys/class/net/" + d), File.Exists, HostMemory.Available());
 
-    /// <param name="availableMemory">Number of bytes that the host can provide without swapping (MemAvailable, proc(5)).</param>
+    /// <param name="availableMemory">Number of bytes that the host can provide without swapping (<see cref="HostMemory"/>).</param>
     public string? Obstacle(Func<string, bool> deviceExists, Func<string, bool> fileExists, long availableMemory) =>
         Held ?? (Devices.FirstOrDefault(d => !deviceExists(d)) is { } device ? $"its network device {device} is missing (kctl get nics)"
         : Files.FirstOrDefault(f => !fileExists(f)) is { } file ? $"{file} is missing"
         : MemoryBytes > availableMemory ? $"it needs {ByteSize.Text(MemoryBytes)} of memory and the host has {ByteSize.Text(availableMemory)} available (kctl set vm {Name} --memory)"
         : null);
-}
-
-internal static class HostMemory
-{
-    /// <summary>Number of bytes that new programs can use without swapping. The maximum value if the kernel does not report it.</summary>
-    public static long Available()
-    {
-        const string Field = "MemAvailable:";
-        string? line = File.ReadLines("/proc/meminfo").FirstOrDefault(l => l.StartsWith(Field, StringComparison.Ordinal));
-        return line is not null && long.TryParse(line[Field.Length..].Replace("kB", "", StringComparison.Ordinal), NumberStyles.AllowLeadingWhite | NumberStyles.AllowTrailingWhite, CultureInfo.InvariantCulture, out long kibibytes)
-            ? kibibytes << 10
-            : long.MaxValue;
-    }
 }
 
 /// <summary>A VM cannot be started. The message is shown to users.</summary>
