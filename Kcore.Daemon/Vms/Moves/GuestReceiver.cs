@@ -56,6 +56,12 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
             await runner.PrepareAsync(vm, files, start, token);
             await runner.StartAsync(vm, files, start, token);
             QmpMonitor monitor = await StartedAsync(vm, files, token);
+            if (guest.HasKvm)
+            {
+                // Only a hypervisor knows exactly what the processor, the kernel and QEMU of this host give to a guest.
+                guest.Check(vm, self.Name, host, HostProcessor.Read() with { GuestFeatures = await GuestProcessor.FeaturesAsync(monitor, token) });
+            }
+
             await monitor.ExecuteAsync("nbd-server-start", new JsonObject { ["addr"] = new JsonObject { ["type"] = "unix", ["data"] = new JsonObject { ["path"] = files.SocketOf(GuestLine.Disk) } } }, token);
             foreach (string disk in vm.Disks.Select(d => d.Id).Prepend(QemuCommand.DiskNode))
             {

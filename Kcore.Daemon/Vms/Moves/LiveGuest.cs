@@ -32,6 +32,14 @@ internal sealed partial record LiveGuest(string Qemu, string Machine, ImmutableA
     [JsonIgnore]
     public ImmutableArray<string> Macs => [.. Arguments.Where(a => a.Contains(",netdev=", StringComparison.Ordinal)).Select(a => Mac().Match(a).Groups["mac"].Value)];
 
+    /// <summary>Whether the guest runs with KVM. Older nodes name their processor also for an emulated guest that has moved to them.</summary>
+    [JsonIgnore]
+    public bool HasKvm => Processor is not null && KindOf(Arguments) == HypervisorKind.QemuKvm;
+
+    /// <summary>Returns the kind of a running QEMU. The record of the VM names KVM also after an emulated guest has moved to a host with KVM.</summary>
+    public static HypervisorKind KindOf(IReadOnlyList<string> arguments) =>
+        arguments.Zip(arguments.Skip(1)).Contains(("-accel", "kvm")) ? HypervisorKind.QemuKvm : HypervisorKind.QemuTcg;
+
     /// <param name="commandLine">The arguments of the running hypervisor, beginning with the program.</param>
     /// <param name="nics">The NICs with ports that the guest has at present. It may have got or lost them since its start.</param>
     public static LiveGuest Of(
@@ -55,13 +63,14 @@ internal sealed partial record LiveGuest(string Qemu, string Machine, ImmutableA
     {
         string? obstacle =
             host.Qemu is not { } qemu ? "it has no QEMU"
-            : Processor is not null && host.KvmFault is { } fault ? $"it has no KVM ({fault})"
+            : HasKvm && host.KvmFault is { } fault ? $"it has no KVM ({fault})"
             : Version.TryParse(Qemu, out Version? present) && qemu.Version < present ? $"its QEMU {qemu.Version} is older than {present}"
             : host.Machines?.Known.Contains(Machine) == false ? $"its QEMU {qemu.Version} does not provide the machine type {Machine}"
             : Arguments.Contains(Tpm.Device) ? "its TPM cannot change the node meanwhile"
             : FirmwareOn(host) is null && Arguments.Any(a => a.Contains(FirmwareCode, StringComparison.Ordinal)) ? $"it has no UEFI firmware ({HypervisorChoice.InstallQemu(host.Architecture)})"
             : HotPlug.HasVhost(Arguments) && !host.HasVhostNet ? "it lacks /dev/vhost-net (modprobe vhost_net)"
-            : Processor?.Obstacle(processor);
+            : HasKvm ? Processor!.Obstacle(processor)
+            : null;
         if (obstacle is not null)
         {
             throw new RefusedException(
@@ -91,7 +100,7 @@ internal sealed partial record LiveGuest(string Qemu, string Machine, ImmutableA
         };
         return new VmStart(
             vm.Name,
-            vm.Hypervisor,
+            KindOf(Arguments),
             MemoryBytes,
             devices,
             [files.Disk, files.Seed, .. further.Select(d => d.Path)],

@@ -1,4 +1,7 @@
+using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Moves;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
@@ -16,6 +19,46 @@ public sealed class HostProcessorTests
         Assert.Equal(("0x41 8 0xd0c", 0UL), (arm.Model, arm.Microcode));
         Assert.Equal<string>(["aes", "asimd", "fp"], arm.Flags);
         Assert.Null(HostProcessor.Read().Obstacle(HostProcessor.Read()));
+    }
+
+    [Fact]
+    public void Words_that_the_kernel_makes_up_prevent_no_move_between_old_and_new_nodes()
+    {
+        HostProcessor debian12 = HostProcessor.Parse(
+            Amd64.Replace("fpu", "fpu hwp ibpb_exit_to_user ida invpcid invpcid_single smx", StringComparison.Ordinal));
+        HostProcessor debian13 = HostProcessor.Parse(Amd64.Replace("fpu", "fpu invpcid", StringComparison.Ordinal));
+
+        // An older source sends all words, and an older target requires all that it gets.
+        Assert.Null(debian12.Obstacle(debian13));
+        Assert.Equal<string>(["avx512f", "invpcid", "sse2"], debian12.ForGuest().Flags);
+        Assert.Equal<string>(["aes", "asimd", "fp"], HostProcessor.Parse(Arm64).ForGuest().Flags);
+    }
+
+    [Fact]
+    public void The_features_that_both_hypervisors_name_decide()
+    {
+        HostProcessor host = HostProcessor.Parse(Amd64), guest = host with { GuestFeatures = ["md-clear", "vmx"] };
+        Assert.Equal("its processor lacks vmx", guest.Obstacle(host with { GuestFeatures = ["gds-no", "md-clear"] }));
+        Assert.Null(guest.Obstacle(host with { GuestFeatures = ["gds-no", "md-clear", "vmx"] }));
+        Assert.Null(guest.Obstacle(host));
+    }
+
+    [SkippableFact]
+    public async Task A_hypervisor_that_waits_for_its_guest_names_the_features()
+    {
+        DirectoryInfo directory = Directory.CreateTempSubdirectory("kcore-features-");
+        try
+        {
+            await using QemuGuest qemu = await QemuGuest.StartAsync(directory.FullName, BootSector.ChangesMemory, null, "-S", "-incoming", "defer");
+            await using var monitor = (QmpMonitor)await qemu.ConnectAsync();
+            string[] features = [.. await GuestProcessor.FeaturesAsync(monitor, default) ?? []];
+            Assert.Contains("sse2", features);
+            Assert.DoesNotContain("sgx", features);
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
     }
 
     [Theory]

@@ -93,6 +93,27 @@ public sealed class LiveGuestTests
     }
 
     [Fact]
+    public void An_emulated_guest_stays_emulated_on_a_node_with_KVM()
+    {
+        VmCommand emulated = QemuCommand.For(Launches.Web with { Hypervisor = HypervisorKind.QemuTcg }, Launches.Full);
+        VmRecord arrived = VmSample.Record with { Hypervisor = HypervisorKind.QemuKvm };
+        Assert.Equal((HypervisorKind.QemuKvm, HypervisorKind.QemuTcg), (LiveGuest.KindOf(Command.Arguments), LiveGuest.KindOf(emulated.Arguments)));
+
+        // An older node with KVM names its processor, which does not concern this guest.
+        LiveGuest guest = LiveGuest.Of("7.2.22", "pc-q35-7.1", [emulated.Program, .. emulated.Arguments], Here, Guest.Processor, null);
+        guest.Check(arrived, "node-b", Launches.Full with { KvmFault = "no device" }, new HostProcessor("other", [], 0));
+        Assert.Equal(HypervisorKind.QemuTcg, guest.StartOn(arrived, There, Launches.Full, ["tap-new"], hasDirectIo: false, []).Hypervisor);
+    }
+
+    [Fact]
+    public void The_features_of_the_guest_reach_its_new_node()
+    {
+        LiveGuest guest = Guest with { Processor = Guest.Processor! with { GuestFeatures = ["vmx"] } };
+        VmRecord sent = VmSample.Record with { Move = new VmMove(1, default, MoveStage.Copying) { Guest = guest } };
+        Assert.Equal("vmx", Assert.Single(VmJson.Read(VmJson.Write(sent))!.Move!.Guest!.Processor!.GuestFeatures!.Value));
+    }
+
+    [Fact]
     public void The_guest_is_part_of_the_record_that_its_new_node_gets()
     {
         VmRecord sent = VmSample.Record with { Move = new VmMove(1, default, MoveStage.Copying) { IsLive = true, Guest = Guest, IsReceived = true } };
