@@ -166,6 +166,12 @@ public sealed record MoveVmRequest
     /// If true, the VM remembers its present node, so that <c>kctl node drain --undo --move</c> can bring it back. Without it, a move clears what the VM remembers.
     /// </summary>
     public bool? Draining { get; init; }
+
+    /// <summary>Limits the transfer of disks, snapshots and memory. At least 1 MiB. Null is no limit.</summary>
+    public long? BytesPerSecond { get; init; }
+
+    /// <summary>The move is undone if the VM has not been transferred after this time. Null undoes it only if the guest is too busy to move.</summary>
+    public int? TimeoutSeconds { get; init; }
 }
 
 /// <summary>One row of <c>kctl get vms</c>. The JSON names are part of the API contract.</summary>
@@ -276,7 +282,21 @@ public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, str
 public sealed record VmPing(string? Address, bool Answers, string State, string? Reason);
 
 /// <param name="TotalBytes">Null if the sender does not report the total size.</param>
-public sealed record TransferProgress(string What, long DoneBytes, long? TotalBytes);
+public sealed record TransferProgress(string What, long DoneBytes, long? TotalBytes)
+{
+    /// <summary>The number of the pass, if the memory of a running guest is sent again because the guest has changed it. Null otherwise.</summary>
+    public int? Pass { get; init; }
+
+    /// <summary>The part of its processor time that a guest loses, so that it changes less of its memory during a move. Null if it loses none.</summary>
+    public int? ThrottlePercent { get; init; }
+
+    /// <summary>Returns a line for people, such as <c>memory: 7.1 of 8.0 GiB, pass 4, guest slowed by 30 %</c>.</summary>
+    /// <param name="speed">Text that follows the amount.</param>
+    public string Text(string speed = "") => string.Concat(
+        $"{What}: {(TotalBytes is { } total ? ByteSize.Text(DoneBytes, total) : ByteSize.Text(DoneBytes))}{speed}",
+        Pass is null ? "" : $", pass {Pass}",
+        ThrottlePercent is null ? "" : $", guest slowed by {ThrottlePercent} %");
+}
 
 /// <summary>
 /// One line of the response to a long request, such as <c>POST /v1/vms</c>, <c>POST /v1/images</c> or a move. Progress lines are followed by exactly one line with a

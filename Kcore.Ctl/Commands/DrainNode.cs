@@ -15,21 +15,29 @@ internal static class DrainNode
         Argument<string?> node = new("NODE") { Arity = ArgumentArity.ZeroOrOne, Description = "the node (default: this one)" };
         var undo = new Option<bool>("--undo") { Description = "end the maintenance" };
         var move = new Option<bool>("--move") { Description = "move its VMs to other nodes; with --undo: bring back those that a drain has moved" };
+        var limits = new MoveLimitFlags();
         var command = new CommandWithExamples(
             "drain",
             "Prepare a node for maintenance: it accepts no new guests, and stops being a voter (a node that keeps the log of the cluster) "
                 + "if another node can take its place. Its guests keep running, or move to other nodes with --move.",
             "kctl node drain",
             "kctl node drain node-b --move",
-            "kctl node drain node-b --undo --move") { node, undo, move };
+            "kctl node drain node-b --undo --move") { node, undo, move, limits.Bandwidth, limits.Timeout };
         return command.Does(open, (parsed, session) =>
         {
             bool isUndone = parsed.GetValue(undo);
+            MoveVmRequest limited = limits.Read(parsed);
+            if (!parsed.GetValue(move) && limited != new MoveVmRequest())
+            {
+                throw new CommandFailure(
+                    new Problem(ErrorCode.InvalidArgument, "--bandwidth and --timeout limit the moves of VMs, so they need --move", [], null));
+            }
+
             byte[] body = session.Client.Post(Paths.With(Routes.Drain, "targetNode", parsed.GetValue(node)), new DrainRequest { Undo = isUndone }, Replies.Json.DrainRequest);
             ChangeReceipt receipt = Replies.Read(body, Replies.Json.ChangeReceipt);
             if (parsed.GetValue(move))
             {
-                MoveVms(session, body, receipt.Name, isUndone);
+                MoveVms(session, body, receipt.Name, isUndone, limited);
                 return ExitCode.Done;
             }
 
@@ -46,7 +54,7 @@ internal static class DrainNode
 
     /// <param name="drained">The receipt of the drain, in the JSON of the daemon.</param>
     /// <exception cref="CommandFailure">Some VMs did not move, or the user has interrupted the command.</exception>
-    private static void MoveVms(Session session, byte[] drained, string node, bool isUndone)
+    private static void MoveVms(Session session, byte[] drained, string node, bool isUndone, MoveVmRequest limits)
     {
         if (session.IsText)
         {
@@ -56,7 +64,7 @@ internal static class DrainNode
 
         ImmutableArray<VmSummary> all = Replies.ReadList(session.Client.Get(Routes.Vms), Replies.Json.ImmutableArrayVmSummary);
         VmSummary[] wanted = [.. all.Where(v => isUndone ? v.DrainedFrom == node && v.Node != node : v.Node == node).OrderBy(v => v.Name, StringComparer.Ordinal)];
-        var request = new MoveVmRequest { To = isUndone ? node : null, Draining = isUndone ? null : true };
+        MoveVmRequest request = limits with { To = isUndone ? node : null, Draining = isUndone ? null : true };
         List<byte[]> moved = [];
         List<(string Vm, Problem Problem)> left = [];
         foreach (VmSummary vm in wanted)

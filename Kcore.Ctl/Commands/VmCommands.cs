@@ -109,15 +109,17 @@ internal static class VmCommands
         Argument<string?> name = Name();
         var to = new Option<string?>("--to") { Description = "the target node (default: a suitable one with the most free memory)", HelpName = "NODE" };
         var offline = new Option<bool>("--offline") { Description = "shut the VM down first, and start it on the target node" };
+        var limits = new MoveLimitFlags();
         var command = new CommandWithExamples(
             "vm", "Move a VM to another node. A running VM continues, and keeps its addresses and connections.", "kctl move vm web-01", "kctl move vm web-01 --to node-b", "kctl move vm web-01 --offline")
         {
-            name, to, offline,
+            name, to, offline, limits.Bandwidth, limits.Timeout,
         };
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
-            VmReceipts.Print(session, Move(session, vm, new MoveVmRequest { To = parsed.GetValue(to), Offline = parsed.GetValue(offline) ? true : null }));
+            VmReceipts.Print(session,
+                Move(session, vm, limits.Read(parsed) with { To = parsed.GetValue(to), Offline = parsed.GetValue(offline) ? true : null }));
         });
     }
 

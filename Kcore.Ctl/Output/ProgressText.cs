@@ -21,6 +21,7 @@ internal sealed class ProgressText(Surroundings surroundings) : IDisposable
 
     private readonly Queue<(long At, long Bytes)> _samples = new();
     private string? _transfer;
+    private int? _pass;
     private long _transferBegan;
     private bool _isTold;
     private bool _isOpen;
@@ -37,9 +38,15 @@ internal sealed class ProgressText(Surroundings surroundings) : IDisposable
             _samples.Clear();
         }
 
-        string amount = transfer.TotalBytes is { } total ? ByteSize.Text(transfer.DoneBytes, total) : ByteSize.Text(transfer.DoneBytes);
+        if (transfer.Pass != _pass)
+        {
+            // The amount goes back with each pass, so earlier samples would give a wrong speed.
+            _pass = transfer.Pass;
+            _samples.Clear();
+        }
+
         string speed = Speed(transfer.DoneBytes) is { } perSecond ? $", {ByteSize.Text(perSecond)}/s{Remaining(transfer, perSecond)}" : "";
-        Write($"{transfer.What}: {amount}{speed}", isDue: !_isTold && IsNotable);
+        Write(transfer.Text(speed), isDue: !_isTold && IsNotable);
     }
 
     /// <summary>Shows what the command is waiting for, without amounts.</summary>

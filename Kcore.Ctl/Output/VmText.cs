@@ -110,7 +110,7 @@ internal static class VmText
             .Add("Started", vm.StartedAt is { } started ? Time(started) : "-");
         if (vm.Progress is { } progress)
         {
-            labels.Add("Progress", $"{progress.What}: {(progress.TotalBytes is { } total ? ByteSize.Text(progress.DoneBytes, total) : ByteSize.Text(progress.DoneBytes))}");
+            labels.Add("Progress", progress.Text());
         }
 
         ImmutableArray<VmNicInfo> nics = [.. vm.Nics.OrEmpty().Where(n => n is not null)];

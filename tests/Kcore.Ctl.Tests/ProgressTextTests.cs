@@ -39,6 +39,20 @@ public sealed class ProgressTextTests
         Assert.Equal("image i: 76 of 601 MiB, 38 MiB/s, 13s left\nimage i: 456 of 601 MiB, 38 MiB/s, 3s left\n", _error.ToString());
     }
 
+    [Fact]
+    public void A_further_pass_shows_its_own_speed_and_the_throttle()
+    {
+        using ProgressText progress = Start(isTerminal: true);
+        Transfer(progress, "memory", 3);
+        foreach (long done in (long[])[400, 438])
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            progress.Show(new TransferProgress("memory", done * MiB, 601 * MiB) { Pass = 2, ThrottlePercent = 30 });
+        }
+
+        Assert.Equal("memory: 438 of 601 MiB, 38 MiB/s, 4s left, pass 2, guest slowed by 30 %", Screen());
+    }
+
     private void Transfer(ProgressText progress, string what, int seconds)
     {
         for (int second = 0; second <= seconds; second++)

@@ -203,6 +203,10 @@ public sealed class VmCommandTests : IDisposable
     [Theory]
     [InlineData("{\"to\":\"node-b\"}", "--to", "node-b")]
     [InlineData("{\"offline\":true}", "--offline")]
+    [InlineData("{\"bytesPerSecond\":104857600,\"timeoutSeconds\":1800}", "--bandwidth", "100", "--timeout", "30m")]
+    [InlineData("{\"bytesPerSecond\":104857600}", "--bandwidth", "100 MiB/s")]
+    [InlineData("{\"bytesPerSecond\":312500000}", "--bandwidth", "2.5Gbit/s")]
+    [InlineData("{\"bytesPerSecond\":62500000}", "--bandwidth", "500Mbps")]
     [InlineData("{}")]
     public void Move_says_where_the_VM_is(string body, params string[] flags)
     {

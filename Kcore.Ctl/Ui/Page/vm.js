@@ -80,7 +80,8 @@ export function vm(data, address, { redraw }) {
       ["State", [state(summary.state), summary.reason && `: ${words(summary.reason)}`]], ["Host", link("hosts", summary.node)], ["Processors", summary.cpu], ["Memory", size(summary.memoryBytes)],
       ["Log in", more && login(plain, more)],
       ["Hypervisor", more?.hypervisor], ["Restart", more?.restart], ["Created", more && `${age(more.createdAt)} ago`], ["Running for", more?.startedAt && runs && age(more.startedAt)],
-      ["Progress", more?.progress && `${more.progress.what}: ${size(more.progress.doneBytes)}${more.progress.totalBytes ? ` of ${size(more.progress.totalBytes)}` : ""}`],
+      ["Progress", more?.progress && `${more.progress.what}: ${size(more.progress.doneBytes)}${more.progress.totalBytes ? ` of ${size(more.progress.totalBytes)}` : ""}`
+        + (more.progress.throttlePercent ? `, guest slowed by ${more.progress.throttlePercent} %` : "")],
       ["Disk", more?.disks.slice(0, 1).map(d => `${size(d.usedBytes)} of ${size(d.sizeBytes)} used${d.image ? `, from ${d.image}` : ""}`)],
       ["ISO files", more?.spec?.isos && [more.spec.isos.map(i => h("div", null, i.image)), button("Eject", () => ejectIsos(summary, path))]],
       ["Protected", more?.copy && protectionOf(more.copy)],

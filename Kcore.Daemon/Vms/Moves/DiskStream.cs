@@ -44,8 +44,10 @@ internal static class DiskStream
     /// <param name="others">Paths of further files, of which each may be missing. Nodes before feature level 4 accept none.</param>
     /// <param name="isEmpty">Whether to send the disks without their data, because QEMU copies it.</param>
     /// <param name="further">Paths of the further disks. Nodes before <see cref="VmMove.FurtherDisksLevel"/> accept none.</param>
+    /// <param name="pace">Limits the rate of the disks.</param>
     public static async Task SendAsync(
-        string disk, string variables, Stream to, Action<long> report, CancellationToken token, IReadOnlyList<string>? others = null, bool isEmpty = false, IReadOnlyList<string>? further = null)
+        string disk, string variables, Stream to, Action<long> report, CancellationToken token, IReadOnlyList<string>? others = null, bool isEmpty = false,
+        IReadOnlyList<string>? further = null, SendingPace? pace = null)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         if (File.Exists(variables))
@@ -64,7 +66,7 @@ internal static class DiskStream
         long sent = 0;
         foreach ((byte file, string path) in (further ?? []).Select((path, i) => ((byte)(FurtherDisks + i), path)).Append((Disk, disk)))
         {
-            await SendFileAsync(file, path, to, hash, bytes => report(sent += bytes), token, isEmpty);
+            await SendFileAsync(file, path, to, hash, bytes => report(sent += bytes), token, isEmpty, pace);
         }
 
         byte[] end = new byte[HeaderBytes + SHA256.HashSizeInBytes];
@@ -130,7 +132,8 @@ internal static class DiskStream
     }
 
     /// <param name="report">Receives the number of bytes of each piece.</param>
-    private static async Task SendFileAsync(byte file, string path, Stream to, IncrementalHash hash, Action<long> report, CancellationToken token, bool isEmpty = false)
+    private static async Task SendFileAsync(
+        byte file, string path, Stream to, IncrementalHash hash, Action<long> report, CancellationToken token, bool isEmpty = false, SendingPace? pace = null)
     {
         await using FileStream opened = HypervisorFile.OpenRead(path) ?? throw new FileNotFoundException($"{path} does not exist");
         SafeFileHandle source = opened.SafeFileHandle;
@@ -150,6 +153,7 @@ internal static class DiskStream
                 await to.WriteAsync(piece.AsMemory(0, HeaderBytes + count), token);
                 at += count;
                 report(count);
+                await (pace?.WaitAsync(count, token) ?? Task.CompletedTask);
             }
         }
 

@@ -76,66 +76,103 @@ internal sealed class GuestTransfer(QmpMonitor guest, VmRecord vm, VmMove move, 
                 token);
         }
 
-        foreach ((string disk, string copy) in _disks)
+        // QEMU limits the rate of each job, so a limit for the move needs one job after the other. Writes of the guest are not limited.
+        long? rate = move.Limits?.BytesPerSecond;
+        int begun = 0;
+        foreach ((string Disk, string Copy)[] together in _disks.Chunk(rate is null ? _disks.Length : 1))
         {
-            await guest.ExecuteAsync(
-                "blockdev-mirror",
-                new JsonObject
-                {
-                    ["job-id"] = copy,
-                    ["device"] = disk,
-                    ["target"] = copy,
-                    ["sync"] = "full",
-                    ["copy-mode"] = "write-blocking",
-                    ["auto-dismiss"] = false,
-                },
-                token);
+            foreach ((string disk, string copy) in together)
+            {
+                await guest.ExecuteAsync(
+                    "blockdev-mirror",
+                    new JsonObject
+                    {
+                        ["job-id"] = copy,
+                        ["device"] = disk,
+                        ["target"] = copy,
+                        ["sync"] = "full",
+                        ["copy-mode"] = "write-blocking",
+                        ["auto-dismiss"] = false,
+                        ["speed"] = rate ?? 0,
+                    },
+                    token);
+                begun++;
+            }
+
+            await guest.UntilAsync("query-jobs", jobs => AreReady(JobsIn(jobs, begun)), token);
         }
 
-        await guest.UntilAsync(
-            "query-jobs",
-            jobs =>
+        bool AreReady(JsonElement[] copies)
+        {
+            // A job has no total while it looks for the data of its disk.
+            if (copies.Sum(j => j.GetProperty("total-progress").GetInt64()) is > 0 and var total)
             {
-                JsonElement[] copies = JobsIn(jobs);
-                report(ProgressOf(vm, copies.Sum(j => j.GetProperty("current-progress").GetInt64()), copies.Sum(j => j.GetProperty("total-progress").GetInt64())));
-                return HaveReached(copies, "ready");
-            },
-            token);
+                report(ProgressOf(vm, copies.Sum(j => j.GetProperty("current-progress").GetInt64()), total));
+            }
+
+            return HaveReached(copies, "ready");
+        }
+    }
+
+    /// <summary>Begins a migration, and follows it until QEMU has paused the guest for the last part.</summary>
+    /// <returns><see cref="MemoryPasses.Failure"/>. The migration goes on until it is undone.</returns>
+    public static async Task<string?> MakePassesAsync(
+        QmpMonitor guest, string socket, MemoryPasses passes, Action<TransferProgress> report, TimeProvider time, CancellationToken token)
+    {
+        await guest.ExecuteAsync("migrate-set-parameters", passes.Parameters(), token);
+        await guest.ExecuteAsync("migrate", new JsonObject { ["uri"] = "unix:" + socket }, token);
+        long begun = time.GetTimestamp();
+        while (true)
+        {
+            (int downtime, bool isPaused) = (passes.DowntimeLimit, false);
+            await guest.UntilAsync(
+                "query-migrate",
+                migration =>
+                {
+                    if (MemoryReading.Of(migration) is { } reading)
+                    {
+                        report(reading.ToProgress());
+                        passes = passes.After(reading, time.GetElapsedTime(begun));
+                    }
+
+                    isPaused = HasReached(migration, "pre-switchover");
+                    return isPaused || passes.Failure is not null || passes.DowntimeLimit != downtime;
+                },
+                token);
+            if (isPaused || passes.Failure is not null)
+            {
+                return isPaused ? null : passes.Failure;
+            }
+
+            await guest.ExecuteAsync("migrate-set-parameters", passes.Parameters(), token);
+        }
     }
 
     /// <summary>Sends the memory. QEMU pauses the guest for the last part, and the disks of both nodes are equal then.</summary>
+    /// <returns>Why the transfer would not end, so that the caller must undo it. Null if the memory was sent.</returns>
     /// <exception cref="IOException">The transfer has failed. The guest may be paused (<see cref="UndoAsync"/>).</exception>
-    public async Task SendMemoryAsync(Action<TransferProgress> report, CancellationToken token)
+    public async Task<string?> SendMemoryAsync(MemoryPasses passes, Action<TransferProgress> report, CancellationToken token)
     {
         await RelayAsync(GuestLine.Memory, token);
         _end = await ConnectAsync(GuestLine.End, token);
 
         // Slow the guest down if it changes its memory faster than the network can send it.
         await guest.ExecuteAsync("migrate-set-capabilities", Capabilities("events", "pause-before-switchover", "auto-converge"), token);
-        await MemoryPasses.LimitAsync(guest, vm.Hypervisor, token);
-        await guest.ExecuteAsync("migrate", new JsonObject { ["uri"] = "unix:" + files.SocketOf(GuestLine.Memory) }, token);
-        await guest.UntilAsync(
-            "query-migrate",
-            migration =>
-            {
-                if (migration.TryGetProperty("ram", out JsonElement memory))
-                {
-                    long total = memory.GetProperty("total").GetInt64();
-                    report(new TransferProgress("memory", total - memory.GetProperty("remaining").GetInt64(), total));
-                }
+        if (await MakePassesAsync(guest, files.SocketOf(GuestLine.Memory), passes, report, time, token) is { } failure)
+        {
+            return failure;
+        }
 
-                return HasReached(migration, "pre-switchover");
-            },
-            token);
         using var limit = new TimeLimit(PausePatience, time, token);
         foreach ((_, string copy) in _disks)
         {
             await guest.ExecuteAsync("block-job-cancel", new JsonObject { ["device"] = copy }, limit.Token);
         }
 
-        await guest.UntilAsync("query-jobs", jobs => HaveReached(JobsIn(jobs), "concluded"), limit.Token);
+        await guest.UntilAsync("query-jobs", jobs => HaveReached(JobsIn(jobs, _disks.Length), "concluded"), limit.Token);
         await guest.ExecuteAsync("migrate-continue", new JsonObject { ["state"] = "pre-switchover" }, limit.Token);
         await guest.UntilAsync("query-migrate", migration => HasReached(migration, "completed"), limit.Token);
+        return null;
     }
 
     /// <summary>Tells the other node that it has the complete guest. From now on, the log can give it the VM.</summary>
@@ -224,10 +261,10 @@ internal sealed class GuestTransfer(QmpMonitor guest, VmRecord vm, VmMove move, 
 
     /// <summary>Returns the jobs that copy the disks.</summary>
     /// <exception cref="IOException">One of them has failed.</exception>
-    private JsonElement[] JobsIn(JsonElement jobs)
+    private JsonElement[] JobsIn(JsonElement jobs, int begun)
     {
         JsonElement[] copies = [.. jobs.EnumerateArray().Where(j => Array.Exists(_disks, d => d.Copy == IdOf(j)))];
-        return copies.Length < _disks.Length ? throw new IOException("QEMU has ended the copy of a disk")
+        return copies.Length < begun ? throw new IOException("QEMU has ended the copy of a disk")
             : copies.Select(j => j.TryGetProperty("error", out JsonElement cause) ? cause.ToString() : null).FirstOrDefault(c => c is not null) is { } error ? throw new IOException($"a disk was not copied: {error}")
             : copies;
     }

@@ -38,11 +38,12 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
     public (string? Storage, string Path)[] DisksOf(SnapshotFiles snapshot) =>
         [(null, snapshot.Disk), .. SnapshotDisks.Of(snapshot).Select(d => (d.ChosenStorage, _copies.PathOf(snapshot, d)))];
 
-    public Task SendAsync(SnapshotFiles snapshot, Stream to, Action<TransferProgress> report, CancellationToken token)
+    public Task SendAsync(SnapshotFiles snapshot, Stream to, Action<TransferProgress> report, CancellationToken token, SendingPace? pace = null)
     {
         string[] disks = [.. DisksOf(snapshot).Select(d => d.Path)];
         long total = disks.Sum(DiskStream.DataBytes);
-        return DiskStream.SendAsync(disks[0], snapshot.FirmwareVariables, to, sent => report(new TransferProgress($"snapshot {snapshot.Name}", sent, total)), token, further: disks[1..]);
+        void Report(long sent) => report(new TransferProgress($"snapshot {snapshot.Name}", sent, total));
+        return DiskStream.SendAsync(disks[0], snapshot.FirmwareVariables, to, Report, token, further: disks[1..], pace: pace);
     }
 
     /// <summary>Stores a snapshot that another node sends. After an interruption, <see cref="SnapshotDisks.DeleteUnfinished"/> deletes what has arrived.</summary>

@@ -8,6 +8,7 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
@@ -96,18 +97,24 @@ internal sealed class VmDeparture(
             await using QmpMonitor monitor = await QmpMonitor.ConnectAsync(files.PowerOf(vm.Hypervisor), time, token);
             ImmutableHashSet<string> devices = await GuestDevices.ListAsync(monitor, token);
             CheckAttached(vm, move, devices);
+            IReadOnlyList<string> commandLine = CommandLineOf(run);
+            HostProcessor? processor = LiveGuest.KindOf(commandLine) == HypervisorKind.QemuKvm
+                ? HostProcessor.Read().ForGuest() with { GuestFeatures = await GuestProcessor.FeaturesAsync(monitor, token) }
+                : null;
             guest = LiveGuest.Of(
                 monitor.Version.ToString(),
                 await monitor.MachineAsync(token) ?? throw new IOException("QEMU reports no machine type"),
-                run.Process?.CommandLine() ?? throw new IOException("its hypervisor has ended"),
+                commandLine,
                 files,
-                vm.Hypervisor == HypervisorKind.QemuKvm ? HostProcessor.Read() : null,
+                processor,
                 run.BootedAt(vm),
                 [.. own.LaunchOf(vm).Where(n => devices.Contains(n.Id))]);
         }
 
         return await destination.AnnounceAsync(move.Peer, vm with { Move = move with { Guest = guest, HasTpm = File.Exists(files.Tpm) } }, DataBytesOf(vm, files), token);
     }
+
+    private static IReadOnlyList<string> CommandLineOf(VmRun run) => run.Process?.CommandLine() ?? throw new IOException("its hypervisor has ended");
 
     /// <summary>Returns the space that each disk needs. A disk of a snapshot counts for the first disk in the same storage, or for the one from which the VM boots.</summary>
     private ImmutableArray<long> DataBytesOf(VmRecord vm, VmFiles files)
@@ -179,12 +186,13 @@ internal sealed class VmDeparture(
     /// <summary>Transfers the VM. If this fails, the move is undone. A user can cancel it.</summary>
     private async Task CopyAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
+        using var limit = new TimeLimit(move.Limits?.Seconds is { } seconds ? TimeSpan.FromSeconds(seconds) : Timeout.InfiniteTimeSpan, time, token);
         try
         {
             bool isDone = await local.WhileAsync(
                 v => v.Move?.Attempt == move.Attempt && v.Move.Stage is MoveStage.Copying or MoveStage.Sending,
                 t => move.IsLive ? SendGuestAsync(vm, local, move, t) : SendDiskAsync(vm, local, move, t),
-                token);
+                limit.Token);
             if (isDone)
             {
                 Advance(vm, move.IsLive ? MoveNews.HandedOver : MoveNews.Copied);
@@ -193,12 +201,20 @@ internal sealed class VmDeparture(
         catch (Exception e) when (IsTemporary(e, token))
         {
             string cause = e is OperationCanceledException ? $"node {NameOf(move)} or the hypervisor did not answer in time" : e.Message;
-            Problem problem = (e as RefusedException)?.Problem
+            Problem problem = limit.IsOver ? TimedOut(vm, move, local.Status.Current.Progress) : (e as RefusedException)?.Problem
                 ?? new Problem(ErrorCode.Unavailable, $"VM '{vm.Name}' could not be copied to node {NameOf(move)}", [cause], $"kctl move vm {vm.Name} --to {NameOf(move)}");
             local.Report(s => s with { Progress = null, MoveProblem = problem });
             Advance(vm, MoveNews.Failed);
         }
     }
+
+    private Problem TimedOut(VmRecord vm, VmMove move, TransferProgress? progress) => new(
+        ErrorCode.FailedPrecondition,
+        $"the move of VM '{vm.Name}' was undone: it took longer than its time-out of {move.Limits!.Seconds} s",
+        progress is null ? [] : [$"it had reached {progress.Text()}"],
+        move.IsLive ? $"kctl move vm {vm.Name} --to {NameOf(move)}" : $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
+
+    private SendingPace? PaceOf(VmMove move) => move.Limits?.BytesPerSecond is { } rate ? new SendingPace(rate, time) : null;
 
     private async Task SendDiskAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
@@ -218,7 +234,9 @@ internal sealed class VmDeparture(
         await destination.SendDiskAsync(
             move.Peer,
             vm.Id,
-            (to, t) => DiskStream.SendAsync(files.Disk, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, others, further: further),
+            (to, t) => DiskStream.SendAsync(
+                files.Disk, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, others,
+                further: further, pace: PaceOf(move)),
             token);
 
         await SendSnapshotsAsync(vm, local, move, token);
@@ -238,7 +256,8 @@ internal sealed class VmDeparture(
     {
         foreach (SnapshotFiles snapshot in SnapshotFiles.Of(directories.Of(vm.Name)))
         {
-            await destination.SendSnapshotAsync(move.Peer, vm.Id, _snapshots.Describe(snapshot), (to, t) => _snapshots.SendAsync(snapshot, to, p => Report(local, p), t), token);
+            await destination.SendSnapshotAsync(
+                move.Peer, vm.Id, _snapshots.Describe(snapshot), (to, t) => _snapshots.SendAsync(snapshot, to, p => Report(local, p), t, PaceOf(move)), token);
         }
     }
 
@@ -252,6 +271,7 @@ internal sealed class VmDeparture(
         await GuestTransfer.UndoAsync(guest, vm, token);
         await ReturnNicsAsync(vm, move, token);
         await BeginAsync(vm, local, move, token);
+        var passes = MemoryPasses.For(LiveGuest.KindOf(CommandLineOf(await runner.LookAsync(vm, files, token))), guest.Version, move.Limits);
         ImmutableArray<MoveId> moves = await nics.PrepareAsync(vm.Name, vm.Nics.Select(n => n.Network), move.Peer, force: false, token);
         await using var transfer = new GuestTransfer(guest, vm, move, files, destination, time);
         await transfer.SendFilesAsync(_further.AllOf(vm), token);
@@ -264,7 +284,15 @@ internal sealed class VmDeparture(
         table.Change(vm, v => v.Move is { } m ? v with { Move = m with { Decision = moves[0], Stage = DepartureRules.Next(m.Stage, m.IsLive, MoveNews.Copied) } } : v);
         try
         {
-            await transfer.SendMemoryAsync(p => Report(local, p), token);
+            if (await transfer.SendMemoryAsync(passes, p => Report(local, p), token) is { } failure)
+            {
+                throw new RefusedException(
+                    ErrorCode.FailedPrecondition,
+                    $"the move of VM '{vm.Name}' was undone: {failure}",
+                    ["--timeout lets a busy guest try for longer", "--offline stops the VM first and starts it there"],
+                    $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
+            }
+
             if ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is { } doubt)
             {
                 throw new RefusedException(ErrorCode.Unavailable, $"the cluster's log decides which node runs VM '{vm.Name}', and it does not answer", [doubt], "kctl cluster status");

@@ -65,6 +65,9 @@ internal sealed record VmMove(UInt128 Attempt, NodeId Peer, MoveStage Stage)
     /// <summary>The history of the disks that are sent. Null before the transfer begins, and from older nodes.</summary>
     public DiskHistory? History { get; init; }
 
+    /// <summary>Null if the user has set none. Used on the source node only.</summary>
+    public MoveLimits? Limits { get; init; }
+
     /// <summary>The running guest, on the target node only. Null if the VM is stopped.</summary>
     public LiveGuest? Guest { get; init; }
 

@@ -88,7 +88,12 @@ internal sealed class VmMoves(LocalNode self, CatalogHub catalog, VmTable table,
 
         VmPlacement.Check(vm, self.Id, to, now);
         departure.CheckDisks(vm);
-        var move = new VmMove(Uid.NewRandom(), to, MoveStage.Copying) { IsLive = isLive, DrainedFrom = request.Draining == true ? VmPlacement.Origin(vm, self.Id, now) : null };
+        var move = new VmMove(Uid.NewRandom(), to, MoveStage.Copying)
+        {
+            IsLive = isLive,
+            DrainedFrom = request.Draining == true ? VmPlacement.Origin(vm, self.Id, now) : null,
+            Limits = MoveLimits.Of(request),
+        };
         VmRecord? leaving = table.Change(vm, v => v.Phase == VmPhase.Ready && v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
         return leaving?.Move == move ? move.Attempt : throw new RefusedException(
             ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was started, changed, moved or deleted meanwhile", next: $"kctl get vm {vm.Name}");

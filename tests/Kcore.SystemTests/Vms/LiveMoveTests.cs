@@ -84,16 +84,24 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
     }
 
     [SkippableFact]
-    public async Task Moving_a_VM_to_its_own_node_cancels_the_move_in_progress()
+    public async Task A_move_is_undone_when_the_user_cancels_it_or_its_time_is_over()
     {
         await ReadyAsync();
         TestVm vm = await CreateAsync("hesitant");
         using GuestWatch watch = await GuestWatch.StartAsync(Nodes.Guest.Namespace, vm.Address);
-        Task<KctlResult> move = Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name], Patience);
-        await Until.SeenAsync(Patience, "the disk is copied", async () => (await Nodes.B.VmAsync(vm.Name)).Progress is null && !move.IsCompleted ? "no progress" : null);
+        Task<KctlResult> move = Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--bandwidth", "1M"], Patience);
+        TransferProgress? first = null;
+        await Until.SeenAsync(Patience, "the disk is copied",
+            async () => (first = (await Nodes.B.VmAsync(vm.Name)).Progress) is null && !move.IsCompleted ? "no progress" : null);
+        Assert.True(first?.TotalBytes > 0, first?.ToString());
         (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.B.Name], Patience)).OrThrow();
         KctlResult cancelled = await move;
         Assert.True(cancelled.ExitCode != 0 && cancelled.Stderr.Contains("cancelled", StringComparison.Ordinal), cancelled.ToString());
+
+        // The disk and the memory need about a minute at this rate.
+        KctlResult late = await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--bandwidth", "1M", "--timeout", "4s"], Patience);
+        Assert.True(late.ExitCode != 0 && late.Stderr.Contains("was undone: it took longer than its time-out of 4 s", StringComparison.Ordinal),
+            late.ToString());
         VmSummary now = await vm.SummaryAsync();
         Assert.Equal((Nodes.B.Name, "Running"), (now.Node, now.State));
         await watch.ReportsAsync(Patience);

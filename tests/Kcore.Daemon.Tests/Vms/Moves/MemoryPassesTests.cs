@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Kcore.Contracts;
 using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
@@ -10,6 +11,8 @@ namespace Kcore.Daemon.Tests.Vms.Moves;
 public sealed class MemoryPassesTests : IDisposable
 {
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(1);
+
+    private static readonly MemoryPasses _kvm = MemoryPasses.For(HypervisorKind.QemuKvm, new Version(7, 2, 22), null);
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-passes-");
 
@@ -27,8 +30,9 @@ public sealed class MemoryPassesTests : IDisposable
         await Until.SeenAsync(_patience, "the guest changes its memory", async () => Enumerable.SequenceEqual(await PagesAsync(from), await PagesAsync(from)) ? "not yet" : null);
 
         // Without a limit for its passes, QEMU would now send the changed pages again while the guest runs.
-        await from.ExecuteAsync("migrate-set-parameters", new JsonObject { ["max-bandwidth"] = 1_000_000, ["downtime-limit"] = 1 }, default);
-        await MemoryPasses.LimitAsync(from, HypervisorKind.QemuTcg, default);
+        await from.ExecuteAsync("migrate-set-parameters", new JsonObject { ["downtime-limit"] = 1 }, default);
+        await from.ExecuteAsync(
+            "migrate-set-parameters", MemoryPasses.For(HypervisorKind.QemuTcg, from.Version, new MoveLimits(1_000_000, null)).Parameters(), default);
         await from.ExecuteAsync("migrate", new JsonObject { ["uri"] = line }, default);
         using var limit = new CancellationTokenSource(_patience);
         await from.UntilAsync("query-migrate", m => GuestTransfer.HasReached(m, "completed"), limit.Token);
@@ -37,13 +41,83 @@ public sealed class MemoryPassesTests : IDisposable
         Assert.Equal(await PagesAsync(from), await PagesAsync(to));
     }
 
-    [Fact]
-    public void Passes_are_not_limited_with_KVM_or_with_a_corrected_QEMU()
+    [Theory]
+    [InlineData(true, 7, 300, 4000)]
+    [InlineData(false, 9, 300, 4000)]
+    [InlineData(false, 8, 2_000_000, 2_000_000)]
+    [InlineData(false, 7, 0, 0)]
+    public void The_downtime_limit_rises_except_where_a_second_pass_would_lose_writes(bool hasKvm, int qemu, int first, int last)
     {
-        Assert.Null(MemoryPasses.DowntimeLimit(HypervisorKind.QemuKvm, new Version(7, 2, 22)));
-        Assert.Null(MemoryPasses.DowntimeLimit(HypervisorKind.QemuTcg, new Version(9, 0, 0)));
-        Assert.NotNull(MemoryPasses.DowntimeLimit(HypervisorKind.QemuTcg, new Version(8, 2, 2)));
+        var passes = MemoryPasses.For(hasKvm ? HypervisorKind.QemuKvm : HypervisorKind.QemuTcg, new Version(qemu, 2), null);
+        Assert.Equal((first, last), (passes.DowntimeLimit, Run(passes, 40, s => Reading(s, pass: s)).DowntimeLimit));
     }
+
+    [Fact]
+    public void The_bandwidth_has_a_limit_only_if_the_user_sets_one()
+    {
+        Assert.Equal(1L << 40, (long)_kvm.Parameters()["max-bandwidth"]!);
+        Assert.Equal(5 << 20,
+            (long)MemoryPasses.For(HypervisorKind.QemuKvm, new Version(10, 0), new MoveLimits(5 << 20, null)).Parameters()["max-bandwidth"]!);
+    }
+
+    [Fact]
+    public void A_large_guest_whose_passes_shrink_keeps_the_shortest_pause()
+    {
+        MemoryPasses passes = Run(_kvm, 5 * 3600, s => Reading(s, pass: 1 + Math.Max(0, (s - 16_000) / 100)) with { RemainingBytes = 100_000 - s });
+        Assert.Equal((300, null), (passes.DowntimeLimit, passes.Failure));
+    }
+
+    [Theory]
+    [InlineData(99, 100, null, null)]
+    [InlineData(99, 130, null, "although it was slowed by 99 % for 2 minutes")]
+    [InlineData(90, 3500, null, null)]
+    [InlineData(90, 3700, null, "3700 passes in 60 minutes were not enough")]
+    [InlineData(99, 3700, 7200, null)]
+    public void A_move_that_does_not_end_is_undone_unless_the_user_has_given_it_more_time(int throttle, int seconds, int? timeout, string? reason)
+    {
+        var first = MemoryPasses.For(HypervisorKind.QemuKvm, new Version(10, 0), new MoveLimits(null, timeout));
+        string? failure = Run(first, seconds, s => Reading(s, pass: s) with { ThrottlePercent = throttle }).Failure;
+        Assert.Equal(reason is null, failure is null);
+        Assert.EndsWith(reason ?? "", failure ?? "", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_move_that_sends_nothing_is_undone() =>
+        Assert.Equal("no memory could be sent for 2 minutes", Run(_kvm, 200, s => Reading(Math.Min(s, 50), pass: 1)).Failure);
+
+    [Fact]
+    public async Task QEMU_gets_each_step_and_the_user_sees_the_throttle_and_the_reason()
+    {
+        var time = new SteppedTime();
+        List<int> downtimes = [];
+        List<TransferProgress> shown = [];
+        int pass = 0;
+        string control = Path.Combine(_directory.FullName, "control");
+        using var qemu = FakeQmpServer.Qemu(control, (command, message) =>
+        {
+            if (command == "migrate-set-parameters")
+            {
+                downtimes.Add(message.GetProperty("arguments").GetProperty("downtime-limit").GetInt32());
+            }
+
+            time.Advance(TimeSpan.FromSeconds(5));
+            pass += command == "query-migrate" ? 1 : 0;
+            string ram = $$"""{"dirty-sync-count": {{pass}}, "transferred": {{pass}}, "remaining": 4, "total": 9}""";
+            return $$"""{"status": "active", "ram": {{ram}}, "cpu-throttle-percentage": 99}""";
+        });
+        await using QmpMonitor guest = await QmpMonitor.ConnectAsync(control, TimeProvider.System, default);
+
+        Assert.Contains("slowed by 99 %",
+            await GuestTransfer.MakePassesAsync(guest, "memory", _kvm, shown.Add, time, default).WaitAsync(_patience), StringComparison.Ordinal);
+        Assert.Equal([300, 500, 1000, 2000, 4000], downtimes);
+        Assert.Equal("memory: 5 of 9 B, pass 2, guest slowed by 99 %", shown[1].Text());
+    }
+
+    private static MemoryReading Reading(long sent, int pass) => new(pass, sent, RemainingBytes: 1000, TotalBytes: 100_000, ThrottlePercent: 0);
+
+    /// <param name="reading">Returns the reading of a second.</param>
+    private static MemoryPasses Run(MemoryPasses first, int seconds, Func<int, MemoryReading> reading) =>
+        Enumerable.Range(1, seconds).Aggregate(first, (passes, second) => passes.After(reading(second), TimeSpan.FromSeconds(second)));
 
     /// <summary>Reads the memory that <see cref="BootSector.ChangesMemory"/> changes.</summary>
     private async Task<byte[]> PagesAsync(QmpMonitor guest)
