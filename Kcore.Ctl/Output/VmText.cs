@@ -115,7 +115,7 @@ internal static class VmText
 
         if (vm.Progress is { } progress)
         {
-            labels.Add("Progress", $"{progress.What}: {(progress.TotalBytes is { } total ? ByteSize.Text(progress.DoneBytes, total) : ByteSize.Text(progress.DoneBytes))}");
+            labels.Add("Progress", progress.Text());
         }
 
         ImmutableArray<VmNicInfo> nics = [.. vm.Nics.OrEmpty().Where(n => n is not null)];
