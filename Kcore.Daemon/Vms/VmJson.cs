@@ -24,7 +24,7 @@ internal static class VmJson
             [.. r.Nics.Select(n => new NicRow(n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage))],
             [.. r.SshKeys], r.UserData, (int)r.Restart, r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
             r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
-                m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History) : null,
+                m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits) : null,
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
@@ -102,6 +102,7 @@ internal static class VmJson
                         IsShutDown = move.IsShutDown,
                         HasTpm = move.HasTpm,
                         History = move.History,
+                        Limits = move.Limits,
                     }
                     : null,
             };
@@ -171,7 +172,8 @@ internal static class VmJson
     internal sealed record MoveRow(
         string Attempt, string Peer, int Stage, bool IsLive = false, string? Decision = null, string? DrainedFrom = null, LiveGuest? Guest = null, bool IsReceived = false, bool IsShutDown = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] DiskHistory? History = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] DiskHistory? History = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MoveLimits? Limits = null);
 
     internal sealed record ProtectionRow(string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot);
 

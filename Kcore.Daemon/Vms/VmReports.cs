@@ -77,7 +77,7 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
             Summary = Summarise(vm),
             DesiredState = vm.IsWanted ? "running" : "stopped",
             Restart = VmRequest.NameOf(vm.Restart),
-            Hypervisor = NameOf(vm.Hypervisor) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
+            Hypervisor = NameOf(RunningKind(vm, status)) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
             Restarts = status.Restarts,
             StartedAt = status.StartedAt,
             CreatedAt = vm.CreatedAt,
@@ -251,6 +251,10 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
             UntilRestart = vm.Fact.UntilRestart,
         };
     }
+
+    private static HypervisorKind RunningKind(VmRecord vm, VmStatus status) =>
+        vm.Hypervisor != HypervisorKind.CloudHypervisor && status.Process?.CommandLine() is [_, _, ..] arguments
+            ? Moves.LiveGuest.KindOf(arguments) : vm.Hypervisor;
 
     private static string NameOf(HypervisorKind kind) => kind switch
     {

@@ -139,7 +139,11 @@ internal sealed partial class VmSupervision(
         return TimeSpan.Zero;
     }
 
-    public ValueTask DisposeAsync() => CloseAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await local.Agent.ForgetAsync();
+        await CloseAsync();
+    }
 
     private async Task<VmRun> LookAsync(VmRecord vm, CancellationToken token)
     {
@@ -351,7 +355,8 @@ internal sealed partial class VmSupervision(
                     break;
             }
 
-            return before with { State = obstacle is null ? VmState.Running : VmState.Paused, Reason = obstacle, HypervisorVersion = report.Version };
+            string? trouble = obstacle ?? (monitor is QmpMonitor guest ? await local.Agent.TurnAsync(guest, _files.Agent, token) : null);
+            return before with { State = obstacle is null ? VmState.Running : VmState.Paused, Reason = trouble, HypervisorVersion = report.Version };
         }
         catch (IOException e)
         {
@@ -370,9 +375,9 @@ internal sealed partial class VmSupervision(
         {
             if (monitor is QmpMonitor qemu && !_isCleared)
             {
-                // A restart of the daemon may have interrupted a backup. The file systems of the guest would stay frozen, and the temporary file would grow.
-                await GuestAgent.ThawAsync(qemu, _files.Agent, time, token);
-                await new DiskPoint(qemu, _files, time, [.. SourceDisk.Further(vm.Name, vm.Disks, directories)]).EndAsync(token);
+                // A restart of the daemon may have interrupted a backup. The agent must be asked to thaw, and the temporary file would grow.
+                await local.Agent.ForgetAsync();
+                await new DiskPoint(qemu, _files, local.Agent, [.. SourceDisk.Further(vm.Name, vm.Disks, directories)]).EndAsync(token);
 
                 // An interrupted copy of a protected VM leaves an export too, which would prevent enlarging the disk.
                 await new DiskExports(qemu, _files).RemoveAllAsync(token);
@@ -405,6 +410,7 @@ internal sealed partial class VmSupervision(
     {
         consoles.Forget(local.First.Name);
         DiskPoint.DeleteOverwritten(_files);
+        await local.Agent.ForgetAsync();
         await CloseAsync();
         _silentSince = null;
     }
