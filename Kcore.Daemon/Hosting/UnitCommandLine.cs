@@ -8,7 +8,11 @@ namespace Kcore.Daemon.Hosting;
 /// <param name="Name">The name of the network or VM.</param>
 /// <param name="DataDirectory">Null for the default one.</param>
 /// <param name="RuntimeDirectory">Null for the default one.</param>
-internal sealed record UnitRequest(string Verb, string? Kind, string Name, string? DataDirectory, string? RuntimeDirectory);
+internal sealed record UnitRequest(string Verb, string? Kind, string Name, string? DataDirectory, string? RuntimeDirectory)
+{
+    /// <summary>The directories of the storages; only for <c>vm-check</c>.</summary>
+    public IReadOnlyList<string> Storages { get; init; } = [];
+}
 
 /// <summary>The commands that only systemd units call. The help does not list them.</summary>
 internal static class UnitCommandLine
@@ -27,9 +31,10 @@ internal static class UnitCommandLine
         {
             var data = new Option<string?>("--vm-data-dir");
             var runtime = new Option<string?>("--vm-runtime-dir");
+            var storages = new Option<string[]>("--vm-storage");
             var kind = new Argument<string>("kind");
             var name = new Argument<string>("name");
-            var command = new Command(verb) { data, runtime };
+            var command = new Command(verb) { data, runtime, storages };
             command.Hidden = true;
             if (verb == Ensure)
             {
@@ -38,7 +43,11 @@ internal static class UnitCommandLine
 
             command.Arguments.Add(name);
             command.SetAction((parsed, token) => run(
-                new UnitRequest(verb, verb == Ensure ? parsed.GetValue(kind) : null, parsed.GetValue(name)!, parsed.GetValue(data), parsed.GetValue(runtime)), token));
+                new UnitRequest(verb, verb == Ensure ? parsed.GetValue(kind) : null, parsed.GetValue(name)!, parsed.GetValue(data), parsed.GetValue(runtime))
+                {
+                    Storages = parsed.GetValue(storages) ?? [],
+                },
+                token));
             yield return command;
         }
     }

@@ -5,6 +5,14 @@ namespace Kcore.Daemon.Programs;
 /// <summary>A user of the host. The daemon runs programs as this user and gives files to it.</summary>
 internal sealed record SystemUser(uint UserId, uint GroupId)
 {
+    /// <summary>For chown(2): leave the id as it is.</summary>
+    private const uint Unchanged = uint.MaxValue;
+
+    private const int CurrentDirectory = -100;
+    private const int NoFollow = 0x100;
+
+    public static SystemUser Root { get; } = new(0, 0);
+
     /// <summary>The effective user id of this process.</summary>
     public static uint OfThisProcess => EffectiveUserId();
 
@@ -31,9 +39,34 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
         return null;
     }
 
-    /// <summary>Makes the user the owner of a file.</summary>
+    /// <summary>Returns the owner and the group of a file. Follows no symbolic link.</summary>
+    /// <exception cref="IOException">The file does not exist, or its status cannot be read.</exception>
+    public static SystemUser OwnerOf(string path) => StatusOf(path).Owner;
+
+    /// <summary>
+    /// Makes the user the owner of a file, and lets its group read and write. A directory keeps its group and its mode, because they decide who else
+    /// reaches the files in it.
+    /// </summary>
     /// <exception cref="IOException">The kernel refused the change.</exception>
-    public void Give(string path) => Change(path, UserId, GroupId);
+    public void Give(string path)
+    {
+        const uint KindMask = 0xf000, DirectoryKind = 0x4000, Permissions = 0x1ff, GroupReadWrite = 0x30;
+        uint mode = StatusOf(path).Mode;
+        if ((mode & KindMask) == DirectoryKind)
+        {
+            Change(path, UserId, Unchanged);
+            return;
+        }
+
+        Change(path, UserId, GroupId);
+
+        // This fails for a symbolic link and on file systems without modes. The program that opens the file reports the consequence.
+        _ = ChangeMode(CurrentDirectory, path, (mode & Permissions) | GroupReadWrite, NoFollow);
+    }
+
+    /// <summary>Gives a directory to the user's group. Its owner stays.</summary>
+    /// <exception cref="IOException">The kernel refused the change.</exception>
+    public void Admit(string directory) => Change(directory, Unchanged, GroupId);
 
     /// <summary>Sets the group of a file to the user's group. Root stays the owner.</summary>
     /// <exception cref="IOException">The kernel refused the change.</exception>
@@ -56,10 +89,26 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
         }
     }
 
+    /// <summary>Reads stx_uid, stx_gid and stx_mode of statx(2), which have the same offsets on every architecture.</summary>
+    private static (SystemUser Owner, uint Mode) StatusOf(string path)
+    {
+        const uint TypeModeAndOwner = 0x1b;
+        byte[] status = new byte[256];
+        return ReadStatus(CurrentDirectory, path, NoFollow, TypeModeAndOwner, status) == 0
+            ? (new SystemUser(BitConverter.ToUInt32(status, 20), BitConverter.ToUInt32(status, 24)), BitConverter.ToUInt16(status, 28))
+            : throw new IOException($"{path}: {Marshal.GetLastPInvokeErrorMessage()}", Marshal.GetLastPInvokeError());
+    }
+
     // Use DllImport, because LibraryImport would generate unsafe code, which only Kcore.Netlink may contain. These arguments need no marshalling
     // code.
     [DllImport("libc", EntryPoint = "lchown", SetLastError = true)]
     private static extern int ChangeOwner([MarshalAs(UnmanagedType.LPUTF8Str)] string path, uint owner, uint group);
+
+    [DllImport("libc", EntryPoint = "fchmodat")]
+    private static extern int ChangeMode(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, uint mode, int flags);
+
+    [DllImport("libc", EntryPoint = "statx", SetLastError = true)]
+    private static extern int ReadStatus(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, [Out] byte[] result);
 
     [DllImport("libc", EntryPoint = "geteuid")]
     private static extern uint EffectiveUserId();

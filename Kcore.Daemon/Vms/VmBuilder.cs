@@ -155,7 +155,7 @@ internal sealed class VmBuilder(
 
         SystemUser? user = SystemUser.Find(VmUnits.User);
         _further.MakeFolders(vm.Name);
-        foreach (string file in (string[])[files.Disk, files.Seed, files.FirmwareVariables, .. further.Select(d => d.Path)])
+        foreach (string file in (string[])[files.Disk, files.FirmwareVariables, .. files.Others, .. further.Select(d => d.Path)])
         {
             if (File.Exists(file))
             {

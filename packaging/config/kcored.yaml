@@ -138,6 +138,6 @@ vms:
 # Further directories for disks of virtual machines, by names of your choice: kctl attach disk db-01 --size 100G --storage fast
 storage:
 
-  # The user kcore-vm must be able to enter the directory. Default: none.
+  # The group kcore-vm must be able to enter the directory. Default: none.
   # KCORE_STORAGE__FAST
   #fast: /srv/ssd                                        # e.g.

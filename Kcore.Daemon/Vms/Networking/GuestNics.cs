@@ -25,7 +25,7 @@ internal sealed record NicReadings(ImmutableArray<VmNic> Wanted, ImmutableDictio
 /// Gives a VM the NICs that its record names, and takes the others away. An address is released only after the guest has released the device. Every step compares the record
 /// with the host and the hypervisor, so it can be repeated after a crash of the daemon.
 /// </summary>
-internal sealed class GuestNics(LocalVm local, VmTable table, VmNics nics, VmRunner runner, TimeProvider time)
+internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmNics nics, VmRunner runner, TimeProvider time)
 {
     /// <summary>How long to wait for an address. Without a quorum, later turns continue, and meanwhile the VM can be stopped.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
@@ -36,6 +36,11 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmNics nics, VmRun
     /// <summary>Performs the missing steps for a VM that is off or runs.</summary>
     public async Task TurnAsync(VmRecord vm, RunningProcess? process, CancellationToken token)
     {
+        if (process is null && !vm.IsWanted)
+        {
+            GuestTaps.Reserve(vm.Name, nics.Of(vm).OfType<NicInfo>().Select(nic => nic.Device));
+        }
+
         NicReadings? known = local.Status.Current.Nics;
         if (process == _process && known?.Wanted == vm.Nics && vm.Nics.All(n => n.Stage == VmNicStage.Attached))
         {
@@ -151,13 +156,13 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmNics nics, VmRun
     }
 
     /// <returns>Why the guest does not have the NIC. Null if it has.</returns>
-    private static async Task<string?> PlugAsync(QmpMonitor guest, VmLaunchNic nic, bool hasVhost, CancellationToken token)
+    private async Task<string?> PlugAsync(QmpMonitor guest, VmLaunchNic nic, bool hasVhost, CancellationToken token)
     {
         try
         {
             // An earlier attempt may have been interrupted.
             await CloseAsync(guest, nic.Id, token);
-            GuestTaps.Give(nic.Device);
+            GuestTaps.Give(files, nic.Device);
             await guest.ExecuteAsync("netdev_add", HotPlug.Backend(nic, hasVhost), token);
             await guest.ExecuteAsync("device_add", HotPlug.Device(nic), token);
             return null;

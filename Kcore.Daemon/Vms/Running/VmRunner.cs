@@ -74,7 +74,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
         {
             // A unit does this itself, because it also starts without the daemon.
             MakeSocketDirectory(files, SystemUser.Find(VmUnits.User));
-            GuestTaps.Give(start.Devices);
+            GuestTaps.Give(files, start.Devices);
         }
 
         Check(await supervisor.StartAsync(ProgramOf(vm, start), token));

@@ -33,7 +33,7 @@ internal sealed partial class VmSupervision(
     private readonly long _begun = time.GetTimestamp();
     private readonly StartBudget _budget = new();
     private readonly GuestDisks _disks = new(local, table, new DiskFiles(directories), time);
-    private readonly GuestNics _nics = new(local, table, nics, runner, time);
+    private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
 
     /// <summary>Null for a new VM, which must start even if it continues with the files of a guest that has powered itself off.</summary>
     private int? _startsSeen = local.First.Phase == VmPhase.Creating ? null : local.First.Starts;

@@ -15,7 +15,7 @@ namespace Kcore.Daemon.Vms.Running;
 /// <param name="Directories">The command lines of the units name these directories if they differ from the defaults.</param>
 internal sealed record VmUnits(string Daemon, VmDirectories Directories)
 {
-    /// <summary>The unprivileged user for hypervisors and qemu-img.</summary>
+    /// <summary>The unprivileged user that owns the files of VMs and runs qemu-img. Without systemd, it also runs the hypervisors.</summary>
     public const string User = "kcore-vm";
 
     /// <summary>Limits of systemd for a VM that keeps failing: the number of starts within a number of seconds.</summary>
@@ -67,7 +67,6 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
     public ProgramDescription Vm(VmRecord vm) => new(NameOf(vm.Name), $"Kcore VM {vm.Name}", Daemon, ["vm-exec", .. Places, vm.Name])
     {
         Lifetime = vm.IsWanted && vm.Phase == VmPhase.Ready ? UnitLifetime.StartsAtBoot : UnitLifetime.Installed,
-        User = User,
         UnitLines =
         [
             $"Wants={TapOf(vm.Name)}",
@@ -85,10 +84,13 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         ],
         ServiceLines =
         [
-            "SupplementaryGroups=kvm",
+            // With a user of its own, a hypervisor cannot signal or trace the others, nor open their TAP devices and directories (GuestTaps, GuestFolders).
+            "DynamicUser=yes",
+            $"SupplementaryGroups=kvm {User}",
             "UMask=0007",
             $"RuntimeDirectory={UnitText.Quote($"kcore-vm/{vm.Name}")}",
-            $"ExecStartPre=+{Command("vm-check", vm.Name)}",
+            "RuntimeDirectoryMode=0750",
+            $"ExecStartPre=+{Command("vm-check", vm.Name, Directories.Storages.Values.SelectMany(s => (string[])["--vm-storage", s]))}",
             $"ExecStop=+{Command("vm-shutdown", vm.Name)}",
 
             // The daemon kills the guest at that time. This limit counts if the daemon does not run, and 0 would mean no limit.
@@ -111,6 +113,10 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             // above.
             "ProtectHome=tmpfs",
             "PrivateTmp=yes",
+
+            // Hide the images, the kept disks, and the names of other VMs. systemd mounts the RuntimeDirectory= again by itself.
+            $"TemporaryFileSystem={UnitText.Mount(Directories.Data, "ro")} {UnitText.Mount(VmDirectories.Usual.Runtime, "ro")}",
+            "ProtectProc=invisible",
             $"BindPaths={UnitText.Quote(Directories.Of(vm.Name).Directory)}",
             .. Directories.Storages.Values.Select(s => UnitText.Quote(VmDirectories.InStorage(s, vm.Name))).SelectMany(s => (string[])[$"ReadWritePaths=-{s}", $"BindPaths=-{s}"]),
             .. Programs.Select(p => $"BindReadOnlyPaths=-{UnitText.Quote(p)}"),
@@ -119,6 +125,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             "DeviceAllow=/dev/net/tun rw",
             "DeviceAllow=/dev/vhost-net rw",
             "RestrictAddressFamilies=AF_UNIX AF_INET",
+            "IPAddressDeny=any",
             "RestrictNamespaces=yes",
             "ProtectKernelTunables=yes",
             "ProtectKernelModules=yes",
@@ -154,5 +161,5 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         ServiceLines = ["RemainAfterExit=yes", "TimeoutStartSec=90"],
     };
 
-    private string Command(string verb, string vm) => UnitText.Command(Daemon, [verb, .. Places, vm]);
+    private string Command(string verb, string vm, params IEnumerable<string> options) => UnitText.Command(Daemon, [verb, .. Places, .. options, vm]);
 }

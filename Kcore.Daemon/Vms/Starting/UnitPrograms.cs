@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Running;
@@ -43,7 +44,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                     await programs.EnsureNicsAsync(request.Name, token);
                     break;
                 case UnitCommandLine.Check:
-                    programs.Check(request.Name);
+                    programs.Check(request.Name, request.Storages);
                     break;
                 case UnitCommandLine.Execute:
                     programs.Execute(request.Name);
@@ -78,8 +79,9 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     public Task EnsureNicsAsync(string vm, CancellationToken token) =>
         UntilThereAsync(VmStart.Read(directories.Of(vm).Start).Devices, $"VM '{vm}'", "kctl get nics", token);
 
-    /// <summary>Runs as root before the hypervisor starts. Reports why a start would fail.</summary>
-    public void Check(string vm)
+    /// <summary>Runs as root before the hypervisor starts. Reports why a start would fail, and gives the hypervisor what belongs to its VM.</summary>
+    /// <param name="storages">The directories of the storages.</param>
+    public void Check(string vm, params IEnumerable<string> storages)
     {
         VmStart start = VmStart.Read(directories.Of(vm).Start);
         if (start.Obstacle() is { } obstacle)
@@ -87,8 +89,15 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
             throw new VmStartException($"VM '{vm}' is not started: {obstacle}");
         }
 
-        GuestTaps.Give(start.Devices);
-        VmEnds.Clear(directories.Of(vm));
+        VmFiles files = directories.Of(vm);
+        if (SystemUser.Find(VmUnits.User) is { } common)
+        {
+            // systemd has created the directory of the sockets for the user that it has chosen.
+            GuestFolders.Give(vm, storages.Prepend(directories.Data), SystemUser.OwnerOf(files.Sockets), common);
+        }
+
+        GuestTaps.Give(files, start.Devices);
+        VmEnds.Clear(files);
     }
 
     /// <summary>Replaces this process with the hypervisor. Returns only if this fails.</summary>

@@ -1,4 +1,5 @@
 using Kcore.RealTests.Hosts;
+using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Vms;
@@ -92,6 +93,24 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
             """);
 
         Assert.All(flags.Split('\n'), octal => Assert.Equal(0, Convert.ToInt32(octal, 8) & Direct));
+    }
+
+    [SkippableTheory]
+    [InlineData("h1")]
+    [InlineData("h2")]
+    public async Task A_hypervisor_reaches_only_its_own_VM(string name)
+    {
+        RealHost host = Cluster.Hosts.Single(h => h.Name == name);
+        await host.RunAsync("truncate --size 1M empty");
+        foreach (string vm in (string[])["own", "other", "off"])
+        {
+            await ChangeAsync(
+                host,
+                $"kctl create vm {vm} --network private --image /root/empty --firmware bios --cpus 1 --memory 128 {(vm == "off" ? "--stopped" : "")}",
+                $"kctl delete vm {vm} --force");
+        }
+
+        Assert.Equal(Confinement.Expected, await host.RunAsync(Confinement.Script("own", "other", "off")));
     }
 
     private static async Task AssertAcceleratedAsync(RealHost host, string vm)

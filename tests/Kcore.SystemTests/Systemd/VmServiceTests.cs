@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -36,7 +37,7 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
         string process = await MainProcessAsync(host);
         await host.RunAsync("systemctl", "restart", "kcored.service", "kcore-bridge-private.service", $"kcore-tap-{NameOf(host)}.service");
         Assert.Equal(process, await MainProcessAsync(host));
-        Assert.Equal("kcore-vm\n", await host.RunAsync("ps", "-o", "user=", "-p", process));
+        await IsConfinedAsync(hosts[1]);
 
         // All hosts lose power. The last host starts alone: its VM must start without a peer, a quorum or a command. The other hosts start afterwards.
         // The new number of processors applies from this start on, also if the power fails right after the command.
@@ -69,6 +70,18 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
         Assert.NotEqual(0, purged.ExitCode);
         Assert.Contains($"virtual machines: {NameOf(host)}", purged.Stderr, StringComparison.Ordinal);
         Assert.True(File.Exists(host.PathOf($"/var/lib/kcore-vm/vms/{NameOf(host)}/disk0.raw")));
+    }
+
+    private static async Task IsConfinedAsync(SystemdHost host)
+    {
+        foreach (string vm in (string[])["other", "off"])
+        {
+            (await host.TryAsync(["kctl", .. TestVm.CreateWords(vm, "private", "/root/tiny.raw", vm == "off" ? ["--stopped"] : [])], Boots)).OrThrow();
+        }
+
+        await Until.SeenAsync(Boots, "the hypervisor reaches only its own VM", async () =>
+            await host.RunAsync("bash", "-c", Confinement.Script(NameOf(host), "other", "off")) is var reached && reached.Trim() == Confinement.Expected ? null : reached);
+        await host.RunAsync("sh", "-ec", "kctl delete vm other --force; kctl delete vm off --force");
     }
 
     /// <summary>A VM whose hypervisor always fails is started five times; then its state is the hypervisor's last line.</summary>

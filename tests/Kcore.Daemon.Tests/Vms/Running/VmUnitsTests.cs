@@ -61,6 +61,7 @@ public sealed class VmUnitsTests
 
         Assert.Contains("\nProtectHome=tmpfs\n", unit, StringComparison.Ordinal);
         Assert.Contains("\nBindPaths=\"/home/me/a:b 50%%/vms/web-01\"\n", unit, StringComparison.Ordinal);
+        Assert.Contains("\nTemporaryFileSystem=\"/home/me/a\\\\:b 50%%:ro\" \"/run/kcore-vm:ro\"\n", unit, StringComparison.Ordinal);
         Assert.DoesNotContain("BindPaths=-", unit, StringComparison.Ordinal);
         Assert.Contains("\nBindReadOnlyPaths=-/home/me/qemu\n", unit, StringComparison.Ordinal);
         Assert.Contains("\nBindReadOnlyPaths=-/root/code.fd\n", unit, StringComparison.Ordinal);
