@@ -12,40 +12,41 @@ namespace Kcore.Daemon.Dhcp;
 /// </summary>
 internal sealed partial class DhcpChecksums(HomeNamespace home, ILogger logger)
 {
-    // The interface index of each bridge for which the filter was set.
+    // The interface index of each bridge that needs no further change.
     private readonly Dictionary<string, int> _done = new(StringComparer.Ordinal);
-    private bool _isUnsupported;
 
-    /// <summary>Sets the filter once for each bridge. If the kernel refuses it, the bridge stays as it was, because most guests do not need the filter.</summary>
-    public void Keep(string bridge, int index)
+    /// <summary>Sets the filter once for each bridge. A refusal of the kernel is only logged, because most guests do not need the filter.</summary>
+    /// <param name="hasServer">
+    /// Whether a DHCP server runs. A bridge with the server of an earlier daemon stays as it is, because a bridge loses packets when it gets its first filter.
+    /// </param>
+    public void Keep(string bridge, int index, Func<bool> hasServer)
     {
-        if (_isUnsupported || _done.GetValueOrDefault(bridge) == index)
+        bool isDone = _done.TryGetValue(bridge, out int known) ? known == index : hasServer();
+        if (!isDone && Set(index) is { } error)
         {
-            return;
+            Log.Refused(logger, bridge, error);
         }
 
+        _done[bridge] = index;
+    }
+
+    private NetlinkError? Set(int index)
+    {
         using RouteSocket socket = home.OpenRoute();
+        RouteBatch probe = new();
+        probe.ProbeChecksumAction();
+        if (socket.Execute(probe).ErrorOf(0) is { Errno: not Errno.EINVAL } missing)
+        {
+            return missing;
+        }
+
         RouteBatch batch = new();
-        int hooks = batch.AddFilterHooks(index);
+        batch.AddFilterHooks(index);
 
         // An earlier daemon may have set the filter, and the kernel would add a second one.
         batch.DeleteDhcpChecksum(index);
         int filter = batch.AddDhcpChecksum(index);
-        BatchResult result = socket.Execute(batch);
-        _done[bridge] = index;
-        if (result.ErrorOf(filter) is not { } error)
-        {
-            return;
-        }
-
-        _isUnsupported = error.Errno is Errno.ENOENT or Errno.EOPNOTSUPP;
-        Log.Refused(logger, bridge, error);
-        if (result.ErrorOf(hooks) is null)
-        {
-            RouteBatch undo = new();
-            undo.DeleteFilterHooks(index);
-            socket.Execute(undo);
-        }
+        return socket.Execute(batch).ErrorOf(filter);
     }
 
     private static partial class Log

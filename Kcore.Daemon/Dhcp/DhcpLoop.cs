@@ -75,7 +75,7 @@ internal sealed partial class DhcpLoop(
                 && seen.Networks.TryGetValue(network.Name, out NetworkHealth? health) && health.IsReady
                 && BridgeIndex(network.Bridge, seen) is { } index)
             {
-                (_checksums ??= new DhcpChecksums(home, Logger)).Keep(network.Bridge, index);
+                (_checksums ??= new DhcpChecksums(home, Logger)).Keep(network.Bridge, index, () => processes.Value.Any(p => p.Name == network.Name));
                 await keeper.KeepAsync(network.ServerOn(index), full, processes, token);
             }
         }

@@ -6,7 +6,7 @@ namespace Kcore.Netlink.Route;
 // Traffic control (linux/rtnetlink.h, linux/pkt_cls.h, linux/tc_act/tc_csum.h).
 public sealed partial class RouteBatch
 {
-    private const ushort NewQueue = 36, DelQueue = 37, NewFilter = 44, DelFilter = 45;
+    private const ushort NewQueue = 36, NewFilter = 44, DelFilter = 45, NewAction = 48;
 
     /// <summary>TCA_KIND and TCA_OPTIONS. An action has the same numbers for its kind and its options.</summary>
     private const ushort TcKind = 1, TcOptions = 2;
@@ -17,11 +17,33 @@ public sealed partial class RouteBatch
     /// <summary>The priority of the filter, which is the mark of Kcore, and ETH_P_IP in network byte order.</summary>
     private const uint ChecksumFilter = (KcoreMark.LinkGroup << 16) | 0x0008;
 
-    /// <summary>Lets a link have filters (<c>tc qdisc add … clsact</c>). Fails with EEXIST if it can have them already.</summary>
-    public int AddFilterHooks(int linkIndex) => PutHooks("add", NewQueue, CreateNew, linkIndex);
+    /// <summary>
+    /// Asks for the action csum without its parameters, which creates nothing. Fails with EINVAL if the kernel has this action (net/sched/act_csum.c), and with
+    /// another error if not.
+    /// </summary>
+    public int ProbeChecksumAction() => Add("look for the action csum", 0, NewAction, CreateNew, (ref writer) =>
+    {
+        // struct tcamsg, TCA_ACT_TAB, and the first action in it.
+        writer.Take(4);
+        NestToken list = writer.BeginNested(1, marked: false);
+        NestToken action = writer.BeginNested(1, marked: false);
+        writer.PutString(TcKind, "csum");
+        writer.EndNested(action);
+        writer.EndNested(list);
+    });
 
-    /// <summary>Reverses <see cref="AddFilterHooks"/>, and deletes all filters.</summary>
-    public int DeleteFilterHooks(int linkIndex) => PutHooks("delete", DelQueue, 0, linkIndex);
+    /// <summary>
+    /// Lets a link have filters (<c>tc qdisc add … clsact</c>). The link drops outgoing packets for a moment. Fails with EEXIST if it can have filters already.
+    /// </summary>
+    public int AddFilterHooks(int linkIndex)
+    {
+        CheckIndex(linkIndex);
+        return Add("add the queueing discipline clsact", linkIndex, NewQueue, CreateNew, (ref writer) =>
+        {
+            PutTcBody(ref writer, linkIndex, HooksHandle, HooksParent, 0);
+            writer.PutString(TcKind, "clsact");
+        });
+    }
 
     /// <summary>
     /// Completes the UDP checksum of the answers of a DHCP server that leave through a link. Needs <see cref="AddFilterHooks"/>. Fails with ENOENT if the kernel
@@ -63,16 +85,6 @@ public sealed partial class RouteBatch
     {
         CheckIndex(linkIndex);
         return Add("delete the filter for DHCP checksums", linkIndex, DelFilter, 0, (ref writer) => PutTcBody(ref writer, linkIndex, 0, Outgoing, ChecksumFilter));
-    }
-
-    private int PutHooks(string verb, ushort type, ushort flags, int linkIndex)
-    {
-        CheckIndex(linkIndex);
-        return Add($"{verb} the queueing discipline clsact", linkIndex, type, flags, (ref writer) =>
-        {
-            PutTcBody(ref writer, linkIndex, HooksHandle, HooksParent, 0);
-            writer.PutString(TcKind, "clsact");
-        });
     }
 
     /// <summary><c>struct tcmsg</c>: family and padding, index, handle, parent, info.</summary>

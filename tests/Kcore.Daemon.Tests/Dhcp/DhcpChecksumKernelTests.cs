@@ -18,7 +18,7 @@ public sealed class DhcpChecksumKernelTests
         bool hasAction = KernelLab.TryRun("tc", $"-n {host} filter add dev lo egress protocol ip u32 match u32 0 0 action csum udp").Code == 0;
         for (int daemon = 0; daemon < 2; daemon++)
         {
-            new DhcpChecksums(new HomeNamespace(NetworkNamespace.Named(host)), NullLogger.Instance).Keep("kbr-lan", 77);
+            new DhcpChecksums(new HomeNamespace(NetworkNamespace.Named(host)), NullLogger.Instance).Keep("kbr-lan", 77, hasServer: () => false);
         }
 
         Assert.Equal(hasAction, KernelLab.Run("tc", $"-n {host} qdisc show dev kbr-lan").Contains("clsact", StringComparison.Ordinal));

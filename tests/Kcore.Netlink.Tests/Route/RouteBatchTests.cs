@@ -127,6 +127,8 @@ public sealed class RouteBatchTests
         _batch.AddFilterHooks(77);
         _batch.DeleteDhcpChecksum(77);
         _batch.AddDhcpChecksum(77);
+        _batch.ProbeChecksumAction();
+        Hex.Equal("28000000 3000 0106" + Unstamped + "00000000" + "1400 0100" + "1000 0100" + "0900 0100 6373756D00 000000", _batch.Message(3));
         Hex.Equal("30000000 2400 0106" + Unstamped + "00000000 4D000000 0000FFFF F1FFFFFF 00000000" + "0B00 0100 636C7361637400 00", _batch.Message(0));
         Hex.Equal("24000000 2D00 0100" + Unstamped + "00000000 4D000000 00000000 F3FFFFFF 0800636B", _batch.Message(1));
 
