@@ -11,8 +11,8 @@ namespace Kcore.Daemon.Vms.Running;
 /// </summary>
 internal static class InstallerKeys
 {
-    /// <summary>A letter, because it neither opens a menu of the firmware nor presses a button of the installer.</summary>
-    private const string Key = "x";
+    /// <summary>Enter, because any other key would stop the countdown in the boot menu of another ISO file.</summary>
+    private const string Key = "ret";
 
     /// <summary>Firmware and boot loader read a few MiB until they ask for the key. The installer has several hundred.</summary>
     private const long LoadingBytes = 32 << 20;
