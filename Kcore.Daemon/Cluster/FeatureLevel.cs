@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>8</term><description>Changes of single settings and published ports of networks; copies of VMs with further disks.</description></item>
 /// <item><term>9</term><description>Moves of snapshots with further disks.</description></item>
 /// <item><term>10</term><description>Rows of protected VMs that outlast the protection and the VM; copies with labels.</description></item>
-/// <item><term>11</term><description>VMs with a UUID, a generation id and a balloon device.</description></item>
+/// <item><term>11</term><description>VMs with a UUID, a generation id and a balloon device; routers in VLANs.</description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel

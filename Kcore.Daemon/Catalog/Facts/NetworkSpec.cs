@@ -45,7 +45,7 @@ internal sealed record NetworkSpec
     public const int EmergencyReserveMax = 64;
 
     /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on use <see cref="VlanRouter"/>.</summary>
-    public const int VlanRouterLevel = 10;
+    public const int VlanRouterLevel = 11;
 
     public required NetworkType Type { get; init; }
 

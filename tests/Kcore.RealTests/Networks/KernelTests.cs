@@ -3,7 +3,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Networks;
 
-public sealed class OverlayTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
+public sealed class KernelTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
     [SkippableFact]
     public async Task An_encrypted_network_uses_the_WireGuard_of_the_kernel()
@@ -21,6 +21,19 @@ public sealed class OverlayTests(RealCluster cluster, ITestOutputHelper output) 
             Assert.NotEmpty(await host.RunAsync("ip -oneline link show type wireguard"));
             Assert.Empty((await host.TryAsync("pgrep wireguard-go")).Stdout);
         }
+    }
+
+    [SkippableFact]
+    public async Task The_kernel_completes_the_checksums_of_DHCP_answers()
+    {
+        await CreateNetworkAsync(H1, "leased", "--type nat --gateway-ip 10.40.0.1");
+        await CreateGuestAsync(H1, "guest", "leased");
+        await H1.UntilAsync("tc filter show dev kbr-leased egress | grep csum", TimeSpan.FromMinutes(1));
+
+        // The action counts the packets that the filter gives it. Port 68 is that of DHCP clients.
+        await H1.RunAsync("for port in 68 69; do echo | socat -u - UDP4-DATAGRAM:10.40.0.255:$port,broadcast; done");
+
+        Assert.Matches(@"Sent \d+ bytes 1 pkt", await H1.RunAsync("tc -statistics filter show dev kbr-leased egress"));
     }
 
     [SkippableFact]
