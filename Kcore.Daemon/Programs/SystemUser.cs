@@ -64,9 +64,14 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
         _ = ChangeMode(CurrentDirectory, path, (mode & Permissions) | GroupReadWrite, NoFollow);
     }
 
-    /// <summary>Gives a directory to the user's group. Its owner stays.</summary>
+    /// <summary>Lets only the owner of a directory and the user's group enter and change it.</summary>
     /// <exception cref="IOException">The kernel refused the change.</exception>
-    public void Admit(string directory) => Change(directory, Unchanged, GroupId);
+    public void Admit(string directory)
+    {
+        const uint OwnerAndGroup = 0x1f8;
+        Change(directory, Unchanged, GroupId);
+        _ = ChangeMode(CurrentDirectory, directory, OwnerAndGroup, NoFollow);
+    }
 
     /// <summary>Sets the group of a file to the user's group. Root stays the owner.</summary>
     /// <exception cref="IOException">The kernel refused the change.</exception>

@@ -21,7 +21,7 @@ namespace Kcore.Daemon.Vms;
 internal sealed partial class VmDisks(VmDirectories directories)
 {
     private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
-    private const UnixFileMode OwnerAndGroup = Owner | UnixFileMode.GroupRead | UnixFileMode.GroupExecute;
+    private const UnixFileMode OwnerAndGroup = Owner | UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute;
 
     private readonly DiskFiles _further = new(directories);
     private readonly DiskLabels _labels = new(directories);

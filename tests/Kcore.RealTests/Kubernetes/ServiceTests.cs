@@ -78,7 +78,7 @@ public sealed class ServiceTests(RealCluster cluster, ITestOutputHelper output) 
             chmod +x kubelet kube-proxy
             systemd-run --quiet --collect --unit kube-proxy /root/kube-proxy --kubeconfig /root/kubeconfig --cluster-cidr {{{PodRange}}}
             {{{ImportImage}}}
-            systemd-run --quiet --collect --unit kubelet /root/kubelet --kubeconfig /root/kubeconfig --cgroup-driver systemd
+            systemd-run --quiet --collect --unit kubelet /root/kubelet --kubeconfig /root/kubeconfig
             """,
             "systemctl stop kubelet kube-proxy containerd; ./kube-proxy --cleanup; modprobe --remove br_netfilter");
     }

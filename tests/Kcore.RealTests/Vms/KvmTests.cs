@@ -106,7 +106,7 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
         {
             await ChangeAsync(
                 host,
-                $"kctl create vm {vm} --network private --image /root/empty --firmware bios --cpus 1 --memory 128 {(vm == "off" ? "--stopped" : "")}",
+                $"kctl create vm {vm} --network private --image /root/empty --firmware bios --cpus 1 --memory 192 {(vm == "off" ? "--stopped" : "")}",
                 $"kctl delete vm {vm} --force");
         }
 

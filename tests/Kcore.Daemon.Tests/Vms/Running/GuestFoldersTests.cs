@@ -21,6 +21,7 @@ public sealed class GuestFoldersTests : IDisposable
         GuestFolders.Give("own", [Path.Combine(_root, "not-mounted"), _root], _hypervisor, _common);
 
         Assert.Equal([_hypervisor.GroupId, 0, 0, _neighbour.GroupId], folders.Select(f => SystemUser.OwnerOf(f).GroupId));
+        Assert.Equal("770", Convert.ToString((int)File.GetUnixFileMode(folders[0]), 8));
         Assert.All(folders, f => Assert.Equal(_common.UserId, SystemUser.OwnerOf(f).UserId));
     }
 
