@@ -204,7 +204,9 @@ public sealed record NetworkDetail
     /// <summary>Name of the VLAN device on the node.</summary>
     public string? VlanDevice { get; init; }
 
-    /// <summary>The router in the VLAN, through which guests of a <c>nat</c> network reach the outside. Null if they use the default route of the host.</summary>
+    /// <summary>
+    /// The router in the VLAN, through which guests of a <c>nat</c> network reach the outside. Null if they use the default route of the host.
+    /// </summary>
     public string? VlanRouter { get; init; }
 
     /// <summary>Port forwards in the form <c>ADDRESS:PORT/PROTOCOL -> NIC:PORT</c>, sorted.</summary>

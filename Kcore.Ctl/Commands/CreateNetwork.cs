@@ -45,7 +45,11 @@ internal static class CreateNetwork
             "Create a network for guests, on all nodes (--type vxlan) or on one (nat, bridge).",
             "kctl create network lab --gateway-ip 10.40.0.1/24",
             "kctl create network private --type vxlan --gateway-ip 10.250.0.1/24 --wait",
-            "kctl create network lan --type bridge --gateway-ip 192.168.7.1/24 --uplink eth1") { name, type, externalIp, gatewayIp, netmask, vlan, router, enableNat, noNat, target, uplink, moveIp, publish, exclude, reuse, reserve, encryption, isolated, dhcp, adopt, ipv6, ipv6Prefix, podCidr, nodePrefix, wait, timeout };
+            "kctl create network lan --type bridge --gateway-ip 192.168.7.1/24 --uplink eth1")
+        {
+            name, type, externalIp, gatewayIp, netmask, vlan, router, enableNat, noNat, target, uplink, moveIp, publish, exclude, reuse, reserve,
+            encryption, isolated, dhcp, adopt, ipv6, ipv6Prefix, podCidr, nodePrefix, wait, timeout,
+        };
         command.SetAction(parsed => (int)Run(
             open(parsed),
             new CreateNetworkRequest

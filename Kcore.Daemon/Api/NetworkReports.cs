@@ -54,7 +54,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
                from node in network.Home is { } home ? [home] : network.Spec.Nodes.Only.IsEmpty ? (NodeId?[])[null] : network.Spec.Nodes.Only.Select(n => (NodeId?)n)
                let place = node is { } id ? now.NameOf(id) : null
                orderby network.Name, place
-               select Summarise(network, Members(network, now).Count(), now) with { Spec = NetworkRequest.Of(network.Name, PortChecks.Named(network.Spec, now), place) },
+               select Summarise(network, Members(network, now).Count(), now)
+                   with { Spec = NetworkRequest.Of(network.Name, PortChecks.Named(network.Spec, now), place) },
         ];
     }
 
@@ -101,7 +102,9 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             Uid = network.Uid.ToString(),
             Type = spec.TypeName,
             Overlay = overlay,
-            Bridge = spec.IsRouted ? ContainerBridge.NameOf(network.Name) : network.Home == self.Id ? LocalIntents.BridgeOf(network) : DerivedNames.Bridge(network.Name),
+            Bridge = spec.IsRouted ? ContainerBridge.NameOf(network.Name)
+                : network.Home == self.Id ? LocalIntents.BridgeOf(network)
+                : DerivedNames.Bridge(network.Name),
             GatewayIp = Gateway(network, now)?.ToString() ?? "-",
             InternalNetmask = spec.Netmask,
             NetworkCidr = spec.Subnet.ToString(),

@@ -6,9 +6,9 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Dhcp;
 
 /// <summary>
-/// Completes the UDP checksums of DHCP answers. The kernel leaves them to the device, so with vhost a guest receives them unfinished. The DHCP clients of FreeBSD
-/// and of old Linux systems drop such answers. A filter on the bridge changes only these packets. Without checksum offload on the bridge, all routed traffic
-/// would be slower. The filter disappears with its bridge.
+/// Completes the UDP checksums of DHCP answers. The kernel leaves them to the device, so with vhost a guest receives them unfinished. The DHCP clients of
+/// FreeBSD and of old Linux systems drop such answers. A filter on the bridge changes only these packets. Without checksum offload on the bridge, all
+/// routed traffic would be slower. The filter disappears with its bridge.
 /// </summary>
 internal sealed partial class DhcpChecksums(HomeNamespace home, ILogger logger)
 {
@@ -51,7 +51,10 @@ internal sealed partial class DhcpChecksums(HomeNamespace home, ILogger logger)
 
     private static partial class Log
     {
-        [LoggerMessage(6003, LogLevel.Information, "The kernel does not complete the checksums of DHCP answers on {Bridge}, so VMs with FreeBSD may get no address: {Cause}")]
+        [LoggerMessage(
+            6003,
+            LogLevel.Information,
+            "The kernel does not complete the checksums of DHCP answers on {Bridge}, so VMs with FreeBSD may get no address: {Cause}")]
         public static partial void Refused(ILogger logger, string bridge, NetlinkError cause);
     }
 }

@@ -14,7 +14,8 @@ namespace Kcore.Daemon.Nics;
 /// Removes the empty bridge of a routed network after this node has given up its subnet. The standard plugin leaves the bridge behind, and its address
 /// would block every later network with this name or range.
 /// </summary>
-internal sealed class SubnetBridgeLoop(LocalNode self, CatalogHub catalog, Published<IntendedState> intended, HomeNamespace home, TimeProvider time, ILogger logger)
+internal sealed class SubnetBridgeLoop(
+    LocalNode self, CatalogHub catalog, Published<IntendedState> intended, HomeNamespace home, TimeProvider time, ILogger logger)
     : HostUpkeep("the bridges of routed networks", time, logger)
 {
     /// <summary>The host sends no notification when the last container of a bridge ends.</summary>

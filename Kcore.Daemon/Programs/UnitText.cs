@@ -110,7 +110,9 @@ internal static class UnitText
         return text.Append('"').ToString();
     }
 
-    /// <summary>Returns one word of TemporaryFileSystem=. systemd removes the quotes first, and then splits the word at the first colon without a backslash.</summary>
+    /// <summary>
+    /// Returns one word of TemporaryFileSystem=. systemd removes the quotes first, and then splits the word at the first colon without a backslash.
+    /// </summary>
     public static string Mount(string path, string options) =>
         Quote($"{path.Replace(@"\", @"\\", StringComparison.Ordinal).Replace(":", @"\:", StringComparison.Ordinal)}:{options}");
 

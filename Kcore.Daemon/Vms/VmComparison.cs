@@ -13,7 +13,8 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
     /// <param name="isos">The ISO files for the CD drives. Files without a digest equal those that were requested in the same way.</param>
     /// <param name="identity">For a VM that has none yet.</param>
     public static VmComparison Of(
-        VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null, ImmutableArray<VmImage>? isos = null,
+        VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null,
+        ImmutableArray<VmImage>? isos = null,
         bool? bootsFromIso = null, MachineIdentity? identity = null)
     {
         ImmutableArray<string> changed = Differing(

@@ -151,7 +151,10 @@ internal sealed partial class VmDisks(VmDirectories directories)
 
     public static void MakeDirectory(VmFiles files) => MakeDirectory(files.Directory);
 
-    /// <summary>Creates the directory of a VM. Only root and the owner of the files may enter it, until a hypervisor gets it (<see cref="Starting.GuestFolders"/>).</summary>
+    /// <summary>
+    /// Creates the directory of a VM. Only root and the owner of the files may enter it, until a hypervisor gets it (<see
+    /// cref="Starting.GuestFolders"/>).
+    /// </summary>
     public static void MakeDirectory(string directory)
     {
         string parent = Path.GetDirectoryName(directory)!;

@@ -18,8 +18,8 @@ public sealed partial class RouteBatch
     private const uint ChecksumFilter = (KcoreMark.LinkGroup << 16) | 0x0008;
 
     /// <summary>
-    /// Asks for the action csum without its parameters, which creates nothing. Fails with EINVAL if the kernel has this action (net/sched/act_csum.c), and with
-    /// another error if not.
+    /// Asks for the action csum without its parameters, which creates nothing. Fails with EINVAL if the kernel has this action (net/sched/act_csum.c), and
+    /// with another error if not.
     /// </summary>
     public int ProbeChecksumAction() => Add("look for the action csum", 0, NewAction, CreateNew, (ref writer) =>
     {
@@ -33,7 +33,8 @@ public sealed partial class RouteBatch
     });
 
     /// <summary>
-    /// Lets a link have filters (<c>tc qdisc add … clsact</c>). The link drops outgoing packets for a moment. Fails with EEXIST if it can have filters already.
+    /// Lets a link have filters (<c>tc qdisc add … clsact</c>). The link drops outgoing packets for a moment. Fails with EEXIST if it can have filters
+    /// already.
     /// </summary>
     public int AddFilterHooks(int linkIndex)
     {
@@ -46,8 +47,8 @@ public sealed partial class RouteBatch
     }
 
     /// <summary>
-    /// Completes the UDP checksum of the answers of a DHCP server that leave through a link. Needs <see cref="AddFilterHooks"/>. Fails with ENOENT if the kernel
-    /// lacks the classifier u32 or the action csum.
+    /// Completes the UDP checksum of the answers of a DHCP server that leave through a link. Needs <see cref="AddFilterHooks"/>. Fails with ENOENT if the
+    /// kernel lacks the classifier u32 or the action csum.
     /// </summary>
     public int AddDhcpChecksum(int linkIndex)
     {
@@ -84,7 +85,8 @@ public sealed partial class RouteBatch
     public int DeleteDhcpChecksum(int linkIndex)
     {
         CheckIndex(linkIndex);
-        return Add("delete the filter for DHCP checksums", linkIndex, DelFilter, 0, (ref writer) => PutTcBody(ref writer, linkIndex, 0, Outgoing, ChecksumFilter));
+        return Add("delete the filter for DHCP checksums", linkIndex, DelFilter, 0, (ref writer) =>
+            PutTcBody(ref writer, linkIndex, 0, Outgoing, ChecksumFilter));
     }
 
     /// <summary><c>struct tcmsg</c>: family and padding, index, handle, parent, info.</summary>

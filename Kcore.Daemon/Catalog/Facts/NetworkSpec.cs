@@ -65,7 +65,9 @@ internal sealed record NetworkSpec
     /// <summary>0 for no VLAN, otherwise 1 to 4094.</summary>
     public int VlanId { get; init; }
 
-    /// <summary>The router in the subnet of <see cref="ExternalIp"/>, for a nat network with a VLAN. Null if guests use the default route of the host.</summary>
+    /// <summary>
+    /// The router in the subnet of <see cref="ExternalIp"/>, for a nat network with a VLAN. Null if guests use the default route of the host.
+    /// </summary>
     public IPAddress? VlanRouter { get; init; }
 
     public required bool OutboundNat { get; init; }

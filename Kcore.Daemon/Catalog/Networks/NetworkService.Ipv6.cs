@@ -33,12 +33,13 @@ internal sealed partial class NetworkService
     }
 
     /// <summary>
-    /// Names the hosts whose version ignores a part of the change, a way out that avoids the VLAN, and the guests that have no IPv6 address yet. Null if there is
-    /// nothing to say.
+    /// Names the hosts whose version ignores a part of the change, a way out that avoids the VLAN, and the guests that have no IPv6 address yet. Null if
+    /// there is nothing to say.
     /// </summary>
     private static ImmutableArray<string>? WarningsOf(Decision decision, CatalogSnapshot now)
     {
-        if (decision.Spec is not { } spec || (decision.Existing is not null && !decision.Changes.Any(c => c is "ipv6" or "publish" or "externalIp" or "vlanRouter" or "nodes")))
+        if (decision.Spec is not { } spec
+            || (decision.Existing is not null && !decision.Changes.Any(c => c is "ipv6" or "publish" or "externalIp" or "vlanRouter" or "nodes")))
         {
             return null;
         }
@@ -46,7 +47,8 @@ internal sealed partial class NetworkService
         ImmutableArray<string> warnings =
         [
             .. OlderNodes.Ignoring(spec, decision.Home, now),
-            .. (decision.Existing is null || decision.Changes.Contains("vlanRouter")) && VlanRequest.NoteOn(decision.Name, spec) is { } note ? (string[])[note] : [],
+            .. (decision.Existing is null || decision.Changes.Contains("vlanRouter")) && VlanRequest.NoteOn(decision.Name, spec) is { } note
+                ? (string[])[note] : [],
             .. decision.Existing is { } existing && decision.Changes.Contains("ipv6") && spec.Prefix6 is not null && now.View.NicsOf(existing.Uid).Any(n => n.Fact.Netns is null)
                 ? (string[])["VMs that run have their IPv6 address after kctl restart vm NAME"]
                 : [],

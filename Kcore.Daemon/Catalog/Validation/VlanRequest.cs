@@ -23,9 +23,11 @@ internal static class VlanRequest
         string? next = KctlCommand.Of(request with { VlanRouter = null });
         IPAddress router = Ipv4Text.TryParse(text, out IPAddress? address)
             ? address
-            : throw new RefusedException(ErrorCode.InvalidArgument, "vlan-router is not an IPv4 address", ["it has no prefix length, such as 192.168.100.1"], next);
+            : throw new RefusedException(
+                ErrorCode.InvalidArgument, "vlan-router is not an IPv4 address", ["it has no prefix length, such as 192.168.100.1"], next);
         return ObstacleTo(router, spec) is { } obstacle
-            ? throw new RefusedException(ErrorCode.InvalidArgument, obstacle, ["without vlan-router, guests of a nat network use the default route of the host"], next)
+            ? throw new RefusedException(
+                ErrorCode.InvalidArgument, obstacle, ["without vlan-router, guests of a nat network use the default route of the host"], next)
             : router;
     }
 
@@ -47,7 +49,8 @@ internal static class VlanRequest
         return router.AddressFamily != own.AddressFamily || !vlan.Contains(router)
             ? $"vlan-router {router} is not in {vlan}, the subnet of external-ip; external-ip takes a prefix length, such as {own}/16"
             : router.Equals(own) ? $"vlan-router and external-ip are both {own}, but the host needs an address of its own in the VLAN"
-            : (Ipv4.ToNumber(router) & hosts) is var host && (host == 0 || host == hosts) ? $"vlan-router {router} is the network or broadcast address of {vlan}"
+            : (Ipv4.ToNumber(router) & hosts) is var host && (host == 0 || host == hosts)
+                ? $"vlan-router {router} is the network or broadcast address of {vlan}"
             : HostSubnets.Overlap(vlan, spec.Subnet) ? $"the subnet {spec.Subnet} of the guests overlaps {vlan} of the VLAN"
             : null;
     }

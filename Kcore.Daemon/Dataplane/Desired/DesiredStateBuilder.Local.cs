@@ -119,8 +119,9 @@ internal sealed partial class DesiredStateBuilder
     }
 
     /// <summary>
-    /// Sends the packets of the guests to the router in their VLAN. This includes those for the host's own LANs. Otherwise the guests would bypass the firewall of
-    /// this router, and answers from published ports would take another way than the requests. Only the other networks of Kcore are reached directly.
+    /// Sends the packets of the guests to the router in their VLAN. This includes those for the host's own LANs. Otherwise the guests would bypass the
+    /// firewall of this router, and answers from published ports would take another way than the requests. Only the other networks of Kcore are reached
+    /// directly.
     /// </summary>
     private void AddVlanRoutes(LocalNetworkIntent network, NatIntent nat, DataplaneIntent intent, Origin origin)
     {
@@ -142,7 +143,8 @@ internal sealed partial class DesiredStateBuilder
         ];
         KernelEntry[] entries =
         [
-            .. direct.Where(s => s.BaseAddress.AddressFamily == all.BaseAddress.AddressFamily).Except([router.Subnet]).Select(s => new VlanRoute(table, RouteKind.Throw, s)),
+            .. direct.Where(s => s.BaseAddress.AddressFamily == all.BaseAddress.AddressFamily).Except([router.Subnet])
+                .Select(s => new VlanRoute(table, RouteKind.Throw, s)),
             new VlanRoute(table, RouteKind.Unicast, router.Subnet, nat.Egress),
             new VlanRoute(table, RouteKind.Unicast, all, nat.Egress, router.Address),
 

@@ -180,7 +180,9 @@ internal sealed partial class DesiredStateBuilder
         }
     }
 
-    /// <summary>Adds the routes to guests of another node. Guests of encrypted networks reach all others through the mesh, with a table of their own.</summary>
+    /// <summary>
+    /// Adds the routes to guests of another node. Guests of encrypted networks reach all others through the mesh, with a table of their own.
+    /// </summary>
     private void AddRouteVia(TransitPeer router, IPNetwork guests, bool isEncrypted, Origin origin)
     {
         bool isIpv4 = guests.BaseAddress.AddressFamily == AddressFamily.InterNetwork;

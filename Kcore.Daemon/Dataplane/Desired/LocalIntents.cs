@@ -61,7 +61,8 @@ internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent
         NetworkSpec spec = network.Spec;
         bool nat = spec.IsTranslated, isAlone = spec.Uplink == NetworkSpec.NoUplink;
         string parent = isAlone ? node.EgressInterface : spec.Uplink ?? (nat && spec.VlanId == 0 ? node.EgressInterface : _lan);
-        VlanIntent? vlan = spec.VlanId == 0 ? null : new VlanIntent(parent, spec.VlanId, DerivedNames.VlanDevice(parent, spec.VlanId), spec.ExternalPrefix == 0 ? null : spec.ExternalIp, spec.ExternalPrefix)
+        VlanIntent? vlan = spec.VlanId == 0 ? null : new VlanIntent(
+            parent, spec.VlanId, DerivedNames.VlanDevice(parent, spec.VlanId), spec.ExternalPrefix == 0 ? null : spec.ExternalIp, spec.ExternalPrefix)
         {
             Gateway = nat ? null : spec.Gateway,
         };

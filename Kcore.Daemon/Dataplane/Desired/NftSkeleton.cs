@@ -57,7 +57,9 @@ internal static class NftSkeleton
     /// <summary>The VLAN devices of nat networks. All guests with outbound NAT have the address of the host there.</summary>
     public const string Vlans = "inet vlans";
 
-    /// <summary>The subnets of nat networks with a VLAN. Their guests have the address of the host on every device that does not lead to other guests.</summary>
+    /// <summary>
+    /// The subnets of nat networks with a VLAN. Their guests have the address of the host on every device that does not lead to other guests.
+    /// </summary>
     public const string VlanGuests = "inet vlan_guests4";
 
     /// <inheritdoc cref="VlanGuests"/>

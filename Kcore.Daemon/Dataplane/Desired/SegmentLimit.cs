@@ -4,8 +4,8 @@ using System.Net.Sockets;
 namespace Kcore.Daemon.Dataplane.Desired;
 
 /// <summary>
-/// Limits the size of the TCP segments that guests of overlays ask for (RFC 9293, section 3.7.1). Windows ignores the MTU that DHCP announces, and a bridge drops
-/// frames that are too long without an error. So large transfers between two such guests would hang.
+/// Limits the size of the TCP segments that guests of overlays ask for (RFC 9293, section 3.7.1). Windows ignores the MTU that DHCP announces, and a
+/// bridge drops frames that are too long without an error. So large transfers between two such guests would hang.
 /// </summary>
 internal static class SegmentLimit
 {

@@ -7,7 +7,8 @@ namespace Kcore.Daemon.Dataplane.Entries;
 /// <summary>A route in the table of a nat network whose guests reach the outside through a router in its VLAN.</summary>
 /// <param name="Device">The VLAN device, or <see cref="NoDevice"/> if the route is not unicast.</param>
 /// <param name="Via">The router. Null if the destination is directly on the device.</param>
-internal sealed record VlanRoute(uint Table, RouteKind Kind, IPNetwork Destination, string Device = VlanRoute.NoDevice, IPAddress? Via = null) : KernelEntry(Device)
+internal sealed record VlanRoute(uint Table, RouteKind Kind, IPNetwork Destination, string Device = VlanRoute.NoDevice, IPAddress? Via = null)
+    : KernelEntry(Device)
 {
     public const string NoDevice = "-";
 

@@ -76,12 +76,18 @@ internal sealed class VlanProber(Published<IntendedState> intended, HomeNamespac
             // The device has no carrier, or it was deleted in the meantime. The next probe shows which.
         }
 
-        string cause = link.Flags.HasFlag(LinkFlags.LowerUp) ? $"the switch must pass VLAN {vlan.Id} to {vlan.Parent} with its tag" : $"{vlan.Parent} has no link";
-        string silence = router is null ? $"VLAN {vlan.Id} carries nothing: {vlan.Device} has never received a packet" : $"router {router} in VLAN {vlan.Id} does not answer";
+        string cause =
+            link.Flags.HasFlag(LinkFlags.LowerUp) ? $"the switch must pass VLAN {vlan.Id} to {vlan.Parent} with its tag" : $"{vlan.Parent} has no link";
+        string silence = router is null
+            ? $"VLAN {vlan.Id} carries nothing: {vlan.Device} has never received a packet"
+            : $"router {router} in VLAN {vlan.Id} does not answer";
 
         // A VLAN without a router may have no other machine yet.
         return new Finding(
-            "networks", router is null ? Severity.Warning : Severity.Failure, $"network {network.Name}: {silence}; {cause}", $"kctl describe network {network.Name}");
+            "networks",
+            router is null ? Severity.Warning : Severity.Failure,
+            $"network {network.Name}: {silence}; {cause}",
+            $"kctl describe network {network.Name}");
     }
 
     private static bool HasFrameOf(IPAddress router, ArpSocket socket)

@@ -20,7 +20,8 @@ internal static class VlanReader
     /// <summary>Returns those of the wanted memberships that bridges have which filter VLANs.</summary>
     public static IEnumerable<BridgeVlan> Memberships(DesiredState desired, RouteSocket socket, Dictionary<string, LinkInfo> links)
     {
-        BridgeVlan[] wanted = [.. desired.Entries.Select(e => e.Value).OfType<BridgeVlan>().Where(v => links.GetValueOrDefault(v.Device)?.Bridge?.FiltersVlans == true)];
+        BridgeVlan[] wanted =
+            [.. desired.Entries.Select(e => e.Value).OfType<BridgeVlan>().Where(v => links.GetValueOrDefault(v.Device)?.Bridge?.FiltersVlans == true)];
         IReadOnlyList<BridgeVlans> members = wanted.Length == 0 ? [] : socket.DumpBridgeVlans();
         return wanted.Where(v => members.Any(m => m.LinkIndex == links[v.Device].Index && m.Contains(v.Id)));
     }

@@ -14,7 +14,10 @@ namespace Kcore.Daemon.Dataplane.Plan;
 internal static class HostConflicts
 {
     private static readonly string[] _routedSets =
-        ["inet nat4", "inet nat6", "inet inside4", "inet inside6", NftSkeleton.Published, NftSkeleton.Published6, NftSkeleton.VlanGuests, NftSkeleton.VlanGuests6];
+    [
+        "inet nat4", "inet nat6", "inet inside4", "inet inside6",
+        NftSkeleton.Published, NftSkeleton.Published6, NftSkeleton.VlanGuests, NftSkeleton.VlanGuests6,
+    ];
 
     /// <summary>Returns the desired state without the objects that conflict with the host. Returns the same object if there is no conflict.</summary>
     public static DesiredState Resolve(DesiredState desired, ObservedState observed)
@@ -132,5 +135,6 @@ internal static class HostConflicts
         Refusals = [.. network.Refusals, new Refusal(gateway.Origin.Overlay, null, Blocks: true, "addr", gateway.Value.Device, reason)],
     };
 
-    private static ImmutableArray<Wanted<KernelEntry>> WithoutRules(WantedNetwork network) => network.Entries.RemoveAll(e => e.Value is RoutingRule or VlanRoute);
+    private static ImmutableArray<Wanted<KernelEntry>> WithoutRules(WantedNetwork network) =>
+        network.Entries.RemoveAll(e => e.Value is RoutingRule or VlanRoute);
 }

@@ -71,7 +71,8 @@ internal static class Planner
     private static DataplaneStep.ReplaceNft? Nft(DesiredState desired, NftTables? seen, LinkComparison links)
     {
         // A nat network that has lost the card of its VLAN keeps its rules. Otherwise its guests would leave untranslated by another card.
-        HashSet<string> without = [.. links.OverlaysLeftAlone.Where(name => !desired.Networks.Any(n => n.Nft is { } nft && nft.Overlay == name && NftSkeleton.HasVlan(nft)))];
+        HashSet<string> without =
+            [.. links.OverlaysLeftAlone.Where(name => !desired.Networks.Any(n => n.Nft is { } nft && nft.Overlay == name && NftSkeleton.HasVlan(nft)))];
         NftTables? wanted = desired.NftWithout(without);
         if (wanted is not null && desired.DeletionsHeldBack is not null && seen is not null)
         {

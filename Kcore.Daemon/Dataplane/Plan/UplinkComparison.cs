@@ -59,7 +59,8 @@ internal sealed class UplinkComparison
     {
         HashSet<string> wanted = [.. _desired.Uplinks.Select(w => w.Value.Device)];
         HashSet<string?> cards =
-            [.. _desired.Links.Select(w => w.Value).Concat(_observed.Owned.Links.Where(l => spared.Contains(l.Name))).OfType<Link.Vlan>().Select(v => v.Parent)];
+            [.. _desired.Links.Select(w => w.Value).Concat(_observed.Owned.Links.Where(l => spared.Contains(l.Name)))
+                .OfType<Link.Vlan>().Select(v => v.Parent)];
         return _observed.RememberedUplinks
             .Where(r => !cards.Contains(r.Key) || _seen.ContainsKey(r.Key))
             .Where(r => !wanted.Contains(r.Key) && !(_seen.TryGetValue(r.Key, out UplinkPort? port) && spared.Contains(port.Bridge)))
@@ -69,8 +70,8 @@ internal sealed class UplinkComparison
                 int? index = _observed.Indexes.TryGetValue(r.Key, out int found) ? found : null;
                 bool isPort = _seen.ContainsKey(r.Key);
 
-                // If the device is now a port of a foreign bridge, its state is left to the owner of that bridge. The host may also have started to use the card
-                // of a VLAN, for example if kcored saw it first during the boot.
+                // If the device is now a port of a foreign bridge, its state is left to the owner of that bridge. The host may also have started to use
+                // the card of a VLAN, for example if kcored saw it first during the boot.
                 bool ours = isPort || _observed.Foreign.FirstOrDefault(f => f.Name == r.Key) is { Master: null, IsUsedByHost: false };
                 bool carriesVlan = cards.Contains(r.Key);
                 return new DataplaneStep.ReleaseUplink(

@@ -46,7 +46,8 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
         {
             Architecture = architecture,
             Qemu = qemu,
-            Machines = qemu is null ? null : QemuMachines.Parse((await _commands.AnswerAsync(qemu.Path, ["-machine", "help"], token)).Output, QemuMachines.Family(isArm)),
+            Machines = qemu is null ? null
+                : QemuMachines.Parse((await _commands.AnswerAsync(qemu.Path, ["-machine", "help"], token)).Output, QemuMachines.Family(isArm)),
             CloudHypervisor = await FindAsync(options.CloudHypervisor, "cloud-hypervisor", faults, token),
             KvmFault = KvmDevice.Fault(),
             HasVhostNet = IsUsable("/dev/vhost-net"),

@@ -22,9 +22,11 @@ public sealed class TranslationKernelTests
         KernelLab.In(node.Namespace, $"nft add chain {family} proxy pre {{ type nat hook prerouting priority dstnat ; }}");
         KernelLab.In(node.Namespace, $"nft add rule {family} proxy pre {family} daddr {service} dnat to {Address(2, 2)}");
         using LabGuest client = new(first), server = new(second);
-        RoutedIntent pods = new("pods", IPNetwork.Parse("10.244.0.0/16"), OutboundNat: true, HasSubnet: true, []) { Prefix6 = isIpv6 ? IPNetwork.Parse("fd44::/64") : null };
+        RoutedIntent pods =
+            new("pods", IPNetwork.Parse("10.244.0.0/16"), OutboundNat: true, HasSubnet: true, []) { Prefix6 = isIpv6 ? IPNetwork.Parse("fd44::/64") : null };
         node.Start();
-        await node.ConvergeAsync(new DataplaneIntent(node.Self, [], [Intents.Vtep(1)]) { Routed = [pods], Transit = Intents.Transit(1) with { HasIpv6 = isIpv6 } });
+        await node.ConvergeAsync(
+            new DataplaneIntent(node.Self, [], [Intents.Vtep(1)]) { Routed = [pods], Transit = Intents.Transit(1) with { HasIpv6 = isIpv6 } });
 
         (await client.ConnectAsync(service, LabGuest.Ssh)).Dispose();
         Assert.Equal([Address(1, 2)], server.Clients);
@@ -57,7 +59,8 @@ public sealed class TranslationKernelTests
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
         string[] guests = [lab.AddNamespace("one"), lab.AddNamespace("two")];
-        Array.ForEach(guests, ns => KernelLab.In(ns, "sysctl -qw net.ipv6.conf.default.disable_ipv6=0 net.ipv6.conf.default.accept_dad=0 net.ipv4.tcp_timestamps=0"));
+        Array.ForEach(guests, ns =>
+            KernelLab.In(ns, "sysctl -qw net.ipv6.conf.default.disable_ipv6=0 net.ipv6.conf.default.accept_dad=0 net.ipv4.tcp_timestamps=0"));
         using LabGuest client = new(guests[0]), server = new(guests[1]);
         OverlayIntent overlay = LabNode.Overlay([.. guests.Select((ns, i) => Intents.Netns($"g{i}", i + 1, $"/run/netns/{ns}") with { Device = $"kv-{i}" })]);
         node.Start();

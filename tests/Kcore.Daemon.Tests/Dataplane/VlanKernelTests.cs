@@ -48,7 +48,8 @@ public sealed class VlanKernelTests
         Assert.NotEqual(0, KernelLab.TryRun("ip", $"-n {node.Namespace} route get {Far} from 10.99.0.100 iif kbr-lan").Code);
 
         await node.ConvergeAsync();
-        Assert.DoesNotContain("27500000", KernelLab.Ip(node.Namespace, "rule") + KernelLab.Ip(node.Namespace, "route show table all"), StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "27500000", KernelLab.Ip(node.Namespace, "rule") + KernelLab.Ip(node.Namespace, "route show table all"), StringComparison.Ordinal);
     }
 
     [SkippableFact]
@@ -57,7 +58,8 @@ public sealed class VlanKernelTests
         await using KernelLab lab = new();
         (LabNode node, string router) = WithVlan(lab);
         VlanProber prober = new(
-            new Published<IntendedState>(new IntendedState(null)), new HomeNamespace(NetworkNamespace.Named(node.Namespace)), TimeProvider.System, NullLogger.Instance);
+            new Published<IntendedState>(new IntendedState(null)), new HomeNamespace(NetworkNamespace.Named(node.Namespace)), TimeProvider.System,
+            NullLogger.Instance);
         VlanIntent vlan = new("eth0", 100, "eth0.100");
         LocalNetworkIntent[] networks = [Routed with { Vlan = vlan with { Address = Own } }, Intents.Tagged with { Vlan = vlan with { Gateway = Router } }];
         for (int probe = 0; probe < VlanProber.SilentProbes; probe++)
@@ -69,7 +71,8 @@ public sealed class VlanKernelTests
         Assert.Equal(
             [
                 (Severity.Failure, "network lan: router 192.168.100.1 in VLAN 100 does not answer; the switch must pass VLAN 100 to eth0 with its tag"),
-                (Severity.Warning, "network tagged: VLAN 100 carries nothing: eth0.100 has never received a packet; the switch must pass VLAN 100 to eth0 with its tag"),
+                (Severity.Warning,
+                    "network tagged: VLAN 100 carries nothing: eth0.100 has never received a packet; the switch must pass VLAN 100 to eth0 with its tag"),
             ],
             prober.Findings.Select(f => (f.Severity, f.Text)));
 

@@ -17,7 +17,8 @@ public sealed class DnsmasqKeeperTests : IDisposable
         _host.Script("systemctl", "");
         _host.Script("systemd-run", "");
         var files = new DnsmasqFiles(_host.PathOf("dns"));
-        var keeper = new DnsmasqKeeper(DnsResolver.Name, files, _host.Systemd(), new ProcessEnds(), HomeNamespace.OfProcess, null!, _host, NullLogger.Instance);
+        var keeper =
+            new DnsmasqKeeper(DnsResolver.Name, files, _host.Systemd(), new ProcessEnds(), HomeNamespace.OfProcess, null!, _host, NullLogger.Instance);
         var resolver = new DnsResolver(["kbr-lan"], null, ["10.0.0.2 web\n"]);
 
         await keeper.KeepAsync(resolver, look: true, new(() => []), CancellationToken.None);

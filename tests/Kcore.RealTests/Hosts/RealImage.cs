@@ -14,11 +14,12 @@ internal sealed record RealImage(string Directory)
     /// <summary>Directory that overrides <c>/var/cache/kcore-real</c>.</summary>
     public const string CacheVariable = "KCORE_REAL_CACHE";
 
-    // One line each for the system, the dependencies of the package, and the tools of the tests.
+    // The system, the dependencies of the package, and the tools of the tests.
     private static readonly string[] _common =
     [
         "linux-image-amd64", "systemd-sysv", "udev", "dbus", "kmod", "apparmor", "ifupdown", "openssh-server",
-        "iproute2", "nftables", "dnsmasq-base", "wireguard-go", "libsqlite3-0", "ca-certificates", "qemu-system-x86", "qemu-utils", "ovmf", "swtpm", "xz-utils",
+        "iproute2", "nftables", "dnsmasq-base", "wireguard-go", "libsqlite3-0", "ca-certificates",
+        "qemu-system-x86", "qemu-utils", "ovmf", "swtpm", "xz-utils",
         "iputils-ping", "procps", "curl", "jq", "socat", "nfs-common", "btrfs-progs",
     ];
 
@@ -55,8 +56,8 @@ internal sealed record RealImage(string Directory)
         echo '/dev/vda / ext4 defaults 0 0' > etc/fstab
         truncate -s 0 etc/machine-id etc/resolv.conf
         rm -f etc/hostname
-        for unit in containerd.service nfs-server.service nfs-client.target nfs-blkmap.service rpcbind.service rpcbind.socket cron.service e2scrub_reap.service \
-          apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer fstrim.timer dpkg-db-backup.timer logrotate.timer; do
+        for unit in containerd.service nfs-server.service nfs-client.target nfs-blkmap.service rpcbind.service rpcbind.socket cron.service \
+          e2scrub_reap.service apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer fstrim.timer dpkg-db-backup.timer logrotate.timer; do
           systemctl --quiet --root=. disable "$unit" 2> /dev/null || true
         done
         """;
@@ -102,13 +103,15 @@ internal sealed record RealImage(string Directory)
         Dictionary<string, string> environment = new(StringComparer.Ordinal) { ["DEBIAN_FRONTEND"] = "noninteractive", ["KEY"] = Key };
         string[] arguments =
         [
-            "--quiet", "--variant=important", $"--include={string.Join(',', packages)}", "--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*",
+            "--quiet", "--variant=important", $"--include={string.Join(',', packages)}", "--dpkgopt=force-unsafe-io",
+            "--dpkgopt=path-exclude=/usr/share/doc/*",
             $"--essential-hook=set -e\n{BeforePackages}", suite, Root, .. DebianMirror.Arguments,
         ];
         TimeSpan limit = TimeSpan.FromMinutes(30);
         (await Command.RunAsync("mmdebstrap", arguments, environment, limit: limit)).OrThrow();
         (await Command.RunAsync("sh", ["-ec", AfterPackages, "sh", Root], environment)).OrThrow();
-        (await Command.RunAsync("mkfs.ext4", ["-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-d", Root, $"{Disk}.new", "20G"], limit: limit)).OrThrow();
+        (await Command.RunAsync(
+            "mkfs.ext4", ["-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-d", Root, $"{Disk}.new", "20G"], limit: limit)).OrThrow();
         File.Move($"{Disk}.new", Disk);
     }
 }

@@ -67,7 +67,8 @@ internal sealed class RealLan : IAsyncDisposable
     {
         BackgroundProcess capture = Start($"capture-{_programs.Count}", "tcpdump", "--immediate-mode", "-c", "100", "-enqli", "switch", filter);
         await TestKit.Until.SeenAsync(TimeSpan.FromMinutes(1), "tcpdump listens", async () =>
-            File.Exists(capture.LogPath) && (await File.ReadAllTextAsync(capture.LogPath)).Contains("listening on", StringComparison.Ordinal) ? null : "not yet");
+            File.Exists(capture.LogPath) && (await File.ReadAllTextAsync(capture.LogPath)).Contains("listening on", StringComparison.Ordinal)
+                ? null : "not yet");
         try
         {
             await meanwhile();

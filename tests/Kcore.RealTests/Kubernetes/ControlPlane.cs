@@ -4,7 +4,9 @@ using Kcore.TestKit.Processes;
 
 namespace Kcore.RealTests.Kubernetes;
 
-/// <summary>etcd, the API server and the controllers of Kubernetes. They run on this machine, in the LAN, because emulated hosts are too slow for them.</summary>
+/// <summary>
+/// etcd, the API server and the controllers of Kubernetes. They run on this machine, in the LAN, because emulated hosts are too slow for them.
+/// </summary>
 /// <param name="programs">The directory with the programs.</param>
 internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposable
 {
@@ -43,7 +45,8 @@ internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposa
         await Command.OutputAsync(
             "openssl", "req", "-x509", "-newkey", "rsa:2048", "-noenc", "-subj", "/O=system:masters/CN=test", "-addext", $"subjectAltName=IP:{RealLan.Router}",
             "-keyout", key, "-out", certificate);
-        await KubectlAsync("config", "set-cluster", "test", $"--server=https://{RealLan.Router}:6443", $"--certificate-authority={certificate}", "--embed-certs");
+        await KubectlAsync(
+            "config", "set-cluster", "test", $"--server=https://{RealLan.Router}:6443", $"--certificate-authority={certificate}", "--embed-certs");
         await KubectlAsync("config", "set-credentials", "test", $"--client-certificate={certificate}", $"--client-key={key}", "--embed-certs");
         await KubectlAsync("config", "set-context", "test", "--cluster=test", "--user=test");
         await KubectlAsync("config", "use-context", "test");
@@ -61,7 +64,8 @@ internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposa
     }
 
     public async Task<string> KubectlAsync(params IReadOnlyList<string> arguments) => (await lan.TryAsync(
-        [ProgramOf("kubectl"), $"--kubeconfig={Configuration}", $"--cache-dir={lan.Directory}/kubectl", .. arguments], RealHost.Patience)).OrThrow().Stdout.Trim();
+        [ProgramOf("kubectl"), $"--kubeconfig={Configuration}", $"--cache-dir={lan.Directory}/kubectl", .. arguments],
+        RealHost.Patience)).OrThrow().Stdout.Trim();
 
     public async ValueTask DisposeAsync()
     {
@@ -72,12 +76,13 @@ internal sealed class ControlPlane(RealLan lan, string programs) : IAsyncDisposa
         }
     }
 
-    private Task<TimeSpan> UntilAsync(params string[] arguments) => Until.SeenAsync(RealHost.Patience, $"kubectl {string.Join(' ', arguments)} succeeds", async () =>
-    {
-        await Task.Delay(TimeSpan.FromSeconds(1));
-        await KubectlAsync(arguments);
-        return null;
-    });
+    private Task<TimeSpan> UntilAsync(params string[] arguments) =>
+        Until.SeenAsync(RealHost.Patience, $"kubectl {string.Join(' ', arguments)} succeeds", async () =>
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1));
+            await KubectlAsync(arguments);
+            return null;
+        });
 
     private void Start(string program, params string[] arguments) => _running.Add(lan.Start(program, [ProgramOf(program), .. arguments]));
 }

@@ -42,7 +42,7 @@ public sealed class ServiceTests(RealCluster cluster, ITestOutputHelper output) 
             string client = await kubernetes.KubectlAsync("get", "pod/client", "--output=jsonpath={.status.podIP}");
 
             // The API server would need a certificate of the nodes for kubectl exec, so enter the network namespace of the pod.
-            string inClient = $"ip netns exec $(for n in /run/netns/cni-*; do ip -n ${{n##*/}} -4 a | grep -F ' {client}/' > /dev/null && echo ${{n##*/}}; done)";
+            string inClient = $"ip netns exec $(ip -all netns exec ip -4 -oneline address | awk '/^netns:/ {{ name = $2 }} / {client}\\// {{ print name }}')";
             foreach (string pod in (string[])["near", "far"])
             {
                 string service = await kubernetes.KubectlAsync("get", $"service/{pod}", "--output=jsonpath={.spec.clusterIP}");

@@ -90,7 +90,8 @@ public sealed class VlanTests(RealCluster cluster, ITestOutputHelper output) : R
         await ChangeAsync(H1, $"kctl create network vlan-net {Nat} --vlan-router {Router}", "kctl delete network vlan-net");
         await CreateGuestAsync(H1, "guest", "vlan-net");
 
-        await H1.UntilAsync($"ip netns exec guest ping -c 2 -W 1 {RealLan.Outside} || true; {{ kctl doctor || true; }} | grep 'VLAN 100'", TimeSpan.FromMinutes(3));
+        await H1.UntilAsync(
+            $"ip netns exec guest ping -c 2 -W 1 {RealLan.Outside} || true; {{ kctl doctor || true; }} | grep 'VLAN 100'", TimeSpan.FromMinutes(3));
     }
 
     private Task<string> AskAsync(string address) => H1.UntilAsync($"ip netns exec guest {RealLan.Ask(address)}", TimeSpan.FromMinutes(1));

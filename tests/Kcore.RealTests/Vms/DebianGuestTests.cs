@@ -21,7 +21,7 @@ public sealed class DebianGuestTests(RealCluster cluster, ITestOutputHelper outp
     {
         GuestImage debian = await GuestImages.DebianAsync();
         await H1.ReceiveAsync(debian.Path ?? throw new SkipException(debian.MissingBecause), "debian");
-        await H1.RunAsync("""printf '#cloud-config\ndisable_root: false\nssh_genkeytypes: [ed25519]\nssh_authorized_keys: [%s]\n' "$(cat .ssh/id_ed25519.pub)" > user-data""");
+        await H1.RunAsync("""printf '#cloud-config\ndisable_root: false\nssh_authorized_keys: [%s]\n' "$(cat .ssh/id_ed25519.pub)" > user-data""");
         string address = await CreateVmAsync("debian", "--image /root/debian --cpus 1 --memory 1024 --disk 2G --user-data user-data");
         string InGuest(string script) => $"timeout 120 ssh root@{address} sh -e <<'GUEST'\n{script}\nGUEST";
         await H1.UntilAsync(InGuest(SlowFreeze));

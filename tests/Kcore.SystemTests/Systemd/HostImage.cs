@@ -91,7 +91,10 @@ internal sealed class HostImage
     private static async Task BakeAsync(string root, DebianRelease release)
     {
         string[] arguments =
-            ["--quiet", "--variant=important", $"--include={string.Join(',', Packages[release])}", release.ToString().ToLowerInvariant(), root, .. DebianMirror.Arguments];
+        [
+            "--quiet", "--variant=important", $"--include={string.Join(',', Packages[release])}", release.ToString().ToLowerInvariant(), root,
+            .. DebianMirror.Arguments,
+        ];
         Dictionary<string, string> environment = new(StringComparer.Ordinal) { ["DEBIAN_FRONTEND"] = "noninteractive" };
         (await Command.RunAsync("mmdebstrap", arguments, environment, limit: TimeSpan.FromMinutes(10))).OrThrow();
 

@@ -80,7 +80,8 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
         }
 
         await Until.SeenAsync(Boots, "the hypervisor reaches only its own VM", async () =>
-            await host.RunAsync("bash", "-c", Confinement.Script(NameOf(host), "other", "off")) is var reached && reached.Trim() == Confinement.Expected ? null : reached);
+            await host.RunAsync("bash", "-c", Confinement.Script(NameOf(host), "other", "off")) is var reached && reached.Trim() == Confinement.Expected
+                ? null : reached);
         await host.RunAsync("sh", "-ec", "kctl delete vm other --force; kctl delete vm off --force");
     }
 

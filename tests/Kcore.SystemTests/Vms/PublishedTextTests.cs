@@ -77,7 +77,8 @@ public sealed class PublishedTextTests(VmNodes nodes, ITestOutputHelper output) 
 
         Assert.StartsWith(
             "created Network 'vlan-net' on node node-a\nNote: guests reach the outside by the default route of the host, not through VLAN 100.",
-            await KctlAsync("create network vlan-net --type nat --vlan-id 100 --external-ip 192.168.100.10 --gateway-ip 10.100.0.1 --internal-netmask 255.255.255.0"),
+            await KctlAsync(
+                "create network vlan-net --type nat --vlan-id 100 --external-ip 192.168.100.10 --gateway-ip 10.100.0.1 --internal-netmask 255.255.255.0"),
             StringComparison.Ordinal);
         Assert.Equal("unchanged Network 'vlan-net' on node node-a", await ApplyAsync(Vlan));
         await ListedAsync("vlan-net nat 10.100.0.1 255.255.255.0 100 no kbr-vlan-net 1");

@@ -17,8 +17,8 @@ public static class Confinement
         """;
 
     /// <summary>
-    /// Returns a script of bash that prints each attempt that succeeds. The attempts have the user and the groups of the hypervisor, and run inside and outside
-    /// of the mount namespace of its unit.
+    /// Returns a script of bash that prints each attempt that succeeds. The attempts have the user and the groups of the hypervisor, and run inside and
+    /// outside of the mount namespace of its unit.
     /// </summary>
     /// <param name="own">The VM of the hypervisor.</param>
     /// <param name="other">Another VM that runs.</param>
@@ -29,7 +29,9 @@ public static class Confinement
         field() { awk -v name=$1: '$1 == name { $1 = ""; print }' /proc/${pid[own]}/status | xargs; }
         user=$(field Uid | cut -d ' ' -f 1)
         try() {
-          if $enter setpriv --reuid $user --regid $(field Gid | cut -d ' ' -f 1) --groups $(field Groups | tr ' ' ,) sh -c "$2" > /dev/null 2>&1; then echo "$place: $1"; fi
+          if $enter setpriv --reuid $user --regid $(field Gid | cut -d ' ' -f 1) --groups $(field Groups | tr ' ' ,) sh -c "$2" > /dev/null 2>&1; then
+            echo "$place: $1"
+          fi
         }
         for place in inside outside; do
           enter=$([[ $place == outside ]] || echo nsenter --mount --target ${pid[own]})

@@ -140,7 +140,8 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
     {
         ChangeReceipt created = await _service.CreateAsync(Lan with { ExternalIp = "192.168.100.10", VlanId = 100, Uplink = "eth0" }, updates: false, default);
         Assert.Equal(
-            "guests reach the outside by the default route of the host, not through VLAN 100. To use a router in the VLAN: kctl set network lan --vlan-router ROUTER",
+            "guests reach the outside by the default route of the host, not through VLAN 100. "
+            + "To use a router in the VLAN: kctl set network lan --vlan-router ROUTER",
             Assert.Single(created.Warnings!.Value));
 
         Assert.Null((await _service.ChangeAsync("lan", null, new ChangeNetworkRequest { VlanRouter = " 192.168.100.1" }, default)).Warnings);

@@ -79,7 +79,8 @@ public sealed class DiskWriterTests : IAsyncLifetime
     [Theory]
     [InlineData("instance", false)]
     [InlineData(null, true)]
-    public void Without_a_UUID_in_the_backup_only_a_copy_gets_one(string? instance, bool hasUuid) => Assert.Equal(hasUuid, Restore(instance, null) is not null);
+    public void Without_a_UUID_in_the_backup_only_a_copy_gets_one(string? instance, bool hasUuid) =>
+        Assert.Equal(hasUuid, Restore(instance, null) is not null);
 
     private MachineIdentity? Restore(string? instance, string? uuid)
     {

@@ -30,7 +30,8 @@ public sealed class GuestFoldersTests : IDisposable
     {
         Skip.IfNot(Environment.IsPrivilegedProcess, "needs root");
         const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        string folder = Make("own", _hypervisor), disk = Path.Combine(folder, "disk"), link = Path.Combine(folder, "link"), secret = Path.Combine(_root, "secret");
+        string folder = Make("own", _hypervisor), disk = Path.Combine(folder, "disk"), link = Path.Combine(folder, "link");
+        string secret = Path.Combine(_root, "secret");
         foreach (string file in (string[])[disk, secret])
         {
             File.WriteAllText(file, "");
