@@ -55,6 +55,13 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
                 ErrorCode.InvalidArgument, "this is no join token, or not all of it", ["kctl cluster token prints one on a member of the cluster", "it is one line that begins with kcore1-"], "kctl cluster join --help");
         }
 
+        // The rest of the reset may delete the key, although the user was told that the node joins.
+        if (cluster.IsResetting)
+        {
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"node {self.Name} is being reset; nothing was changed", ["repeat the command in a few seconds"], "kctl status");
+        }
+
         bool there = cluster.State.Current.Cluster?.Id == joining.Cluster && keys.Content.Active == joining.Key.Secret.KeyId;
         return requests.Join(joining) is { } refusal
             ? throw new RefusedException(

@@ -71,6 +71,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts)
     /// <summary>Members and facts. Keeps its last value while the node changes clusters.</summary>
     public Published<GossipView> View { get; } = new(NoMembersOf(parts));
 
+    /// <summary>Whether <see cref="Reset"/> was called. The new start has another instance of this loop.</summary>
+    public bool IsResetting => _resetAsked;
+
     /// <summary>The node's cluster has never allocated an address.</summary>
     public bool HasNeverAllocated => parts.Ledger.HasNeverAllocated;
 
