@@ -30,8 +30,8 @@ public sealed class KernelTests(RealCluster cluster, ITestOutputHelper output) :
         await CreateGuestAsync(H1, "guest", "leased");
         await H1.UntilAsync("tc filter show dev kbr-leased egress | grep csum", TimeSpan.FromMinutes(1));
 
-        // The action counts the packets that the filter gives it. Port 68 is that of DHCP clients.
-        await H1.RunAsync("for port in 68 69; do echo | socat -u - UDP4-DATAGRAM:10.40.0.255:$port,broadcast; done");
+        // The action counts the packets that the filter gives it. A DHCP server sends from port 67 to port 68.
+        await H1.RunAsync("for port in 68 69; do echo | socat -u - UDP4-DATAGRAM:10.40.0.255:$port,broadcast,bind=:67,reuseaddr; done");
 
         Assert.Matches(@"Sent \d+ bytes 1 pkt", await H1.RunAsync("tc -statistics filter show dev kbr-leased egress"));
     }
