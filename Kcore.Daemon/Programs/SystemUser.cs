@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Kcore.Netlink.Files;
 
 namespace Kcore.Daemon.Programs;
 
@@ -94,15 +95,9 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
         }
     }
 
-    /// <summary>Reads stx_uid, stx_gid and stx_mode of statx(2), which have the same offsets on every architecture.</summary>
-    private static (SystemUser Owner, uint Mode) StatusOf(string path)
-    {
-        const uint TypeModeAndOwner = 0x1b;
-        byte[] status = new byte[256];
-        return ReadStatus(CurrentDirectory, path, NoFollow, TypeModeAndOwner, status) == 0
-            ? (new SystemUser(BitConverter.ToUInt32(status, 20), BitConverter.ToUInt32(status, 24)), BitConverter.ToUInt16(status, 28))
-            : throw new IOException($"{path}: {Marshal.GetLastPInvokeErrorMessage()}", Marshal.GetLastPInvokeError());
-    }
+    private static (SystemUser Owner, uint Mode) StatusOf(string path) => FileStatus.Of(path, followLink: false) is { } status
+        ? (new SystemUser(status.User, status.Group), status.Mode)
+        : throw new IOException($"{path}: {Marshal.GetLastPInvokeErrorMessage()}", Marshal.GetLastPInvokeError());
 
     // Use DllImport, because LibraryImport would generate unsafe code, which only Kcore.Netlink may contain. These arguments need no marshalling
     // code.
@@ -111,9 +106,6 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
 
     [DllImport("libc", EntryPoint = "fchmodat")]
     private static extern int ChangeMode(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, uint mode, int flags);
-
-    [DllImport("libc", EntryPoint = "statx", SetLastError = true)]
-    private static extern int ReadStatus(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, [Out] byte[] result);
 
     [DllImport("libc", EntryPoint = "geteuid")]
     private static extern uint EffectiveUserId();

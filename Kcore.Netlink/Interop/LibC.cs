@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using Kcore.Netlink.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Netlink.Interop;
@@ -36,8 +37,10 @@ internal static unsafe partial class LibC
     internal const nuint MS_NOEXEC = 8;
     internal const nuint MS_REC = 0x4000;
     internal const nuint MS_SLAVE = 0x80000;
+    internal const int AT_FDCWD = -100;
+    internal const int AT_SYMLINK_NOFOLLOW = 0x100;
     internal const int AT_EMPTY_PATH = 0x1000;
-    internal const uint STATX_INO = 0x100;
+    internal const uint STATX_BASIC_STATS = 0x7ff;
     internal const int CLOCK_BOOTTIME = 7;
 
     [LibraryImport("libc", EntryPoint = "socket", SetLastError = true)]
@@ -93,6 +96,9 @@ internal static unsafe partial class LibC
 
     [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Statx(SafeFileHandle directory, string path, int flags, uint mask, FileStatus* status);
+
+    [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial int Statx(int directory, string path, int flags, uint mask, FileStatus* status);
 
     /// <summary><c>struct sockaddr_nl</c>, 12 bytes (linux/netlink.h).</summary>
     [StructLayout(LayoutKind.Sequential)]
@@ -157,19 +163,5 @@ internal static unsafe partial class LibC
         public uint UserId;
         public uint GroupId;
         public int Padding;
-    }
-
-    /// <summary><c>struct statx</c> (linux/stat.h), reduced to the fields that identify a file.</summary>
-    [StructLayout(LayoutKind.Explicit, Size = 256)]
-    internal struct FileStatus
-    {
-        [FieldOffset(0x20)]
-        public ulong Inode;
-
-        [FieldOffset(0x88)]
-        public uint DeviceMajor;
-
-        [FieldOffset(0x8c)]
-        public uint DeviceMinor;
     }
 }

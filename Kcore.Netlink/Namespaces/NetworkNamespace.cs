@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using Kcore.Netlink.Files;
 using Kcore.Netlink.Interop;
 using Microsoft.Win32.SafeHandles;
 
@@ -123,13 +124,8 @@ public sealed unsafe class NetworkNamespace : IDisposable
 
     private static NamespaceIdentity Identify(SafeFileHandle handle)
     {
-        LibC.FileStatus status;
-        if (LibC.Statx(handle, "", LibC.AT_EMPTY_PATH, LibC.STATX_INO, &status) != 0)
-        {
-            throw NetlinkException.FromLastError("identify a network namespace");
-        }
-
-        return new NamespaceIdentity(((ulong)status.DeviceMajor << 32) | status.DeviceMinor, status.Inode);
+        FileStatus status = FileStatus.Of(handle) ?? throw NetlinkException.FromLastError("identify a network namespace");
+        return new NamespaceIdentity(status.Device, status.Inode);
     }
 
     /// <summary>Runs a function on a new thread, because a thread that changed its namespaces must not return to the thread pool.</summary>

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Netlink.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Images;
@@ -10,15 +11,6 @@ internal sealed class SparseFile : IDisposable
 {
     /// <summary>Callers write blocks of this size, so that holes are aligned with the blocks of the file system.</summary>
     public const int BlockBytes = 64 * 1024;
-
-    // For statx(2): AT_FDCWD, STATX_BLOCKS, and stx_blocks of the result. It counts units of 512 bytes and has the same offset on every architecture.
-    private const int CurrentDirectory = -100;
-    private const uint Blocks = 0x400;
-    private const int BlocksOffset = 48;
-
-    /// <summary>stx_dev_major and stx_dev_minor.</summary>
-    private const int DeviceOffset = 136;
-    private const int StatusBytes = 256;
 
     /// <summary>FALLOC_FL_KEEP_SIZE and FALLOC_FL_PUNCH_HOLE for fallocate(2).</summary>
     private const int MakeHole = 1 | 2;
@@ -70,18 +62,10 @@ internal sealed class SparseFile : IDisposable
     }
 
     /// <summary>Returns the number of bytes that a file occupies on disk; 0 if the file cannot be read.</summary>
-    public static long UsedBytes(string path)
-    {
-        byte[] result = new byte[StatusBytes];
-        return ReadStatus(CurrentDirectory, path, 0, Blocks, result) == 0 ? BitConverter.ToInt64(result, BlocksOffset) * 512 : 0;
-    }
+    public static long UsedBytes(string path) => FileStatus.Of(path)?.UsedBytes ?? 0;
 
     /// <summary>Returns a number that files of the same file system have in common; 0 if the path cannot be read.</summary>
-    public static ulong FileSystemOf(string path)
-    {
-        byte[] result = new byte[StatusBytes];
-        return ReadStatus(CurrentDirectory, path, 0, Blocks, result) == 0 ? BitConverter.ToUInt64(result, DeviceOffset) : 0;
-    }
+    public static ulong FileSystemOf(string path) => FileStatus.Of(path)?.Device ?? 0;
 
     /// <exception cref="RefusedException">InvalidArgument: the disk would shrink. A user may also have replaced its file by a larger one.</exception>
     public static void CheckGrowth(long length, long bytes)
@@ -136,7 +120,4 @@ internal sealed class SparseFile : IDisposable
 
     [DllImport("libc", EntryPoint = "fallocate", SetLastError = true)]
     private static extern int Allocate(SafeFileHandle file, int mode, long at, long bytes);
-
-    [DllImport("libc", EntryPoint = "statx", SetLastError = true)]
-    private static extern int ReadStatus(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, [Out] byte[] result);
 }
