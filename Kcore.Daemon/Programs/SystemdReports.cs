@@ -63,7 +63,8 @@ internal sealed class SystemdReports(TimeProvider time, ISystemdNotifier systemd
         while (await timer.WaitForNextTickAsync(stoppingToken));
     }
 
-    /// <summary>Returns half of the unit's WatchdogSec=. Null if the unit has no watchdog, or if the watchdog expects another process.</summary>
+    /// <summary>Returns a fifth of the unit's WatchdogSec=. With the usual half, one missed notification on a busy host would end the daemon.</summary>
+    /// <returns>Null if the unit has no watchdog, or if the watchdog expects another process.</returns>
     public static TimeSpan? IntervalOf(Func<string, string?> environment)
     {
         string? meantFor = environment("WATCHDOG_PID");
@@ -72,10 +73,10 @@ internal sealed class SystemdReports(TimeProvider time, ISystemdNotifier systemd
             return null;
         }
 
-        // The upper bound of one day protects the timer from invalid values.
+        // The bounds protect the timer from invalid values.
         return long.TryParse(environment("WATCHDOG_USEC"), NumberStyles.None, CultureInfo.InvariantCulture, out long micros)
-            && micros is > 1 and <= 86_400_000_000
-            ? TimeSpan.FromMicroseconds(micros / 2)
+            && micros is >= 5000 and <= 86_400_000_000
+            ? TimeSpan.FromMicroseconds(micros / 5)
             : null;
     }
 

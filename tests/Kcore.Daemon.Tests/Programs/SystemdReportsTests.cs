@@ -27,7 +27,7 @@ public sealed class SystemdReportsTests : IDisposable
     }
 
     [Fact]
-    public async Task The_watchdog_is_fed_at_half_its_time_and_only_while_alive()
+    public async Task The_watchdog_is_fed_at_a_fifth_of_its_time_and_only_while_alive()
     {
         bool alive = true;
         int asked = 0;
@@ -38,7 +38,7 @@ public sealed class SystemdReportsTests : IDisposable
                 Interlocked.Increment(ref asked);
                 return alive;
             },
-            Variables(("WATCHDOG_USEC", "10000000"), ("WATCHDOG_PID", $"{Environment.ProcessId}")),
+            Variables(("WATCHDOG_USEC", "25000000"), ("WATCHDOG_PID", $"{Environment.ProcessId}")),
             stop.Token);
 
         await _manager.HearsAsync("WATCHDOG=1");
@@ -63,12 +63,12 @@ public sealed class SystemdReportsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("10000000", null, 5)]
+    [InlineData("10000000", null, 2)]
     [InlineData("10000000", "1", null)]
     [InlineData("86400000001", null, null)]
     [InlineData("soon", null, null)]
     [InlineData(null, null, null)]
-    public void A_watchdog_is_fed_at_half_of_a_sensible_time_and_only_if_it_is_meant_for_this_process(string? micros, string? process, int? seconds) =>
+    public void A_watchdog_is_fed_at_a_fifth_of_a_sensible_time_and_only_if_it_is_meant_for_this_process(string? micros, string? process, int? seconds) =>
         Assert.Equal(seconds, (int?)SystemdReports.IntervalOf(Variables(("WATCHDOG_USEC", micros), ("WATCHDOG_PID", process)))?.TotalSeconds);
 
     [Theory]
