@@ -76,9 +76,14 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
         LanNode node = Nodes.C;
         TestVm earlier = await TestVm.CreateAsync(node, "survivor", VmNodes.Network, Nodes.Image, "--stopped");
         string files = Path.Combine(node.VmDirectory, "vms", earlier.Name), saved = Path.Combine(node.Directory, "survivor"), disk = Path.Combine(files, "disk0.raw");
+        await Until.SeenAsync(TimeSpan.FromSeconds(30), "the daemon has prepared the first start", () =>
+            Task.FromResult(File.Exists(Path.Combine(files, "seed.iso")) ? null : "there is no seed"));
 
-        // Only the files are left, as after a new installation of the host.
-        await Command.OutputAsync("cp", "--archive", "--sparse=always", files, saved);
+        // Only the files are left, as after a new installation of the host. The daemon must not replace any while they are copied.
+        node.Pause();
+        CommandResult copied = await Command.RunAsync("cp", ["--archive", "--sparse=always", files, saved]);
+        node.Resume();
+        copied.OrThrow();
         await earlier.DeleteAsync();
         Directory.CreateDirectory(Path.GetDirectoryName(files)!);
         Directory.Move(saved, files);
