@@ -113,7 +113,7 @@ dataplane:
 # The virtual machines of this node.
 vms:
 
-  # Directory for the disks and the cached images. The user kcore-vm must be able to enter it. Default: node.dataDir
+  # Directory for the disks and the cached images. The group kcore-vm must be able to enter it. Default: node.dataDir
   # with -vm added, which is /var/lib/kcore-vm.
   # KCORE_VMS__DATADIR, --vm-data-dir
   #dataDir: /srv/kcore-vm                                # e.g.
