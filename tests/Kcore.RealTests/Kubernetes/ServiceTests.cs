@@ -29,6 +29,10 @@ public sealed class ServiceTests(RealCluster cluster, ITestOutputHelper output) 
         string guest = await CreateGuestAsync(H3, "guest", "secret");
         await kubernetes.StartAsync(PodRange);
         await Task.WhenAll(StartNodeAsync(kubernetes, H2), StartNodeAsync(kubernetes, H3));
+
+        // Kubernetes deletes a pod whose node does not exist for 40 s.
+        await kubernetes.KubectlAsync("wait", "--for=create", "--timeout=7m", $"node/{H2.Name}");
+        await kubernetes.KubectlAsync("wait", "--for=create", "--timeout=7m", $"node/{H3.Name}");
         try
         {
             foreach ((string pod, RealHost node) in ((string, RealHost)[])[("client", H2), ("near", H2), ("far", H3)])

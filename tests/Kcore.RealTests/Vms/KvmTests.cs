@@ -101,12 +101,14 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
     public async Task A_hypervisor_reaches_only_its_own_VM(string name)
     {
         RealHost host = Cluster.Hosts.Single(h => h.Name == name);
-        await host.RunAsync("truncate --size 1M empty");
+
+        // This boot sector halts the processor. Without one, the BIOS would keep the host busy while it tries to boot from the network.
+        await host.RunAsync(@"{ printf '\xfa\xf4'; head -c 508 /dev/zero; printf '\x55\xaa'; } > halts; truncate --size 1M halts");
         foreach (string vm in (string[])["own", "other", "off"])
         {
             await ChangeAsync(
                 host,
-                $"kctl create vm {vm} --network private --image /root/empty --firmware bios --cpus 1 --memory 192 {(vm == "off" ? "--stopped" : "")}",
+                $"kctl create vm {vm} --network private --image /root/halts --firmware bios --cpus 1 --memory 192 {(vm == "off" ? "--stopped" : "")}",
                 $"kctl delete vm {vm} --force");
         }
 
