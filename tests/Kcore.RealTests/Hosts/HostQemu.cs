@@ -5,8 +5,12 @@ namespace Kcore.RealTests.Hosts;
 
 /// <summary>The QEMU that runs hosts. Its processor can run virtual machines, so KVM works inside the hosts.</summary>
 /// <param name="Words">The program and its first arguments.</param>
-internal sealed record HostQemu(ImmutableArray<string> Words)
+/// <param name="Console">The name of the serial line in the kernel of a host.</param>
+internal sealed record HostQemu(ImmutableArray<string> Words, string Console = "ttyS0")
 {
+    /// <summary>Emulates an arm64 machine without KVM. This processor has no pointer authentication, which is slow to emulate.</summary>
+    public static HostQemu Arm64 { get; } = new(["qemu-system-aarch64", "-nodefaults", "-display", "none", "-machine", "virt", "-cpu", "cortex-a72"], "ttyAMA0");
+
     /// <summary>Uses the KVM of this machine if it allows nested virtualisation and works. Otherwise emulates a processor with AMD-V.</summary>
     /// <param name="trixie">Provides QEMU 10, because QEMU 7.2 of Debian 12 ends when a guest of its emulated guest starts.</param>
     public static async Task<HostQemu> ChooseAsync(RealImage trixie)

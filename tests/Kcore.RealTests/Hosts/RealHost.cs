@@ -44,7 +44,7 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
         _machine = lan.Start(Name, [
             .. qemu.Words, "-m", "3072", "-serial", $"file:{FileOf("console")}", "-device", "virtio-rng-pci", "-kernel", image.Kernel, "-initrd", image.Initrd,
             "-append",
-            $"root=/dev/vda rw console=ttyS0 quiet mitigations=off net.ifnames=0 systemd.hostname={Name} address={Address}/24 router={RealLan.Router}",
+            $"root=/dev/vda rw console={qemu.Console} quiet mitigations=off net.ifnames=0 systemd.hostname={Name} address={Address}/24 router={RealLan.Router}",
             .. ((string[])["system", "data"]).SelectMany(disk => (string[])[
                 "-drive", $"id={disk},file={FileOf(disk)},format=qcow2,if=none,cache=unsafe", "-device", $"virtio-blk-pci,drive={disk}"]),
             .. Enumerable.Range(0, Cards).SelectMany(card => (string[])[
@@ -102,9 +102,13 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
         return output;
     }
 
-    /// <summary>Copies a file of this machine to the host.</summary>
-    public async Task ReceiveAsync(string file, string path) =>
-        (await lan.TryAsync(["sh", "-c", "exec \"$@\" < \"$0\"", file, "ssh", .. SshOptions, $"root@{Address}", $"cat > {path}"], Patience)).OrThrow();
+    /// <summary>Copies a file of this machine to the host. It does not use ssh, because an emulated processor decrypts only a few MiB per second.</summary>
+    public async Task ReceiveAsync(string file, string path)
+    {
+        int port = 7100 + number;
+        lan.Start($"{Name}-file", "sh", "-c", $"exec socat -u -b 1048576 - TCP4-LISTEN:{port},reuseaddr < \"$0\"", file);
+        await UntilAsync($"cat < /dev/tcp/{RealLan.Router}/{port} > {path}");
+    }
 
     /// <summary>Ends the shared connection of ssh. Otherwise, the next command would wait until ssh notices that the connection is dead.</summary>
     private Task<CommandResult> DisconnectAsync() => lan.TryAsync(["ssh", .. SshOptions, "-O", "exit", $"root@{Address}"], Patience);

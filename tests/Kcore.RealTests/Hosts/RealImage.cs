@@ -14,12 +14,17 @@ internal sealed record RealImage(string Directory)
     /// <summary>Directory that overrides <c>/var/cache/kcore-real</c>.</summary>
     public const string CacheVariable = "KCORE_REAL_CACHE";
 
-    // The system, the dependencies of the package, and the tools of the tests.
+    // The system and the dependencies of the package.
+    private static readonly string[] _base =
+    [
+        "systemd-sysv", "udev", "dbus", "kmod", "apparmor", "ifupdown", "openssh-server",
+        "iproute2", "nftables", "dnsmasq-base", "wireguard-go", "libsqlite3-0", "ca-certificates",
+    ];
+
+    // With the hypervisor and the tools of the tests.
     private static readonly string[] _common =
     [
-        "linux-image-amd64", "systemd-sysv", "udev", "dbus", "kmod", "apparmor", "ifupdown", "openssh-server",
-        "iproute2", "nftables", "dnsmasq-base", "wireguard-go", "libsqlite3-0", "ca-certificates",
-        "qemu-system-x86", "qemu-utils", "ovmf", "swtpm", "xz-utils",
+        "linux-image-amd64", .. _base, "qemu-system-x86", "qemu-utils", "ovmf", "swtpm", "xz-utils",
         "iputils-ping", "procps", "curl", "jq", "socat", "nfs-common", "btrfs-progs",
     ];
 
@@ -76,7 +81,13 @@ internal sealed record RealImage(string Directory)
     public string Initrd => Path.Combine(Root, "initrd.img");
 
     /// <summary>Returns the cached image, or creates it. That takes some minutes and needs a Debian mirror.</summary>
-    public static async Task<RealImage> PrepareAsync(DebianRelease release)
+    public static Task<RealImage> PrepareAsync(DebianRelease release) => PrepareAsync(release, "amd64", _packages[release]);
+
+    /// <summary>Debian 12 for arm64, without a hypervisor. Creating it needs a machine that can run programs for arm64, for example with qemu-user-static.</summary>
+    public static Task<RealImage> PrepareArm64Async() =>
+        PrepareAsync(DebianRelease.Bookworm, "arm64", ["linux-image-cloud-arm64", .. _base, "iputils-ping", "procps", "jq"]);
+
+    private static async Task<RealImage> PrepareAsync(DebianRelease release, string architecture, string[] packages)
     {
         System.IO.Directory.CreateDirectory(Cache);
         if (!File.Exists(Key))
@@ -84,27 +95,27 @@ internal sealed record RealImage(string Directory)
             await Command.OutputAsync("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "test", "-f", Key);
         }
 
-        string suite = release.ToString().ToLowerInvariant();
-        string recipe = string.Join('\n', [BeforePackages, AfterPackages, await File.ReadAllTextAsync($"{Key}.pub"), .. _packages[release]]);
-        RealImage image = new(Path.Combine(Cache, $"{suite}-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(recipe)))[..12]}"));
+        string suite = release.ToString().ToLowerInvariant(), name = $"{suite}-{architecture}";
+        string recipe = string.Join('\n', [BeforePackages, AfterPackages, await File.ReadAllTextAsync($"{Key}.pub"), .. packages]);
+        RealImage image = new(Path.Combine(Cache, $"{name}-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(recipe)))[..12]}"));
         if (!File.Exists(image.Disk))
         {
             // Images of other recipes, and unfinished ones.
-            await Command.OutputAsync("rm", ["-rf", "--one-file-system", .. System.IO.Directory.GetDirectories(Cache, $"{suite}-*")]);
-            await image.BakeAsync(suite, _packages[release]);
+            await Command.OutputAsync("rm", ["-rf", "--one-file-system", .. System.IO.Directory.GetDirectories(Cache, $"{name}-*")]);
+            await image.BakeAsync(suite, architecture, packages);
         }
 
         return image;
     }
 
-    private async Task BakeAsync(string suite, string[] packages)
+    private async Task BakeAsync(string suite, string architecture, string[] packages)
     {
         System.IO.Directory.CreateDirectory(Directory);
         Dictionary<string, string> environment = new(StringComparer.Ordinal) { ["DEBIAN_FRONTEND"] = "noninteractive", ["KEY"] = Key };
         string[] arguments =
         [
             "--quiet", "--variant=important", $"--include={string.Join(',', packages)}", "--dpkgopt=force-unsafe-io",
-            "--dpkgopt=path-exclude=/usr/share/doc/*",
+            "--dpkgopt=path-exclude=/usr/share/doc/*", $"--architectures={architecture}",
             $"--essential-hook=set -e\n{BeforePackages}", suite, Root, .. DebianMirror.Arguments,
         ];
         TimeSpan limit = TimeSpan.FromMinutes(30);
