@@ -74,6 +74,7 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
 
     private static async Task IsConfinedAsync(SystemdHost host)
     {
+        await host.RunAsync("sh", "-ec", "mkdir /srv/ssd; sed -i 's/^  #fast:/  fast:/' /etc/kcore/kcored.yaml; systemctl restart kcored");
         foreach (string vm in (string[])["other", "off"])
         {
             (await host.TryAsync(["kctl", .. TestVm.CreateWords(vm, "private", "/root/tiny.raw", vm == "off" ? ["--stopped"] : [])], Boots)).OrThrow();
@@ -82,6 +83,16 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
         await Until.SeenAsync(Boots, "the hypervisor reaches only its own VM", async () =>
             await host.RunAsync("bash", "-c", Confinement.Script(NameOf(host), "other", "off")) is var reached && reached.Trim() == Confinement.Expected
                 ? null : reached);
+
+        // A disk in another directory reaches a running hypervisor, and the user of the next start.
+        const string HasDisk = "ls -l /proc/$(systemctl show --value --property MainPID kcore-vm-other)/fd | grep /srv/ssd/";
+        foreach (string step in (string[])["attach disk other --size 64M --storage fast", "stop vm other --force; kctl start vm other"])
+        {
+            (await host.TryAsync(["sh", "-ec", $"kctl {step}"], Boots)).OrThrow();
+            await Until.SeenAsync(Boots, $"the hypervisor has the disk after kctl {step}", async () =>
+                await host.TryAsync("sh", "-c", HasDisk) is { ExitCode: not 0 } failed ? failed.ToString() : null);
+        }
+
         await host.RunAsync("sh", "-ec", "kctl delete vm other --force; kctl delete vm off --force");
     }
 
