@@ -9,7 +9,8 @@ namespace Kcore.RealTests.Hosts;
 internal sealed record HostQemu(ImmutableArray<string> Words, string Console = "ttyS0")
 {
     /// <summary>Emulates an arm64 machine without KVM. This processor has no pointer authentication, which is slow to emulate.</summary>
-    public static HostQemu Arm64 { get; } = new(["qemu-system-aarch64", "-nodefaults", "-display", "none", "-machine", "virt", "-cpu", "cortex-a72"], "ttyAMA0");
+    public static HostQemu Arm64 { get; } =
+        new(["qemu-system-aarch64", "-nodefaults", "-display", "none", "-machine", "virt", "-cpu", "cortex-a72"], "ttyAMA0");
 
     /// <summary>Uses the KVM of this machine if it allows nested virtualisation and works. Otherwise emulates a processor with AMD-V.</summary>
     /// <param name="trixie">Provides QEMU 10, because QEMU 7.2 of Debian 12 ends when a guest of its emulated guest starts.</param>

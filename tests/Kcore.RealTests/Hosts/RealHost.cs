@@ -44,7 +44,8 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
         _machine = lan.Start(Name, [
             .. qemu.Words, "-m", "3072", "-serial", $"file:{FileOf("console")}", "-device", "virtio-rng-pci", "-kernel", image.Kernel, "-initrd", image.Initrd,
             "-append",
-            $"root=/dev/vda rw console={qemu.Console} quiet mitigations=off net.ifnames=0 systemd.hostname={Name} address={Address}/24 router={RealLan.Router}",
+            $"root=/dev/vda rw console={qemu.Console} quiet mitigations=off net.ifnames=0 systemd.hostname={Name} "
+                + $"address={Address}/24 router={RealLan.Router}",
             .. ((string[])["system", "data"]).SelectMany(disk => (string[])[
                 "-drive", $"id={disk},file={FileOf(disk)},format=qcow2,if=none,cache=unsafe", "-device", $"virtio-blk-pci,drive={disk}"]),
             .. Enumerable.Range(0, Cards).SelectMany(card => (string[])[

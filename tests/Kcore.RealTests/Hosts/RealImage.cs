@@ -83,7 +83,7 @@ internal sealed record RealImage(string Directory)
     /// <summary>Returns the cached image, or creates it. That takes some minutes and needs a Debian mirror.</summary>
     public static Task<RealImage> PrepareAsync(DebianRelease release) => PrepareAsync(release, "amd64", _packages[release]);
 
-    /// <summary>Debian 12 for arm64, without a hypervisor. Creating it needs a machine that can run programs for arm64, for example with qemu-user-static.</summary>
+    /// <summary>Debian 12 for arm64, without a hypervisor. On another architecture, creating it needs qemu-user-static.</summary>
     public static Task<RealImage> PrepareArm64Async() =>
         PrepareAsync(DebianRelease.Bookworm, "arm64", ["linux-image-cloud-arm64", .. _base, "iputils-ping", "procps", "jq"]);
 
