@@ -76,6 +76,9 @@ internal sealed partial class DataplaneLoop(
     private volatile ReconcileStatus _status = ReconcileStatus.None;
     private volatile ChangeFilter _filter = ChangeFilter.Everything;
 
+    /// <summary>The time between two passes that read everything, and so repair changes for which no notification has arrived.</summary>
+    public TimeSpan FullPass { get; init; } = _fullPass;
+
     /// <summary>The result of the last pass. The object is immutable and is replaced as a whole.</summary>
     public ReconcileStatus Status => _status;
 
@@ -177,7 +180,7 @@ internal sealed partial class DataplaneLoop(
                     TimeSpan wait = await PassAsync(pass, intent, desired, inputs, full, foreign, stoppingToken);
                     passed = now = time.GetElapsedTime(_start);
                     (foreignAt, foreignRead) = foreign ? (null, now) : (foreignAt, foreignRead);
-                    fullAt = full ? now + (_fullPass * (0.9 + (0.2 * random.NextDouble()))) : fullAt;
+                    fullAt = full ? now + (FullPass * (0.9 + (0.2 * random.NextDouble()))) : fullAt;
                     passAt = now + wait < fullAt ? now + wait : fullAt;
                     guestsAt = !_missingGuests.IsEmpty ? guestsAt ?? now + _guestLook : null;
                 }

@@ -24,6 +24,12 @@ internal sealed class HomeNamespace(NetworkNamespace? ns)
     /// </summary>
     public T Run<T>(Func<T> function) => ns is null ? function() : ns.Run(function);
 
+    public bool HasDevice(string name)
+    {
+        using RouteSocket socket = OpenRoute();
+        return socket.FindLink(name) is not null;
+    }
+
     public RouteSocket OpenRoute() => ns is null ? RouteSocket.Open() : RouteSocket.Open(ns);
 
     public KernelMonitor OpenMonitor() => ns is null ? KernelMonitor.Open() : KernelMonitor.Open(ns);

@@ -32,7 +32,7 @@ internal sealed class RuntimeRun(SystemdHost host, string runtime)
 
         await BuildPackageAsync();
         var cluster = new Cluster(runtime == "podman" ? DebianRelease.Trixie : DebianRelease.Bookworm);
-        await cluster.InitializeAsync();
+        await cluster.ReadyAsync();
         try
         {
             await cluster.AgreeAsync(TimeSpan.FromMinutes(1));

@@ -50,7 +50,7 @@ internal static partial class Chaos
             secret.Add(await lan.AttachAsync(node, "secret", $"{node.Name}-s"));
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "guests of the encrypted network answer", async () =>
+        await Until.SeenAsync("guests of the encrypted network answer", async () =>
             (await secret[0].ExecAsync("ping", "-n", "-c", "1", "-W", "1", secret[1].Address)).ExitCode == 0 ? null : "no answer");
 
         // Voters are promoted some seconds after the cluster has formed. Wait until facts and entries no longer change.

@@ -108,7 +108,7 @@ internal sealed partial class FaultLab : IAsyncDisposable
     {
         await SignalAsync(servers, Signal.Kill);
         Start("socat", "-u", $"UDP4-RECVFROM:{port}", "OPEN:/dev/null");
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "socat has the port", async () =>
+        await Until.SeenAsync("socat has the port", async () =>
             (await Netns.ExecAsync(Affected.Namespace, ["ss", "-Hlnup"])).Stdout.Contains("socat", StringComparison.Ordinal) ? null : "not yet");
     });
 

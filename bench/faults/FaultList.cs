@@ -57,7 +57,7 @@ internal static class FaultList
         }
 
         lab.Start("socat", "-u", "UDP4-RECVFROM:4789", "OPEN:/dev/null");
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "socat has the port", async () =>
+        await Until.SeenAsync("socat has the port", async () =>
             (await Netns.ExecAsync(lab.Affected.Namespace, ["ss", "-Hlnup"])).Stdout.Contains("socat", StringComparison.Ordinal) ? null : "not yet");
     });
 
@@ -90,7 +90,7 @@ internal static class FaultList
         }
 
         lab.Affected.Start();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the daemon answers", async () =>
+        await Until.SeenAsync("the daemon answers", async () =>
         {
             await lab.Affected.StatusAsync();
             return null;

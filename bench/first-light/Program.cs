@@ -30,7 +30,7 @@ for (int i = 0; i < Networks; i++)
     string name = $"bench{i}";
     long begun = Stopwatch.GetTimestamp();
     (await first.KctlAsync("create", "network", name, "--type", "vxlan", "--gateway-ip", $"10.{100 + i}.0.1")).OrThrow();
-    await Until.SeenAsync(TimeSpan.FromSeconds(10), $"{name} floods to two peers on every node", async () =>
+    await Until.SeenAsync($"{name} floods to two peers on every node", async () =>
     {
         foreach (LanNode node in lan.Nodes)
         {

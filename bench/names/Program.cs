@@ -31,7 +31,7 @@ foreach (LanNode node in lan.Nodes)
 ConcurrentDictionary<string, string> addresses = new(askers.Select(a => KeyValuePair.Create(a.Name, a.Address)), StringComparer.Ordinal);
 foreach (Guest asker in askers)
 {
-    await Until.SeenAsync(TimeSpan.FromSeconds(10), $"{asker.Name} finds all others", async () =>
+    await Until.SeenAsync($"{asker.Name} finds all others", async () =>
         (await Task.WhenAll(askers.Select(other => AskAsync(asker, other.Name)))).Contains(null) ? "not yet" : null);
 }
 

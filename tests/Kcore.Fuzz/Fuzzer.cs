@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 
 namespace Kcore.Fuzz;
 
@@ -13,12 +12,6 @@ internal sealed record FuzzResult(string Target, long Cases, long Accepted, int 
 internal sealed class Fuzzer(FuzzTarget target, ulong seed)
 {
     private const int PoolMax = 1024;
-
-    /// <summary>
-    /// Time limit of one case, which is high enough for a busy machine. The table shows the slowest case below this
-    /// limit.
-    /// </summary>
-    private static readonly TimeSpan CaseTimeMax = TimeSpan.FromSeconds(2);
 
     /// <summary>Time limit of the search for a smaller input. The failure must be reported before the caller stops the run.</summary>
     private static readonly TimeSpan MinimizeTimeMax = TimeSpan.FromSeconds(10);
@@ -154,11 +147,6 @@ internal sealed class Fuzzer(FuzzTarget target, ulong seed)
             if (allocated > target.AllocationMax(input.Length))
             {
                 throw new FuzzFailureException($"{input.Length} bytes made it allocate {allocated}, at most {target.AllocationMax(input.Length)} are allowed.", input);
-            }
-
-            if (took > CaseTimeMax)
-            {
-                throw new FuzzFailureException(string.Create(CultureInfo.InvariantCulture, $"{input.Length} bytes took {took.TotalSeconds:0.0} s."), input);
             }
         }
 

@@ -9,7 +9,7 @@ namespace Kcore.Fuzz;
 /// <summary>Entry point: <see cref="FuzzOptions.Usage"/>.</summary>
 internal static class Program
 {
-    private static readonly TimeSpan HangAfter = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan HangAfter = TimeSpan.FromMinutes(1);
 
     private static readonly Func<FuzzTarget>[] Targets =
     [

@@ -33,20 +33,22 @@ internal sealed class Gate(GateOptions options, string repository, CancellationT
     }
 
     /// <summary>
-    /// Runs every suite with projects that were compiled here without a change, because a suite that fails then proves
-    /// nothing about a mutation. Returns the failures.
+    /// Runs the tests that have caught a mutation with projects that were compiled here without a change, because a test that
+    /// fails then proves nothing. Returns the failures.
     /// </summary>
-    public async Task<ImmutableArray<string>> CheckUnchangedAsync(ImmutableArray<MutationFolder> folders)
+    public async Task<ImmutableArray<string>> CheckUnchangedAsync(ImmutableArray<MutationFolder> folders, ImmutableArray<Trial> trials)
     {
         ConcurrentBag<string> wrong = [];
         var runs =
             from folder in folders
             let projects = folder.Mutations.Select(mutation => mutation.Project).Distinct().Order(StringComparer.Ordinal).ToImmutableArray()
-            from suite in folder.Suites
-            select (folder, projects, suite);
+            from catches in trials.Where(trial => trial.Mutation.Group == folder.Name).Select(trial => trial.Catch).OfType<SuiteAnswer>().GroupBy(c => c.Suite)
+            let tests = catches.Select(c => c.Method).Distinct().ToArray()
+            let suite = tests.Contains(null) ? catches.Key : catches.Key with { Contains = [.. tests.OfType<string>()] }
+            select (folder, projects, suite, number: folder.Suites.IndexOf(catches.Key));
         await ForEachAsync(runs, async run =>
         {
-            string place = Path.Combine(_work, "unchanged", $"{run.folder.Name}-{run.folder.Suites.IndexOf(run.suite)}");
+            string place = Path.Combine(_work, "unchanged", $"{run.folder.Name}-{run.number}");
             foreach (string project in run.projects)
             {
                 (await CompilerAsync(project)).Compile([], place, token);
@@ -54,7 +56,8 @@ internal sealed class Gate(GateOptions options, string repository, CancellationT
 
             // Every suite has to end here, also on a machine with other load.
             SuiteAnswer answer = await AskAsync(run.folder, run.suite, place, options.Limit * 4);
-            Console.WriteLine($"unchanged: {run.folder.Name}, {run.suite}: {(answer.IsCatch ? "FAILS" : answer.Text)}, {answer.Took.TotalSeconds:0.0} s");
+            Console.WriteLine(
+                $"unchanged: {run.folder.Name}, {run.suite.Project}: {(answer.IsCatch ? "FAILS" : answer.Text)}, {answer.Took.TotalSeconds:0.0} s");
             if (answer.IsCatch || !answer.IsEnded)
             {
                 wrong.Add($"{run.suite} does not pass without any mutation: {answer.Test} {answer.Text}");

@@ -53,8 +53,9 @@ internal static class Program
         Directory.CreateDirectory(outFolder);
         var gate = new Gate(options, repository, token);
         IEnumerable<Mutation> written = options.Filter.Length == 0 ? all.SelectMany(folder => folder.Mutations) : [];
-        ImmutableArray<string> wrong = [.. await gate.FindStaleAsync(written), .. await gate.CheckUnchangedAsync(folders)];
+        ImmutableArray<string> wrong = await gate.FindStaleAsync(written);
         ImmutableArray<Trial> trials = wrong.IsEmpty ? await gate.TryAllAsync(folders) : [];
+        wrong = wrong.AddRange(await gate.CheckUnchangedAsync(folders, trials));
         string table = Report.Table(trials, options.IsEverySuite);
         await File.WriteAllTextAsync(Path.Combine(outFolder, "mutations.txt"), table, token);
         Report.Trx(trials, wrong).Save(Path.Combine(outFolder, "Kcore.MutationGate.trx"));

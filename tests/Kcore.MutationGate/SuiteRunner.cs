@@ -88,6 +88,8 @@ internal sealed class SuiteRunner : IDisposable
         // Run one test at a time, because several mutations are tried in parallel.
         private readonly Dictionary<string, object?> _values = new()
         {
+            // Otherwise, the data of all theories would be created, also of those that do not run.
+            ["xunit.discovery.PreEnumerateTheories"] = false,
             ["xunit.execution.MaxParallelThreads"] = 1,
             ["xunit.execution.DisableParallelization"] = true,
             ["xunit.execution.SynchronousMessageReporting"] = true,

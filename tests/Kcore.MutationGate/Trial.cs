@@ -25,6 +25,9 @@ internal sealed partial record SuiteAnswer(Suite Suite, string? Test, int? Seed,
 {
     public bool IsCatch => Test is not null;
 
+    /// <summary>The full name of the method that failed. Null if no single test has failed, for example because the process died.</summary>
+    public string? Method => Test is { } name && name.StartsWith(Suite.Project + ".", StringComparison.Ordinal) ? name.Split('(')[0] : null;
+
     /// <summary>Parses the output of <see cref="SuiteRunner"/>.</summary>
     /// <exception cref="MutationException">The suite could not run.</exception>
     public static SuiteAnswer Of(Suite suite, ChildOutcome outcome, TimeSpan limit, TimeSpan took)

@@ -11,13 +11,24 @@ public static class Until
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan LongestPause = TimeSpan.FromMilliseconds(400);
 
+    /// <summary>A shorter limit would assert a duration, and fail on a busy machine.</summary>
+    private static readonly TimeSpan ShortestLimit = TimeSpan.FromSeconds(30);
+
+    /// <summary>The limit of a wait for something that takes a few seconds at most on an idle machine.</summary>
+    public static TimeSpan Patience { get; } = TimeSpan.FromMinutes(1);
+
+    /// <inheritdoc cref="SeenAsync(TimeSpan, string, Func{Task{string}})"/>
+    public static Task<TimeSpan> SeenAsync(string what, Func<Task<string?>> look) => SeenAsync(Patience, what, look);
+
     /// <summary>Repeats a check until it succeeds.</summary>
+    /// <param name="within">At least 30 s.</param>
     /// <param name="what">The expectation, as a clause: "every node lists three members".</param>
     /// <param name="look">Returns null if the expectation holds, otherwise a description of the actual state.</param>
     /// <returns>The time until the expectation held.</returns>
     /// <exception cref="NotInTimeException">The expectation did not hold in time. The message has the last description.</exception>
     public static async Task<TimeSpan> SeenAsync(TimeSpan within, string what, Func<Task<string?>> look)
     {
+        ArgumentOutOfRangeException.ThrowIfLessThan(within, ShortestLimit);
         long begun = Stopwatch.GetTimestamp();
         for (int looks = 1; ; looks++)
         {

@@ -16,7 +16,8 @@ namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>Starts, stops and observes the hypervisor of one VM.</summary>
 internal sealed partial class VmSupervision(
-    LocalVm local, VmTable table, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles, ProtectedVms protection, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
+    LocalVm local, VmTable table, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
+    ProtectedVms protection, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
 
@@ -204,7 +205,7 @@ internal sealed partial class VmSupervision(
             return;
         }
 
-        if (start.Obstacle() is { } obstacle)
+        if (start.Obstacle(home) is { } obstacle)
         {
             throw new VmStartException(obstacle);
         }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Kcore.Contracts;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Drivers;
 
 namespace Kcore.Daemon.Vms.Starting;
@@ -34,7 +35,7 @@ internal sealed record VmStart(
     }
 
     /// <summary>Why the VM cannot start on this host at the moment; null if nothing is missing.</summary>
-    public string? Obstacle() => Obstacle(d => Directory.Exists("/sys/class/net/" + d), File.Exists, HostMemory.Available());
+    public string? Obstacle(HomeNamespace? home = null) => Obstacle((home ?? HomeNamespace.OfProcess).HasDevice, File.Exists, HostMemory.Available());
 
     /// <param name="availableMemory">Number of bytes that the host can provide without swapping (<see cref="HostMemory"/>).</param>
     public string? Obstacle(Func<string, bool> deviceExists, Func<string, bool> fileExists, long availableMemory) =>

@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Text.RegularExpressions;
 using Kcore.Daemon.Hosting;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Architecture;
 

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tests.Storage;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Attachments;
 
@@ -109,7 +110,7 @@ public sealed class AttachmentTableTests : IDisposable
         (_, long revision) = table.Current.Read();
         Task changed = table.Current.ChangedSince(revision, default);
         table.Change(_ => Record(1));
-        await changed.WaitAsync(TimeSpan.FromSeconds(5));
+        await changed.WaitAsync(Until.Patience);
 
         table.Remove(new AttachmentId(1));
 

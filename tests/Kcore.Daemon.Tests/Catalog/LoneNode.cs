@@ -33,26 +33,9 @@ internal sealed class LoneNode : IAsyncDisposable
 
     public LoneNode()
     {
-        DaemonOptions options = DaemonOptions.Load(null, new Dictionary<string, string?>
-        {
-            ["Node:Name"] = "node-a",
-            ["Node:DataDir"] = _directory.FullName,
-            ["Node:Socket"] = Path.Combine(_directory.FullName, "kcored.sock"),
-            ["Cluster:KeyFile"] = Path.Combine(_directory.FullName, "cluster.key"),
-            ["Cluster:GossipPort"] = FreePort().ToString(CultureInfo.InvariantCulture),
-            ["Cluster:Discovery"] = "off",
-        });
+        DaemonOptions options = OptionsIn(_directory.FullName);
         _data = NodeData.Open(options, NullLogger.Instance);
-        _rooms = new ServiceCollection()
-            .AddHost(options, _log)
-            .AddStorage(_data, options.Node)
-            .AddCluster(options)
-            .AddCatalog(options, "0.1.0")
-            .AddLedger(options.Node)
-            .AddNics()
-            .AddSingleton(new Published<Underlay>(Underlay))
-            .AddSingleton(p => new ClusterLoop(ClusterRoom.Parts(p) with { Underlay = p.GetRequiredService<Published<Underlay>>(), ChooseAddress = _ => { } }))
-            .BuildServiceProvider();
+        _rooms = AddRooms(new ServiceCollection(), options, _data, _log).BuildServiceProvider();
         Ledger.Connect(Cluster, Catalog, Proposals);
     }
 
@@ -75,6 +58,32 @@ internal sealed class LoneNode : IAsyncDisposable
     public EventLog Events => _rooms.GetRequiredService<EventLog>();
 
     public ConfirmedCatalog Confirmed => _rooms.GetRequiredService<ConfirmedCatalog>();
+
+    /// <summary>Returns the settings of a node that has all its files below a directory.</summary>
+    public static DaemonOptions OptionsIn(string directory) => DaemonOptions.Load(null, new Dictionary<string, string?>
+    {
+        ["Node:Name"] = "node-a",
+        ["Node:DataDir"] = Directory.CreateDirectory(Path.Combine(directory, "data")).FullName,
+        ["Node:Socket"] = Path.Combine(Directory.CreateDirectory(Path.Combine(directory, "run")).FullName, "kcored.sock"),
+        ["Node:Supervisor"] = "process",
+        ["Cluster:KeyFile"] = Path.Combine(directory, "cluster.key"),
+        ["Cluster:GossipPort"] = FreePort().ToString(CultureInfo.InvariantCulture),
+        ["Cluster:Discovery"] = "off",
+    });
+
+    /// <summary>
+    /// Registers the rooms. If a host runs their loops, the node neither accepts connections nor sends anything to the networks of the machine.
+    /// </summary>
+    public static IServiceCollection AddRooms(IServiceCollection services, DaemonOptions options, NodeData data, DaemonLog log) => services
+        .AddHost(options, log)
+        .AddStorage(data, options.Node)
+        .WithoutLoops(room => room.AddCluster(options))
+        .AddSingleton(new Published<Underlay>(Underlay))
+        .AddSingleton(p => new ClusterLoop(ClusterRoom.Parts(p) with { Underlay = p.GetRequiredService<Published<Underlay>>(), ChooseAddress = _ => { } }))
+        .AddLoop<ClusterLoop>((cluster, token) => cluster.RunAsync(token))
+        .AddCatalog(options, "0.1.0")
+        .AddLedger(options.Node)
+        .AddNics();
 
     /// <summary>Returns a service of the registered rooms. Their other loops do not run by themselves.</summary>
     public T Get<T>()

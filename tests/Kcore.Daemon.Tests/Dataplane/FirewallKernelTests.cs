@@ -169,7 +169,8 @@ public sealed class FirewallKernelTests
         node.Loop.Intend(new Kcore.Daemon.Dataplane.Desired.DataplaneIntent(node.Self, [], []) { Locals = [Intents.Office with { LocalNics = [Intents.Tap("pc", 8) with { Address = null }] }] });
 
         await KernelLab.UntilAsync(
-            () => KernelLab.Run("bridge", $"-n {lab.Underlay} fdb show br br0 dynamic").Contains("52:54:00:00:00:08 dev sw0", StringComparison.Ordinal), "the switch to know the MAC", 8);
+            () => KernelLab.Run("bridge", $"-n {lab.Underlay} fdb show br br0 dynamic").Contains("52:54:00:00:00:08 dev sw0", StringComparison.Ordinal),
+                "the switch to know the MAC");
     }
 
     [SkippableFact]

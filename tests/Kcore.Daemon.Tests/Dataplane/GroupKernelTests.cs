@@ -54,7 +54,7 @@ public sealed class GroupKernelTests
         await webGuest.ReachesAsync(3, Ssh);
 
         // What was refused is counted.
-        await KernelLab.UntilAsync(() => a.Loop.Status.Groups.Refused.Length == 3, "the refusals to be reported", seconds: 60);
+        await KernelLab.UntilAsync(() => a.Loop.Status.Groups.Refused.Length == 3, "the refusals to be reported");
         RefusedPackets refused = a.Loop.Status.Groups.Refused.Single(r => r.Port == Ssh);
         Assert.Equal(("db", Intents.Guest(1), "tcp"), (refused.Nic, refused.Source, refused.Protocol));
 
@@ -110,13 +110,17 @@ public sealed class GroupKernelTests
 
         // The protocol counts, too.
         webGuest.Open(ProtocolType.Udp, AddressFamily.InterNetworkV6).SendTo(new byte[4000], new IPEndPoint(Address(2), Ssh));
-        await KernelLab.UntilAsync(() => KernelLab.In(node.Namespace, "nft list set bridge kcore stopped6").Contains($"udp . {Ssh} ", StringComparison.Ordinal), "the packet to be refused", seconds: 60);
+        await KernelLab.UntilAsync(
+            () => KernelLab.In(node.Namespace, "nft list set bridge kcore stopped6").Contains($"udp . {Ssh} ", StringComparison.Ordinal),
+            "the packet to be refused");
 
         // Without outgoing rules, the receiver refuses it.
         groups = groups with { Limited = [] };
         await node.ConvergeAsync(Six());
         webGuest.Open(ProtocolType.Udp, AddressFamily.InterNetworkV6).SendTo(new byte[4000], new IPEndPoint(Address(2), Ssh));
-        await KernelLab.UntilAsync(() => KernelLab.In(node.Namespace, "nft list set bridge kcore refused6").Contains($"udp . {Ssh} ", StringComparison.Ordinal), "the packet to be refused", seconds: 60);
+        await KernelLab.UntilAsync(
+            () => KernelLab.In(node.Namespace, "nft list set bridge kcore refused6").Contains($"udp . {Ssh} ", StringComparison.Ordinal),
+            "the packet to be refused");
     }
 
     [SkippableFact]
@@ -152,7 +156,7 @@ public sealed class GroupKernelTests
             await node.ConvergeAsync(Intent(node, null, [Nic("other", 3, other)], []));
             long before = Interlocked.Read(ref sent);
             await node.ConvergeAsync(Intent(node, null, [Nic("other", 3, other), Nic("db", 2, db)], []));
-            await KernelLab.UntilAsync(() => Interlocked.Read(ref sent) > before + 10, "packets to be sent", seconds: 60);
+            await KernelLab.UntilAsync(() => Interlocked.Read(ref sent) > before + 10, "packets to be sent");
         }
 
         await enough.CancelAsync();
@@ -173,7 +177,8 @@ public sealed class GroupKernelTests
         DataplaneIntent broken = Intent(node, null, [Nic("db", 2, db)], []);
         broken = broken with { Groups = broken.Groups with { Shared = [.. broken.Groups.Shared, (GroupFilter.Sources4, "nonsense! : 7")] } };
         node.Loop.Intend(broken);
-        await KernelLab.UntilAsync(() => node.Loop.Status.Networks["prod"].Failure?.Contains("nft", StringComparison.Ordinal) == true, "the failure to be reported", seconds: 60);
+        await KernelLab.UntilAsync(() =>
+            node.Loop.Status.Networks["prod"].Failure?.Contains("nft", StringComparison.Ordinal) == true, "the failure to be reported");
         Assert.DoesNotContain("kv-db", KernelLab.Ip(node.Namespace, "link"), StringComparison.Ordinal);
         Assert.Contains("gateway_macs", KernelLab.In(node.Namespace, "nft list table bridge kcore"), StringComparison.Ordinal);
 
@@ -242,8 +247,7 @@ public sealed class GroupKernelTests
 
                 return KernelLab.In(host.Namespace, "nft list set bridge kcore refused4").Contains(element, StringComparison.Ordinal);
             },
-            $"{element} to be refused",
-            seconds: 60);
+            $"{element} to be refused");
         Assert.False(attempt.IsCompletedSuccessfully && protocol == ProtocolType.Tcp);
         Assert.False(socket.Poll(TimeSpan.Zero, SelectMode.SelectRead) && protocol == ProtocolType.Udp);
         socket.Dispose();

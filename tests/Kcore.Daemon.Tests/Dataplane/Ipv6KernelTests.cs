@@ -38,7 +38,7 @@ public sealed class Ipv6KernelTests
 
         // A hop limit of 64, and a lifetime of 30 minutes (RFC 4861, section 4.2).
         byte[] advertisement = [SpoofingKernelTests.RouterAdvertisement, 0, 0, 0, 64, 0, 7, 8, 0, 0, 0, 0, 0, 0, 0, 0];
-        await KernelLab.UntilAsync(() => advertiser.SendTo(advertisement, neighbours) > 0 && HasRouter(a), "the host to have a router", seconds: 60);
+        await KernelLab.UntilAsync(() => advertiser.SendTo(advertisement, neighbours) > 0 && HasRouter(a), "the host to have a router");
         a.Start();
         b.Start();
         OverlayIntent onA = LabNode.Overlay(Intents.Netns("web", 1, $"/run/netns/{web}"), Intents.Netns("other", 3, $"/run/netns/{other}") with { Device = "kv-other" }) with

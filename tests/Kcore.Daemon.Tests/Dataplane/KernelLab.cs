@@ -6,6 +6,7 @@ using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Programs;
 using Kcore.Gossip;
 using Kcore.Netlink.Namespaces;
+using Kcore.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Dataplane;
@@ -84,13 +85,14 @@ internal sealed class KernelLab : IAsyncDisposable
         return (process.ExitCode, output, error.Result);
     }
 
-    public static async Task UntilAsync(Func<bool> condition, string what, int seconds = 10)
+    /// <summary>Checks more often than <see cref="Until"/>, because some conditions advance a clock or send a packet.</summary>
+    public static async Task UntilAsync(Func<bool> condition, string what)
     {
-        Stopwatch watch = Stopwatch.StartNew();
+        using CancellationTokenSource limit = new(Until.Patience);
         while (!condition())
         {
-            Assert.True(watch.Elapsed < TimeSpan.FromSeconds(seconds), $"not within {seconds} s: {what}");
-            await Task.Delay(2);
+            Assert.False(limit.IsCancellationRequested, $"not in time: {what}");
+            await Task.Delay(2, CancellationToken.None);
         }
     }
 
@@ -145,7 +147,11 @@ internal sealed class LabNode(string ns, int number, string journal) : IDataplan
         _running = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
         Loop = new DataplaneLoop(
             new HomeNamespace(NetworkNamespace.Named(ns)), new SysctlJournal(journal), new UplinkJournal(journal + ".uplinks"), this,
-            time ?? TimeProvider.System, new Random(1), NullLogger<DataplaneLoop>.Instance);
+            time ?? TimeProvider.System, new Random(1), NullLogger<DataplaneLoop>.Instance)
+        {
+            // No test lasts that long, so only a notification of the kernel can lead to a repair.
+            FullPass = TimeSpan.FromHours(1),
+        };
         _loop = Loop.RunAsync(_running.Token);
     }
 
@@ -170,14 +176,7 @@ internal sealed class LabNode(string ns, int number, string journal) : IDataplan
         Loop.Intend(intent);
         await KernelLab.UntilAsync(() => Passes > before, "a pass");
         // A notification may have caused this pass before the intent was set. The next pass uses the intent.
-        string plan = (await Loop.PlanAsync(CancellationToken.None)).Text;
-        for (int look = 0; look < 100 && !IsDone(plan); look++)
-        {
-            await Task.Delay(50);
-            plan = (await Loop.PlanAsync(CancellationToken.None)).Text;
-        }
-
-        Assert.True(IsDone(plan), plan);
+        await Until.SeenAsync("an empty plan", async () => (await Loop.PlanAsync(CancellationToken.None)).Text is var plan && IsDone(plan) ? null : plan);
 
         static bool IsDone(string plan) =>
             plan.StartsWith("Plan: 0 to add, 0 to change, 0 to remove", StringComparison.Ordinal) || plan.StartsWith("note:", StringComparison.Ordinal) || plan.StartsWith('!');

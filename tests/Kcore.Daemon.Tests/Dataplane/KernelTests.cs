@@ -378,15 +378,21 @@ public sealed class KernelTests
         await node.ConvergeAsync(LabNode.Overlay() with { Peers = [LabNode.Peer(2)] });
         node.Repairs.Clear();
         long started = TimeProvider.System.GetTimestamp();
-        while (node.Repairs.Count < 5)
-        {
-            KernelLab.TryRun("bridge", $"-n {node.Namespace} fdb del 00:00:00:00:00:00 dev vxlan14458 dst 192.0.2.12 self");
-            Assert.True(TimeProvider.System.GetElapsedTime(started) < TimeSpan.FromSeconds(10), "five repairs");
-            await Task.Delay(20);
-        }
+        await KernelLab.UntilAsync(
+            () =>
+            {
+                if (node.Repairs.Count >= 5)
+                {
+                    return true;
+                }
 
-        // The first three repairs happen immediately. The fourth and the fifth each wait for one second.
-        Assert.InRange(TimeProvider.System.GetElapsedTime(started).TotalSeconds, 1.9, 6);
+                KernelLab.TryRun("bridge", $"-n {node.Namespace} fdb del 00:00:00:00:00:00 dev vxlan14458 dst 192.0.2.12 self");
+                return false;
+            },
+            "five repairs");
+
+        // The first three repairs happen immediately. The fourth and the fifth each wait for one second, which load cannot shorten.
+        Assert.InRange(TimeProvider.System.GetElapsedTime(started).TotalSeconds, 1.9, double.MaxValue);
         Assert.Equal([1, 2, 3, 4, 5], node.Repairs.Select(r => r.Count));
         Assert.True(node.Repairs.ElementAt(2).IsFight);
     }

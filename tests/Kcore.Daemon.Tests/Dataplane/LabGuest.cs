@@ -69,8 +69,7 @@ internal sealed class LabGuest : IDisposable
                 socket.SendTo(question, new IPEndPoint(address, Dns));
                 return socket.Poll(TimeSpan.FromMilliseconds(200), SelectMode.SelectRead);
             },
-            "an answer",
-            seconds: 60);
+            "an answer");
         Assert.Equal(question.Length, socket.Receive(new byte[9000]));
     }
 

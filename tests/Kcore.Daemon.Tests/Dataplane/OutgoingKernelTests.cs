@@ -37,7 +37,7 @@ public sealed class OutgoingKernelTests
         await dbGuest.AsksAsync(1, "question"u8.ToArray());
         await otherGuest.ReachesAsync(2, LabGuest.Ssh);
 
-        await KernelLab.UntilAsync(() => a.Loop.Status.Groups.Refused.Length == 2, "the refusals to be reported", seconds: 60);
+        await KernelLab.UntilAsync(() => a.Loop.Status.Groups.Refused.Length == 2, "the refusals to be reported");
         RefusedPackets refused = a.Loop.Status.Groups.Refused.Single(r => r.Port == LabGuest.Ssh);
         Assert.Equal(("web", Intents.Guest(2), "tcp", true), (refused.Nic, refused.Source, refused.Protocol, refused.IsOutgoing));
         Assert.True(a.Loop.Status.Groups.Admitted.Single(r => r.Rule == "db:5432").Packets > 0);
@@ -66,7 +66,8 @@ public sealed class OutgoingKernelTests
         Socket socket = from.Open(ProtocolType.Tcp);
         Task attempt = socket.ConnectAsync(Intents.Guest(to), port);
         string element = $"\"kv-web\" . {Intents.Guest(to)} . tcp . {port} ";
-        await KernelLab.UntilAsync(() => KernelLab.In(host.Namespace, "nft list set bridge kcore stopped4").Contains(element, StringComparison.Ordinal), $"{element} to be refused", seconds: 60);
+        await KernelLab.UntilAsync(() =>
+            KernelLab.In(host.Namespace, "nft list set bridge kcore stopped4").Contains(element, StringComparison.Ordinal), $"{element} to be refused");
         Assert.False(attempt.IsCompletedSuccessfully);
         socket.Dispose();
         await attempt.ContinueWith(_ => { }, TaskScheduler.Default);

@@ -137,7 +137,8 @@ public sealed class ConfirmedCatalogTests : IAsyncLifetime
             [StreamKind.Propose] = streams.HandleProposalsAsync,
             [StreamKind.Read] = streams.HandleReadsAsync,
         }).RunAsync(stop.Token);
-        await using (var lane = new ProposalStream(await new PeerConnector(asking, TimeProvider.System).OpenAsync(endpoint, _node.Self.Id, TimeSpan.FromSeconds(2), default)))
+        await using (var lane = new ProposalStream(
+            await new PeerConnector(asking, TimeProvider.System).OpenAsync(endpoint, _node.Self.Id, Until.Patience, default)))
         {
             ClusterRef here = _node.Cluster.State.Current.Cluster!.Value;
             LedgerReply read = await lane.AskAsync(new LedgerRequest(here, default), default, StreamKind.Read).WaitAsync(Patience);

@@ -166,7 +166,7 @@ public sealed class LedgerMirrorTests : IDisposable
         mirror.StatusChanged(status with { Term = 2 });
         using var stop = new CancellationTokenSource();
         Task writing = events.RunAsync(stop.Token);
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "it is written", () => Task.FromResult(events.Since(0, 10).Count > 0 ? null : "nothing"));
+        await Until.SeenAsync("it is written", () => Task.FromResult(events.Since(0, 10).Count > 0 ? null : "nothing"));
         await stop.CancelAsync();
         await Task.WhenAny(writing);
         Kcore.Contracts.EventInfo told = Assert.Single(events.Since(0, 10));
@@ -303,7 +303,7 @@ public sealed class LedgerMirrorTests : IDisposable
         }
 
         public Task ReachesAsync(ulong index) => Until.SeenAsync(
-            TimeSpan.FromSeconds(20), $"the copy is at {index}", () => Task.FromResult(_told.Count > 0 && _told[^1].ToIndex >= index ? null : "not yet"));
+            $"the copy is at {index}", () => Task.FromResult(_told.Count > 0 && _told[^1].ToIndex >= index ? null : "not yet"));
 
         private Task PutAsync(GossipInput.PutCluster put, CancellationToken token)
         {

@@ -180,7 +180,7 @@ public sealed class MirrorReplicaTests : IDisposable
         /// <summary>Returns every visible entry with its version and bytes, after the mirror has sent everything.</summary>
         public async Task<string[]> CopyAsync()
         {
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), "the mirror told everything", () =>
+            await Until.SeenAsync("the mirror told everything", () =>
             {
                 _time.Advance(TimeSpan.FromMilliseconds(25));
                 bool isAll = Volatile.Read(ref _putWholes) == _wholes && Volatile.Read(ref _putTo) == _to;

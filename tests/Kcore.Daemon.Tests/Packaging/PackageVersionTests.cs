@@ -1,5 +1,5 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Tests.Architecture;
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Packaging;

@@ -9,7 +9,7 @@ public sealed class ChildSupervisorTests : IDisposable
     /// <summary>The kernel lists such a process as ended before it has an exit code. The same happens to a hypervisor whose threads end one after the other.</summary>
     private const string MainThreadEndsFirst = "exec /usr/bin/python3 -c 'import ctypes, os, threading; threading.Timer(1, os._exit, [0]).start(); ctypes.CDLL(None).pthread_exit(0)'";
 
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
     private readonly string _folder = Directory.CreateTempSubdirectory("kcore-children-").FullName;
     private readonly ChildSupervisor _supervisor = new(HomeNamespace.OfProcess, TimeProvider.System);
 

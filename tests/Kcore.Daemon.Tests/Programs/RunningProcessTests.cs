@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Kcore.Daemon.Programs;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Programs;
 
@@ -15,7 +16,7 @@ public sealed class RunningProcessTests
         Assert.False(ended.IsCompleted);
 
         seen.EndAtOnce();
-        await ended.WaitAsync(TimeSpan.FromSeconds(10));
+        await ended.WaitAsync(Until.Patience);
 
         Assert.False(seen.IsAlive);
         Assert.True(seen.EndedAsync().IsCompleted);
@@ -30,9 +31,9 @@ public sealed class RunningProcessTests
         {
             Assert.False(seen.IsStopped);
             await SignalAsync("-STOP");
-            Assert.True(SpinWait.SpinUntil(() => seen.IsStopped, TimeSpan.FromSeconds(10)));
+            Assert.True(SpinWait.SpinUntil(() => seen.IsStopped, Until.Patience));
             await SignalAsync("-CONT");
-            Assert.True(SpinWait.SpinUntil(() => !seen.IsStopped, TimeSpan.FromSeconds(10)));
+            Assert.True(SpinWait.SpinUntil(() => !seen.IsStopped, Until.Patience));
             Assert.True(seen.IsAlive);
         }
         finally
@@ -50,7 +51,7 @@ public sealed class RunningProcessTests
     [Fact]
     public void A_stopped_process_is_replaced_when_it_was_not_continued_within_the_limit()
     {
-        StopLimit limit = new(TimeSpan.FromSeconds(5));
+        StopLimit limit = new(Until.Patience);
 
         Assert.Equal(
             [false, false, false, false, true],

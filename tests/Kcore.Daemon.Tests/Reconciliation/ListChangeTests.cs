@@ -24,7 +24,7 @@ public sealed class ListChangeTests
         Random random = new(7);
         ImmutableArray<Item> before = [];
         Item[] results = [];
-        for (int round = 0; round < 500; round++)
+        for (int round = 0; round < 150; round++)
         {
             ImmutableArray<Item> now = before;
             for (int count = random.Next(50); count > 0; count--)

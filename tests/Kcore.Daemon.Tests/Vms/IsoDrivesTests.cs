@@ -8,6 +8,7 @@ using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms;
 

@@ -3,11 +3,11 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Storage;
-using Kcore.Daemon.Tests.Architecture;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.Daemon.Vms.Snapshots;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Vms;
 

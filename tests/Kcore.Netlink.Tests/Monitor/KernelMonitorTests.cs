@@ -6,7 +6,7 @@ namespace Kcore.Netlink.Tests.Monitor;
 
 public sealed class KernelMonitorTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     [SkippableFact]
     public async Task A_deleted_forwarding_entry_is_seen()

@@ -100,7 +100,6 @@ public sealed class MoveSafetyTests(ITestOutputHelper output)
     }
 
     /// <summary>Many faults at the same time, lost, late and repeated messages, and users who move the VM there and back.</summary>
-    [Trait("Category", "short")]
     [Fact]
     public void Any_faults_leave_one_guest()
     {

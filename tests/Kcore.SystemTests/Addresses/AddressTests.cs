@@ -64,7 +64,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
             Assert.Equal(subnet + ".8/24", await AttachTapAsync(C, "gaps", "g3"));
             KctlResult refused = await A.KctlAsync("attach", "nic", "g4", "--network", "gaps", "--ip", subnet + ".4");
             Assert.True(refused.ExitCode == 4, refused.ToString());
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "node C lists all three addresses", async () =>
+            await Until.SeenAsync("node C lists all three addresses", async () =>
             {
                 NetworkAddresses told = (await C.KctlAsync("get", "ips", "--network", "gaps", "-o", "json")).OrThrow().Read(ApiJson.Default.NetworkAddresses);
                 string rows = string.Join(' ', told.Leases.Select(l => $"{l.Address}={l.Nic}@{l.Node}:{l.State}"));
@@ -134,7 +134,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
                 $"Expected the retry to succeed: {again}");
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), $"all {Attaches} NICs are ready with different addresses inside the subnet", async () =>
+        await Until.SeenAsync($"all {Attaches} NICs are ready with different addresses inside the subnet", async () =>
         {
             NicInfo[] nics = [.. await B.NicsAsync(network.Name)];
             string[] missing = [.. wanted.Select(w => w.Nic).Except(nics.Where(n => n.State == "Ready").Select(n => n.Name), StringComparer.Ordinal)];
@@ -166,9 +166,9 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         const int rounds = 20;
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "fresh", Three.NextSubnet());
-        using var a = new NodeApi(A.Socket, TimeSpan.FromSeconds(20));
-        using var b = new NodeApi(B.Socket, TimeSpan.FromSeconds(20));
-        using var c = new NodeApi(C.Socket, TimeSpan.FromSeconds(20));
+        using var a = new NodeApi(A.Socket, Until.Patience);
+        using var b = new NodeApi(B.Socket, Until.Patience);
+        using var c = new NodeApi(C.Socket, Until.Patience);
         var waited = new List<double>();
         int missed = 0;
         for (int i = 1; i <= rounds; i++)
@@ -235,7 +235,8 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
             }
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the answer is confirmed again", async () => (await leader.KctlAsync("get", "ips", "--network", network.Name)).OrThrow().Stderr is { Length: > 0 } doubt ? doubt : null);
+        await Until.SeenAsync("the answer is confirmed again", async () =>
+            (await leader.KctlAsync("get", "ips", "--network", network.Name)).OrThrow().Stderr is { Length: > 0 } doubt ? doubt : null);
     }
 
     /// <summary>Waits until all three nodes vote, because a node that does not vote may not know the leader.</summary>

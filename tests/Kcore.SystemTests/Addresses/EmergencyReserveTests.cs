@@ -15,6 +15,7 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
     private const string Subnet = "10.91.0";
     private const int Reserve = 4;
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
     public async Task A_partitioned_node_allocates_from_its_emergency_reserve_and_no_address_is_allocated_twice()
     {
@@ -27,11 +28,11 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
         string[] top = [.. mine.OrderByDescending(Last)];
 
         await lan.PartitionAsync(here);
-        Guest first = await TimedAsync("first attach without the others", () => lan.AttachAsync(here, Network, "first"));
+        Guest first = await TimedAsync(() => lan.AttachAsync(here, Network, "first"));
         Assert.Equal(top[0], first.Address);
         Assert.Equal("Ready", first.Nic.State);
         await first.PingAsync(first.Nic.Gateway);
-        NicInfo gone = await TimedAsync("second attach without the others", () => AttachAsync(here, "gone"));
+        NicInfo gone = await TimedAsync(() => AttachAsync(here, "gone"));
         Assert.Equal(top[1] + "/24", gone.Address);
         Assert.Contains("emergency reserve", (await here.NicsAsync(Network)).Single(n => n.Name == "gone").Reason, StringComparison.Ordinal);
 
@@ -40,7 +41,7 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
         await here.KillAsync();
         here.Start();
         await here.AnswersAsync();
-        NicInfo third = await TimedAsync("attach after a crash without the others", () => AttachAsync(here, "third"));
+        NicInfo third = await TimedAsync(() => AttachAsync(here, "third"));
         Assert.Equal(top[2] + "/24", third.Address);
         Assert.Equal(top[3] + "/24", (await AttachAsync(here, "fourth")).Address);
         KctlResult none = await here.KctlAsync("attach", "nic", "fifth", "--network", Network);
@@ -80,7 +81,7 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
         // Addresses are allocated in order again, and used reserve addresses are never allocated again. A request that was in flight when the partition
         // began may be committed late and use up one address.
         string? fifth = null;
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the attach that found an empty reserve completes", async () =>
+        await Until.SeenAsync("the attach that found an empty reserve completes", async () =>
             (fifth = (await here.NicsAsync(Network)).Single(n => n.Name == "fifth") is { State: "Ready" } nic ? nic.Address : null) is not null ? null : "it waits");
         Assert.InRange(Last(fifth!.Split('/')[0]), 4, 8);
         string after = (await AttachAsync(here, "after")).Address!.Split('/')[0];
@@ -104,7 +105,7 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
         }
 
         string[] mine = [.. (await AddressesAsync(here)).Parked.Where(p => p.Node == here.Name).Select(p => p.Address).OrderByDescending(Last)];
-        NicInfo[] made = await TimedAsync("two attaches at once with the others dead", () => Task.WhenAll(AttachAsync(here, "one"), AttachAsync(here, "two")));
+        NicInfo[] made = await TimedAsync(() => Task.WhenAll(AttachAsync(here, "one"), AttachAsync(here, "two")));
         Assert.Equal(mine.Take(2).Select(a => a + "/24").Order(StringComparer.Ordinal), made.Select(n => n.Address!).Order(StringComparer.Ordinal));
         Assert.Equal(["used", "used"], (await AddressesAsync(here)).Parked.Where(p => p.Nic is not null).Select(p => p.State));
 
@@ -186,13 +187,11 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
         Assert.Empty(nics.Select(n => n.Address!.Split('/')[0]).Concat(parked).GroupBy(a => a, StringComparer.Ordinal).Where(g => g.Count() > 1).Select(g => g.Key));
     }
 
-    private async Task<T> TimedAsync<T>(string what, Func<Task<T>> work)
+    private async Task<T> TimedAsync<T>(Func<Task<T>> work)
     {
         long began = Stopwatch.GetTimestamp();
         T done = await work();
-        TimeSpan took = Stopwatch.GetElapsedTime(began);
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{what}: {took.TotalSeconds:0.0} s"));
-        Assert.True(took < TimeSpan.FromSeconds(20), $"{what} took {took}");
+        output.Took("address-from-reserve", Stopwatch.GetElapsedTime(began));
         return done;
     }
 }

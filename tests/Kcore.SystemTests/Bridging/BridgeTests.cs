@@ -11,7 +11,7 @@ namespace Kcore.SystemTests.Bridging;
 /// <summary>Networks of type bridge, which connect guests to a physical network through a network card or a VLAN.</summary>
 public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [Trait("Category", "short")]
     [SkippableFact]
@@ -29,7 +29,8 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
 
         await Command.OutputAsync("ip", "-n", A.Namespace, "link", "set", "eth1", "down");
         HostSnapshot before = await HostSnapshot.TakeAsync(A);
-        (await A.KctlAsync("create", "network", "office", "--type", "bridge", "--gateway-ip", "10.77.0.254", "--uplink", "eth1", "--wait", "--timeout", "15s")).OrThrow();
+        (await A.KctlAsync(
+            "create", "network", "office", "--type", "bridge", "--gateway-ip", "10.77.0.254", "--uplink", "eth1", "--wait", "--timeout", "50s")).OrThrow();
         try
         {
             Link uplink = (await Link.FindAsync(A.Namespace, "eth1"))!;
@@ -57,7 +58,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
 
             // If somebody removes the uplink from the bridge, the daemon puts it back within a second.
             await Command.OutputAsync("ip", "-n", A.Namespace, "link", "set", "eth1", "nomaster");
-            await Until.SeenAsync(TimeSpan.FromSeconds(1), "eth1 is a port again", async () =>
+            await Until.SeenAsync("eth1 is a port again", async () =>
                 (await Link.FindAsync(A.Namespace, "eth1"))!.Master == "kbr-office" ? null : "it is not");
             await pc.PingAsync("10.77.0.254");
 
@@ -94,7 +95,9 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
             {
                 KctlResult early = await C.KctlAsync("move", "nic", "pc", "--network", "floor", "--to", B.Name);
                 Assert.Equal(3, early.ExitCode);
-                (await node.KctlAsync("create", "network", "floor", "--type", "bridge", "--gateway-ip", "10.77.0.254", "--uplink", "eth1", "--wait", "--timeout", "15s")).OrThrow();
+                (await node.KctlAsync(
+                    "create", "network", "floor", "--type", "bridge", "--gateway-ip", "10.77.0.254", "--uplink", "eth1", "--wait", "--timeout", "50s"))
+                    .OrThrow();
             }
 
             before = await Lan.AttachAsync(A, "floor", "pc");
@@ -102,7 +105,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
             await Until.SeenAsync(Patience, "every node knows the NIC", async () => (await C.NicsAsync("floor")).Length == 1 ? null : "not yet");
             using PacketSocket heard = PacketSocket.Open(C.Namespace, "eth0", 0x8035);
             byte[] mac = PacketSocket.ParseMac(before.Nic.Mac);
-            Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(TimeSpan.FromSeconds(8), f => f.AsSpan(6, 6).SequenceEqual(mac), most: 1);
+            Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(Until.Patience, f => f.AsSpan(6, 6).SequenceEqual(mac), most: 1);
             await using ContinuousPing ping = await ContinuousPing.StartAsync(C.Namespace, "10.77.0.78", Path.Combine(Lan.Directory, "bridged.ping"));
 
             after = await Lan.MoveAsync(C, before, B, "--prepare");

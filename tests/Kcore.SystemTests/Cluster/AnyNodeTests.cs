@@ -18,7 +18,7 @@ public sealed class AnyNodeTests(ThreeNodes three, ITestOutputHelper output) : S
 
         NicInfo nic = (await A.KctlAsync("attach", "nic", "far", "--network", network.Name, "--target-node", b.Name, "-o", "json")).OrThrow().Read(ApiJson.Default.NicInfo);
         Assert.Equal((b.Name, "Ready"), (nic.Node, nic.State));
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "the third node knows the NIC", async () => (await c.NicsAsync(network.Name)).Any(n => n.Name == "far") ? null : "not yet");
+        await Until.SeenAsync("the third node knows the NIC", async () => (await c.NicsAsync(network.Name)).Any(n => n.Name == "far") ? null : "not yet");
         (await c.KctlAsync("detach", "nic", "far", "--network", network.Name)).OrThrow();
         Assert.Empty(await b.NicsAsync(network.Name));
 

@@ -6,17 +6,16 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
-/// <summary>Nodes that can reach each other have the same catalog within two seconds, whatever messages were lost before.</summary>
+/// <summary>Nodes that can reach each other have the same catalog, whatever messages were lost before.</summary>
 public sealed class ConvergenceTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Bound = TimeSpan.FromSeconds(2);
-
     /// <summary>Largest IP packet that the test lets through, in bytes.</summary>
     private const int ProbeBytes = 230;
 
     [Trait("Category", "short")]
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task Two_halves_that_both_wrote_agree_within_two_seconds_of_their_reunion()
+    public async Task Two_halves_that_both_wrote_agree_after_their_reunion()
     {
         Requires.Kernel();
         await using NodeLan lan = await FormAsync(4);
@@ -25,7 +24,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         await CreateAsync(a, "left", "10.231.0.1");
         await CreateAsync(c, "right", "10.232.0.1");
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "each half considers the other dead", async () =>
+        await Until.SeenAsync("each half considers the other dead", async () =>
         {
             string[] alive = await Task.WhenAll(lan.Nodes.Select(async n => $"{n.Name} sees {(await n.StatusAsync()).Members.Count(m => m.Status == "alive")} alive"));
             return alive.All(l => l.EndsWith(" 2 alive", StringComparison.Ordinal)) ? null : string.Join(", ", alive);
@@ -34,7 +33,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         await CreateAsync(c, "right2", "10.234.0.1");
 
         await lan.HealAsync();
-        output.WriteLine($"one digest and all four networks {await AgreeAsync(lan, "left", "left2", "right", "right2")} after the reunion");
+        output.Took("convergence", await AgreeAsync(lan, "left", "left2", "right", "right2"));
     }
 
     [SkippableFact]
@@ -45,20 +44,24 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         LanNode[] left = [.. lan.Nodes.Take(2)], right = [.. lan.Nodes.Skip(2)];
         await using TestNetwork both = await TestNetwork.CreateAsync(lan, lan.Nodes, "both", "10.240.0");
         Guest[] guests = [.. await Task.WhenAll(lan.Nodes.Select((n, i) => both.AttachAsync(n, $"p{i}")))];
-        await both.ForwardingIsExactAsync(Bound);
+        await both.ForwardingIsExactAsync();
 
         await lan.SplitAsync(left, right);
         await using ContinuousPing inLeft = await ContinuousPing.StartAsync(guests[0].Namespace, guests[1].Address, Path.Combine(lan.Directory, "left.log"));
         await using ContinuousPing inRight = await ContinuousPing.StartAsync(guests[2].Namespace, guests[3].Address, Path.Combine(lan.Directory, "right.log"));
-        (await left[0].KctlAsync("create", "network", "contested", "--type", "vxlan", "--gateway-ip", "10.241.0.1", "--wait", "--timeout", "15s")).OrThrow();
-        (await right[0].KctlAsync("create", "network", "contested", "--type", "vxlan", "--gateway-ip", "10.242.0.1", "--wait", "--timeout", "15s")).OrThrow();
-        Assert.Contains("10.241.0.1/24", await AddressesAsync(left[1]), StringComparison.Ordinal);
-        Assert.Contains("10.242.0.1/24", await AddressesAsync(right[1]), StringComparison.Ordinal);
+        (await left[0].KctlAsync("create", "network", "contested", "--type", "vxlan", "--gateway-ip", "10.241.0.1", "--wait", "--timeout", "50s")).OrThrow();
+        (await right[0].KctlAsync("create", "network", "contested", "--type", "vxlan", "--gateway-ip", "10.242.0.1", "--wait", "--timeout", "50s")).OrThrow();
+        foreach ((LanNode node, string own) in ((LanNode, string)[])[(left[1], "10.241.0.1/24"), (right[1], "10.242.0.1/24")])
+        {
+            await Until.SeenAsync($"{node.Name} has {own}", async () =>
+                await AddressesAsync(node) is var found && found.Contains(own, StringComparison.Ordinal) ? null : found);
+        }
+
         await lan.HealAsync();
 
         await AgreeAsync(lan, "both", "contested");
         string gateway = (await left[0].DescribeNetworkAsync("contested")).GatewayIp;
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "every node has only the bridge of the winning network and reports the other network as a conflict", async () =>
+        await Until.SeenAsync("every node has only the bridge of the winning network and reports the other network as a conflict", async () =>
         {
             foreach (LanNode node in lan.Nodes)
             {
@@ -72,7 +75,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
 
             return null;
         });
-        await both.ForwardingIsExactAsync(TimeSpan.FromSeconds(10));
+        await both.ForwardingIsExactAsync();
         foreach (ContinuousPing ping in (ContinuousPing[])[inLeft, inRight])
         {
             PingReport report = await ping.StopAsync();
@@ -86,8 +89,9 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
     private static Task<string> AddressesAsync(LanNode node) =>
         Kcore.TestKit.Processes.Command.OutputAsync("ip", "-n", node.Namespace, "-o", "-4", "addr", "show");
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task A_fact_all_of_whose_datagrams_are_dropped_is_known_by_all_within_two_seconds()
+    public async Task A_fact_all_of_whose_datagrams_are_dropped_is_known_by_all()
     {
         Requires.Kernel();
         await using NodeLan lan = await FormAsync(3);
@@ -96,14 +100,14 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         // Probes with digests are smaller than this limit. Every datagram with a catalog entry is larger, and is dropped until the test ends.
         await lan.DropDatagramsFromAsync([a], largerThan: ProbeBytes);
         await CreateAsync(a, "unheard-because-its-datagrams-are-all-lost", "10.235.0.1");
-        TimeSpan agreed = await AgreeAsync(lan, "unheard-because-its-datagrams-are-all-lost");
+        output.Took("convergence", await AgreeAsync(lan, "unheard-because-its-datagrams-are-all-lost"));
         long dropped = await lan.DroppedAsync();
-        output.WriteLine($"one digest {agreed} after the answer to the create; {dropped} datagrams were dropped");
         Assert.True(dropped > 0, "no datagram was dropped, so the test proves nothing");
     }
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task A_fact_written_in_a_short_one_way_outage_is_known_by_all_within_two_seconds_of_its_end()
+    public async Task A_fact_written_in_a_short_one_way_outage_is_known_by_all_after_its_end()
     {
         Requires.Kernel();
         await using NodeLan lan = await FormAsync(3);
@@ -112,7 +116,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         await CreateAsync(b, "shortly", "10.236.0.1");
         await Task.Delay(TimeSpan.FromSeconds(0.5));
         await lan.HealAsync();
-        output.WriteLine($"one digest {await AgreeAsync(lan, "shortly")} after the outage");
+        output.Took("convergence", await AgreeAsync(lan, "shortly"));
     }
 
     private static async Task<NodeLan> FormAsync(int nodes)
@@ -131,7 +135,6 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         (await node.KctlAsync("create", "network", name, "--type", "vxlan", "--gateway-ip", gateway)).OrThrow();
 
     private static Task<TimeSpan> AgreeAsync(NodeLan lan, params string[] networks) => Until.SeenAsync(
-        Bound,
         $"all nodes have one digest and know {string.Join(", ", networks)}",
         async () =>
         {

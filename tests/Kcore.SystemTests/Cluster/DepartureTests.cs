@@ -17,17 +17,18 @@ public sealed class DepartingNodes : ICollectionFixture<ThreeNodes>
 [Collection(DepartingNodes.Name)]
 public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task A_host_whose_link_is_cut_is_withdrawn_within_ten_seconds_and_back_within_two()
+    public async Task A_host_whose_link_is_cut_is_withdrawn_until_it_answers_again()
     {
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "silent", Three.NextSubnet());
         await network.AttachAsync(C, "qc");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         string indexes = await network.IndexesAsync();
 
         await Lan.PartitionAsync(C);
-        TimeSpan withdrawn = await EntriesToAsync(C, network, present: false, TimeSpan.FromSeconds(10), A, B);
+        TimeSpan withdrawn = await EntriesToAsync(C, network, present: false, A, B);
         NodeDetail cut = (await A.KctlAsync("describe", "node", C.Name, "-o", "json")).OrThrow().Read(ApiJson.Default.NodeDetail);
         Assert.Equal(("dead", "silent"), (cut.Summary.Status, cut.Host));
         Assert.Contains(await A.EventsAsync(), e => e.Type == "HostSilent" && e.Node == cut.Summary.Id);
@@ -37,8 +38,9 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         try
         {
             await Lan.HealAsync();
-            TimeSpan back = await EntriesToAsync(C, network, present: true, TimeSpan.FromSeconds(2), A, B);
-            Output.WriteLine($"withdrawn after {withdrawn.TotalSeconds:0.0} s, back after {back.TotalSeconds:0.00} s");
+            TimeSpan back = await EntriesToAsync(C, network, present: true, A, B);
+            Output.Took("silent-host-withdrawn", withdrawn);
+            Output.Took("silent-host-back", back);
         }
         finally
         {
@@ -46,7 +48,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         }
 
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         Assert.Equal(indexes, await network.IndexesAsync());
     }
 
@@ -77,7 +79,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         Assert.Contains("unchanged Node", (await leaver.KctlAsync("node", "leave")).OrThrow().Stdout, StringComparison.Ordinal);
         Assert.Equal("left", (await leaver.StatusAsync()).Phase);
         await NodeLan.OneClusterAsync(others, TimeSpan.FromSeconds(60));
-        await EntriesToAsync(leaver, network, present: false, TimeSpan.FromSeconds(2), others);
+        await EntriesToAsync(leaver, network, present: false, others);
         Assert.Equal(["eth0", "lo"], (await Link.AllAsync(leaver.Namespace)).Select(l => l.Name).Order(StringComparer.Ordinal));
         Assert.DoesNotContain("kcore", (await Netns.ExecAsync(leaver.Namespace, "nft", "list", "tables")).OrThrow().Stdout, StringComparison.Ordinal);
         Assert.DoesNotContain((await others[0].StatusAsync()).Members, m => m.Id == before);
@@ -88,11 +90,12 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         // After a crash and a restart from the same disk, the node must still know that it has left.
         await leaver.KillAsync();
         leaver.Start();
-        await Until.SeenAsync(TimeSpan.FromSeconds(15), "the restarted node still knows that it left", async () => (await leaver.KctlAsync("status")).ExitCode == 6 ? "no answer" : (await leaver.StatusAsync()).Phase == "left" ? null : "not left");
+        await Until.SeenAsync("the restarted node still knows that it left", async () =>
+            (await leaver.KctlAsync("status")).ExitCode == 6 ? "no answer" : (await leaver.StatusAsync()).Phase == "left" ? null : "not left");
         (await leaver.KctlAsync("node", "reset")).OrThrow();
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
         Assert.NotEqual(before, (await leaver.StatusAsync()).NodeId);
-        await network.ReadyAsync(TimeSpan.FromSeconds(5));
+        await network.ReadyAsync();
     }
 
     [SkippableFact]
@@ -107,14 +110,15 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await RefusedAsync(C, 4, "kctl node leave", "node", "remove", C.Name);
         await RefusedAsync(A, 3, "not known", "node", "remove", "node-x");
         await C.KillAsync();
-        await Until.SeenAsync(TimeSpan.FromSeconds(15), "the killed node is considered dead", async () => (await A.StatusAsync()).Members.Single(m => m.Id == before).Status == "dead" ? null : "not yet");
+        await Until.SeenAsync("the killed node is considered dead", async () =>
+            (await A.StatusAsync()).Members.Single(m => m.Id == before).Status == "dead" ? null : "not yet");
         await RefusedAsync(A, 4, "NIC gc on network forgone", "node", "remove", C.Name);
 
         KctlResult[] twice = await Task.WhenAll(A.KctlAsync("node", "remove", C.Name, "--force"), B.KctlAsync("node", "remove", C.Name, "--force"));
         Assert.All(twice, r => Assert.Equal(0, r.ExitCode));
         Assert.Contains("unchanged Node", (await B.KctlAsync("node", "remove", C.Name)).OrThrow().Stdout, StringComparison.Ordinal);
         await NodeLan.OneClusterAsync([A, B], TimeSpan.FromSeconds(60));
-        await EntriesToAsync(C, network, present: false, TimeSpan.FromSeconds(2), A, B);
+        await EntriesToAsync(C, network, present: false, A, B);
         Assert.Contains(await A.EventsAsync(), e => e.Type == "MemberRemoved" && e.Node == before);
 
         // The network still exists after the removal of its creator and its only NIC, and can be deleted.
@@ -137,7 +141,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await ReadyAsync();
         await LeaderAsync();
         await Lan.PartitionAsync(C);
-        await Until.SeenAsync(TimeSpan.FromSeconds(15), "the node knows that it has no quorum", async () => (await C.StatusAsync()).Consensus.Quorum ? "it sees a quorum" : null);
+        await Until.SeenAsync("the node knows that it has no quorum", async () => (await C.StatusAsync()).Consensus.Quorum ? "it sees a quorum" : null);
         await RefusedAsync(C, 11, "no quorum", "node", "leave");
         await Lan.HealAsync();
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
@@ -145,7 +149,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
 
         // A pending leave completes by itself if the partition heals before the leave times out.
         await Lan.PartitionAsync(C);
-        await Until.SeenAsync(TimeSpan.FromSeconds(15), "the node knows again that it has no quorum", async () => (await C.StatusAsync()).Consensus.Quorum ? "it sees a quorum" : null);
+        await Until.SeenAsync("the node knows again that it has no quorum", async () => (await C.StatusAsync()).Consensus.Quorum ? "it sees a quorum" : null);
         Task<KctlResult> patient = C.KctlAsync("node", "leave");
         await Task.Delay(TimeSpan.FromSeconds(3));
         await Lan.HealAsync();
@@ -190,16 +194,17 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
             + "add rule inet streams in meta l4proto tcp drop";
         (await Netns.ExecAsync(leaver.Namespace, "nft", NoStreams)).OrThrow();
         Task<KctlResult> interrupted = leaver.KctlAsync("node", "leave");
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the leader knows that the node is leaving", async () =>
+        await Until.SeenAsync("the leader knows that the node is leaving", async () =>
             (await leader.KctlAsync("get", "nodes")).Stdout.Contains("drained", StringComparison.Ordinal) ? null : "not yet");
         await leaver.KillAsync();
         await interrupted;
         (await Netns.ExecAsync(leaver.Namespace, "nft", "delete table inet streams")).OrThrow();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the stopped node is no longer a voter", async () => (await leader.ClusterAsync()).Voters.All(v => v.NodeId != id) ? null : "it is one");
+        await Until.SeenAsync("the stopped node is no longer a voter", async () =>
+            (await leader.ClusterAsync()).Voters.All(v => v.NodeId != id) ? null : "it is one");
 
         // The last configuration that this node received lists it as a voter, but no node leads that configuration any more.
         leaver.Start();
-        await Until.SeenAsync(TimeSpan.FromSeconds(15), "the node sees the leader", async () =>
+        await Until.SeenAsync("the node sees the leader", async () =>
             (await leaver.KctlAsync("status")).ExitCode == 6 ? "no answer"
             : await leaver.ClusterAsync() is { Source: "leader", Quorum: true } && (await leaver.StatusAsync()).Consensus.Quorum ? null : "no leader");
         Assert.Contains("left Node", (await leaver.KctlAsync("node", "leave")).OrThrow().Stdout, StringComparison.Ordinal);
@@ -214,8 +219,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
     }
 
     /// <summary>Waits until the nodes have forwarding entries for the target, or have none.</summary>
-    private static Task<TimeSpan> EntriesToAsync(LanNode target, TestNetwork network, bool present, TimeSpan within, params LanNode[] nodes) => Until.SeenAsync(
-        within,
+    private static Task<TimeSpan> EntriesToAsync(LanNode target, TestNetwork network, bool present, params LanNode[] nodes) => Until.SeenAsync(
         $"{string.Join(" and ", nodes.Select(n => n.Name))} {(present ? "have" : "have no")} entries towards {target.Name}",
         async () =>
         {

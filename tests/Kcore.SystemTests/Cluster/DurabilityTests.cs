@@ -34,7 +34,7 @@ public sealed class DurabilityTests(ThreeNodes three, ITestOutputHelper output) 
             // Wait until messages in flight have arrived. After that, the others learn nothing new from B.
             await Task.Delay(TimeSpan.FromSeconds(1));
             string[] seen = [];
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "both other nodes know the same networks", async () =>
+            await Until.SeenAsync("both other nodes know the same networks", async () =>
             {
                 seen = await NamesAsync(A);
                 string[] others = await NamesAsync(C);

@@ -76,10 +76,10 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         (await leaves.KctlAsync("cluster", "join", token)).OrThrow();
         await NodeLan.OneClusterAsync(lan.Nodes, Patience);
         Assert.NotEqual(left, (await leaves.StatusAsync()).NodeId);
-        await network.ReadyAsync(TimeSpan.FromSeconds(10));
+        await network.ReadyAsync();
         Guest again = await lan.AttachAsync(leaves, "forced", "again");
         Assert.NotEqual(lost.Address, again.Address);
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "the new guest is reached", async () => await AnswersAsync(home, again) ? null : "no answer");
+        await Until.SeenAsync("the new guest is reached", async () => await AnswersAsync(home, again) ? null : "no answer");
         await NodeLan.SettledAsync(lan.Nodes);
 
         // If a running node is removed, guests on it can still use their gateway, but guests on other nodes no longer reach them.
@@ -107,10 +107,10 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
 
         (await removed.KctlAsync("cluster", "join", token)).OrThrow();
         await NodeLan.OneClusterAsync(lan.Nodes, Patience);
-        await network.ReadyAsync(TimeSpan.FromSeconds(10));
+        await network.ReadyAsync();
         Guest last = await lan.AttachAsync(removed, "forced", "last");
         Assert.Equal(5, new HashSet<string>([home.Address, cut.Address, lost.Address, again.Address, last.Address], StringComparer.Ordinal).Count);
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "guests reach each other", async () => await AnswersAsync(home, last) && await AnswersAsync(again, last) ? null : "no answer");
+        await Until.SeenAsync("guests reach each other", async () => await AnswersAsync(home, last) && await AnswersAsync(again, last) ? null : "no answer");
         foreach (Guest guest in (Guest[])[home, again, last])
         {
             await lan.DetachAsync(guest);
@@ -121,7 +121,6 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
         (await from.ExecAsync("ping", "-n", "-c", "1", "-W", "1", to.Address)).ExitCode == 0;
 
     private static Task WithoutAsync(TestNetwork network, LanNode gone, params LanNode[] others) => Until.SeenAsync(
-        TimeSpan.FromSeconds(5),
         $"no node has tunnel entries for {gone.Name}",
         async () =>
         {
@@ -138,7 +137,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
 
     private static async Task NothingOfOursAsync(LanNode node)
     {
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), $"no device and no nftables table of Kcore is on {node.Name}", async () =>
+        await Until.SeenAsync($"no device and no nftables table of Kcore is on {node.Name}", async () =>
             await Command.OutputAsync("ip", "-n", node.Namespace, "-o", "link", "show", "group", "27491") is { Length: > 0 } devices ? devices
             : (await Netns.ExecAsync(node.Namespace, "nft", "list", "tables")).OrThrow().Stdout is var tables && tables.Contains("kcore", StringComparison.Ordinal) ? tables
             : null);

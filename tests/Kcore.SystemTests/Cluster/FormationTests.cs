@@ -69,7 +69,7 @@ public sealed class FormationTests(ITestOutputHelper output)
 
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, [able], "partial", "10.63.0");
         // A node is counted after it has created its devices and published its state for the network.
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "partial is on one node", async () =>
+        await Until.SeenAsync("partial is on one node", async () =>
         {
             KctlResult list = (await able.KctlAsync("get", "networks", "-o", "json")).OrThrow();
             NetworkSummary row = Assert.Single(list.Read(ApiJson.Default.ImmutableArrayNetworkSummary));

@@ -5,12 +5,12 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Cluster;
 
-/// <summary>Measures how fast a fourth node joins a cluster of three.</summary>
-[Collection(Alone.Name)]
+/// <summary>A fourth node joins a cluster of three.</summary>
 public sealed class GrowthTests(ITestOutputHelper output)
 {
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public Task Three_nodes_find_each_other_by_mDNS_and_a_fourth_is_programmed_within_two_seconds() => OwnLan.OnAsync(4, output, async lan =>
+    public Task Three_nodes_find_each_other_by_mDNS_and_a_fourth_is_programmed() => OwnLan.OnAsync(4, output, async lan =>
     {
         LanNode[] three = [.. lan.Nodes.Take(3)];
         LanNode fourth = lan.Nodes[3];
@@ -19,18 +19,18 @@ public sealed class GrowthTests(ITestOutputHelper output)
             node.Start(new DaemonSettings { Mdns = true });
         }
 
-        TimeSpan formed = await NodeLan.OneClusterAsync(three, TimeSpan.FromSeconds(20));
-        output.WriteLine($"three nodes, one cluster after {formed.TotalSeconds:0.0} s");
+        TimeSpan formed = await NodeLan.OneClusterAsync(three, Until.Patience);
+        output.Took("formation", formed);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, three, "growing", "10.60.0");
         await network.AttachAsync(three[0], "g1");
         await network.AttachAsync(three[1], "g2");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         string indexes = await network.IndexesAsync();
 
         fourth.Start(new DaemonSettings { Mdns = true });
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the fourth node is a member", async () =>
+        await Until.SeenAsync("the fourth node is a member", async () =>
             (await three[0].StatusAsync()).Members.Any(m => m.Name == fourth.Name && m.Status == "alive") ? null : "not yet");
-        TimeSpan took = await Until.SeenAsync(TimeSpan.FromSeconds(2), "the fourth node and the other three have tunnel entries for each other", async () =>
+        TimeSpan took = await Until.SeenAsync("the fourth node and the other three have tunnel entries for each other", async () =>
         {
             foreach (LanNode node in lan.Nodes)
             {
@@ -49,7 +49,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
 
             return null;
         });
-        output.WriteLine($"fourth node programmed everywhere {took.TotalMilliseconds:0} ms after it was a member");
+        output.Took("new-node-programmed", took);
         Assert.Equal(indexes, await network.IndexesAsync());
     });
 }

@@ -14,7 +14,7 @@ public sealed class DamagedLogTests(ITestOutputHelper output)
     {
         LanNode node = lan.Nodes[0];
         node.Start(new DaemonSettings { SharedKey = false });
-        await node.AnswersAsync(TimeSpan.FromSeconds(20));
+        await node.AnswersAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, [node], "kept", "10.69.0");
         Guest guest = await network.AttachAsync(node, "kept");
         Assert.Equal("ok", await LogCheckAsync(node));
@@ -29,7 +29,7 @@ public sealed class DamagedLogTests(ITestOutputHelper output)
         await File.WriteAllBytesAsync(segment, damaged);
 
         node.Start();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "kctl doctor and kctl status name the log", async () =>
+        await Until.SeenAsync("kctl doctor and kctl status name the log", async () =>
         {
             if ((await node.KctlAsync("status")).ExitCode == 6)
             {
@@ -47,7 +47,7 @@ public sealed class DamagedLogTests(ITestOutputHelper output)
 
         // Existing guests and new local networks work. A new overlay address is refused, because it could duplicate an allocated one.
         await guest.PingAsync(network.Gateway);
-        (await node.KctlAsync("create", "network", "beside", "--gateway-ip", "10.70.0.1", "--wait", "--timeout", "15s")).OrThrow();
+        (await node.KctlAsync("create", "network", "beside", "--gateway-ip", "10.70.0.1", "--wait", "--timeout", "50s")).OrThrow();
         (await node.KctlAsync("attach", "nic", "local", "--network", "beside")).OrThrow();
         KctlResult refused = await node.KctlAsync("attach", "nic", "another", "--network", network.Name);
         Assert.True(refused.ExitCode == 11 && refused.Stderr.Contains("Unavailable", StringComparison.Ordinal), refused.ToString());

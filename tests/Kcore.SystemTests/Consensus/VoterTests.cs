@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Kcore.Contracts;
+using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Xunit.Abstractions;
@@ -11,8 +12,9 @@ namespace Kcore.SystemTests.Consensus;
 public sealed class VoterTests(ITestOutputHelper output)
 {
     [Trait("Category", "short")]
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task Three_nodes_vote_within_seconds_and_the_leader_may_die_for_good()
+    public async Task Three_nodes_vote_and_the_leader_may_die_for_good()
     {
         await using VoterCluster cluster = await VoterCluster.StartAsync(3, 3, output);
         LanNode founder = await cluster.LeaderAsync();
@@ -23,11 +25,10 @@ public sealed class VoterTests(ITestOutputHelper output)
         long killed = Stopwatch.GetTimestamp();
         await founder.KillAsync();
         TimeSpan gap = await cluster.UntilAttachedAsync(others[0], killed);
-        Say($"leader killed to the next address: {gap.TotalSeconds:0.00} s");
+        output.Took("leader-killed", gap);
         KctlResult[] done = await Task.WhenAll(calls);
         Say("exit codes: " + string.Join(", ", done.GroupBy(d => d.ExitCode).Select(g => $"{g.Key} × {g.Count()}")));
         Assert.All(done, d => Assert.True(d.ExitCode is 0 or 6 or 11, $"Expected an address or a clear refusal: {d}"));
-        Assert.True(gap < TimeSpan.FromSeconds(15), $"the next address came after {gap}");
 
         // The disk of the dead leader is lost as well. The other nodes do not need it.
         Directory.Delete(founder.DataDirectory, recursive: true);
@@ -36,7 +37,7 @@ public sealed class VoterTests(ITestOutputHelper output)
             Assert.Equal(0, (await cluster.AttachAsync(node)).ExitCode);
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "all NICs of the survivors have an address", async () =>
+        await Until.SeenAsync("all NICs of the survivors have an address", async () =>
         {
             foreach (LanNode node in others)
             {
@@ -52,7 +53,7 @@ public sealed class VoterTests(ITestOutputHelper output)
 
         // A voter counts as lost once it has been silent for some seconds.
         ClusterReport report = await others[0].ClusterAsync();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the dead voter is reported", async () =>
+        await Until.SeenAsync("the dead voter is reported", async () =>
         {
             report = await others[0].ClusterAsync();
             return report.Margin == 0 && report.Degraded.Any(d => d.Contains(founder.Name, StringComparison.Ordinal))
@@ -103,6 +104,7 @@ public sealed class VoterTests(ITestOutputHelper output)
         await cluster.NoDuplicatesAsync();
     }
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
     public async Task Without_a_quorum_attaching_says_who_is_missing_and_completes_by_itself()
     {
@@ -118,10 +120,8 @@ public sealed class VoterTests(ITestOutputHelper output)
 
         long asked = Stopwatch.GetTimestamp();
         KctlResult refused = await cluster.AttachAsync(here, "waiting");
-        TimeSpan took = Stopwatch.GetElapsedTime(asked);
-        Say($"refused after {took.TotalSeconds:0.0} s:\n{refused.Stderr}");
+        output.Took("refusal-without-quorum", Stopwatch.GetElapsedTime(asked));
         Assert.Equal(11, refused.ExitCode);
-        Assert.InRange(took.TotalSeconds, 0, 20);
         Assert.Contains("quorum", refused.Stderr, StringComparison.Ordinal);
         foreach (LanNode node in others)
         {
@@ -159,6 +159,7 @@ public sealed class VoterTests(ITestOutputHelper output)
         await cluster.NoDuplicatesAsync();
     }
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
     public async Task A_leader_that_is_paused_deaf_or_mute_is_replaced_and_comes_back_as_a_follower()
     {
@@ -176,8 +177,7 @@ public sealed class VoterTests(ITestOutputHelper output)
             }
 
             TimeSpan gap = await cluster.UntilAttachedAsync(other, begun);
-            Say($"leader {fault} to the next address: {gap.TotalSeconds:0.00} s");
-            Assert.True(gap < TimeSpan.FromSeconds(25), $"{fault}: the next address came after {gap}");
+            output.Took("leader-unreachable", gap);
             old.Resume();
             await cluster.Lan.HealAsync();
             await NodeLan.OneClusterAsync(cluster.Lan.Nodes, TimeSpan.FromSeconds(60));

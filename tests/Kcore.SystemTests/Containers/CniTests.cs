@@ -17,7 +17,8 @@ public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : Share
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "pods", Three.NextSubnet());
         await using CniContainer web = await CniContainer.StartAsync(A, "web", CniContainer.On(network.Name, ",\"reuseAfter\":\"1m\""));
         await using CniContainer db = await CniContainer.StartAsync(B, "db", CniContainer.On(network.Name));
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the containers reach each other", async () => await web.PingAsync(db.Address) is { ExitCode: not 0 } lost ? lost.ToString() : null);
+        await Until.SeenAsync("the containers reach each other", async () =>
+            await web.PingAsync(db.Address) is { ExitCode: not 0 } lost ? lost.ToString() : null);
         Assert.Equal(0, (await web.CallAsync("CHECK")).ExitCode);
         Assert.Equal(0, (await web.CallAsync("STATUS")).ExitCode);
 
@@ -28,7 +29,7 @@ public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.DoesNotContain(await A.NicsAsync(network.Name), n => n.Name == "web");
         await web.AddAsync();
         Assert.Equal(before, web.Address);
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the container answers again", async () => await db.PingAsync(web.Address) is { ExitCode: not 0 } lost ? lost.ToString() : null);
+        await Until.SeenAsync("the container answers again", async () => await db.PingAsync(web.Address) is { ExitCode: not 0 } lost ? lost.ToString() : null);
 
         // A second container of this name gets a part of its id.
         await using CniContainer other = await CniContainer.StartAsync(C, "web", CniContainer.On(network.Name));
@@ -58,7 +59,8 @@ public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : Share
         finally
         {
             await DetachVmAsync();
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), "the network is deleted", async () => await A.KctlAsync("delete", "network", "few") is { ExitCode: not (0 or 3) } refused ? refused.ToString() : null);
+            await Until.SeenAsync("the network is deleted", async () =>
+                await A.KctlAsync("delete", "network", "few") is { ExitCode: not (0 or 3) } refused ? refused.ToString() : null);
         }
 
         Task DetachVmAsync() => A.KctlAsync("detach", "nic", "vm", "--network", "few");

@@ -5,8 +5,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Containers;
 
 /// <summary>Debian's Docker on booted hosts, configured as in docs/containers.md.</summary>
-[Collection(SystemdCollection.Name)]
-public sealed class DockerTests(InstalledCluster cluster) : IClassFixture<InstalledCluster>
+public sealed class DockerTests(InstalledCluster cluster) : HostsTest(cluster), IClassFixture<InstalledCluster>
 {
     private const string Fixed = "10.250.0.50", Programs = "/usr:/usr:ro", Hanging = "/run/systemd/system/kcored.service.d";
 
@@ -27,8 +26,8 @@ public sealed class DockerTests(InstalledCluster cluster) : IClassFixture<Instal
     [SkippableFact]
     public async Task Containers_of_two_hosts_and_a_VM_find_each_other_and_come_back_after_a_power_failure()
     {
-        SystemdHost a = cluster.Hosts[0], b = cluster.Hosts[1], c = cluster.Hosts[2];
-        await cluster.AgreeAsync(Patience);
+        SystemdHost a = Cluster.Hosts[0], b = Cluster.Hosts[1], c = Cluster.Hosts[2];
+        await Cluster.AgreeAsync(Patience);
         await a.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1/24", "--wait");
 
         // "ip netns exec" replaces this file with that of the namespace, if it exists.

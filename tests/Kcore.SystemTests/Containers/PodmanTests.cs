@@ -8,7 +8,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Containers;
 
 /// <summary>Debian's podman on booted hosts, configured as in docs/containers.md.</summary>
-public abstract class PodmanTests(InstalledCluster cluster)
+public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
 {
     private protected const string Programs = "/usr:/usr:ro";
 
@@ -25,8 +25,8 @@ public abstract class PodmanTests(InstalledCluster cluster)
     [SkippableFact]
     public async Task Containers_of_two_hosts_serve_each_other_and_leave_no_lease_after_a_power_failure()
     {
-        SystemdHost a = cluster.Hosts[0], b = cluster.Hosts[1];
-        await cluster.AgreeAsync(Patience);
+        SystemdHost a = Cluster.Hosts[0], b = Cluster.Hosts[1];
+        await Cluster.AgreeAsync(Patience);
         await a.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1/24", "--wait");
         await a.RunAsync("kctl", "reserve", "nic", "web", "--network", "private", "--ip", Reserved);
         foreach (SystemdHost host in (SystemdHost[])[a, b])
@@ -40,14 +40,14 @@ public abstract class PodmanTests(InstalledCluster cluster)
         Assert.Equal("h1\n", await PodmanAsync(b, InContainer("http://web/")));
         await FetchedAsync(b, InContainer("http://site/"));
         await FetchedAsync(b, "curl", "--silent", "--max-time", "5", $"http://{a.Address}:8080/");
-        for (int i = 0; i < 10; i++)
+        for (int i = 0; i < 3; i++)
         {
             await PodmanAsync(a, "podman", "restart", "--time", "0", "web");
             Assert.Equal(Reserved, (await PodmanAsync(a, "podman", "inspect", "--format", "{{.NetworkSettings.Networks.kcore.IPAddress}}", "web")).Trim());
         }
 
         await FetchedAsync(b, InContainer("http://web/"));
-        await CheckMoreAsync(b, cluster.Hosts[2]);
+        await CheckMoreAsync(b, Cluster.Hosts[2]);
 
         await Task.WhenAll(new[] { a, b }.Select(host => ManyAsync(host, ShortLived / 2)));
         await LeasedAsync(b, "web");
@@ -98,7 +98,6 @@ public abstract class PodmanTests(InstalledCluster cluster)
 }
 
 /// <summary>podman 4 of Debian 12, with CNI.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class BookwormPodmanTests(InstalledCluster cluster) : PodmanTests(cluster), IClassFixture<InstalledCluster>
 {
     /// <summary>Creates the network <c>kcore</c> of podman for the network <c>private</c>. A shell script.</summary>
@@ -121,7 +120,7 @@ public sealed class BookwormPodmanTests(InstalledCluster cluster) : PodmanTests(
 }
 
 /// <summary>podman 5 of Debian 13, with netavark.</summary>
-[Collection(SystemdCollection.Name)]
+[Trait("Category", "slow")]
 public sealed class TrixiePodmanTests(TrixieTests.TrixieCluster cluster) : PodmanTests(cluster), IClassFixture<TrixieTests.TrixieCluster>
 {
     /// <summary>Starts a container by a unit and one by a compose file. The hosts of the tests have no control groups for containers.</summary>

@@ -38,7 +38,7 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
                 ("cni-cluster", gateway, 16000, "vxlan16000", null),
                 (networks[0].Bridge, networks[0].GatewayIp, networks[0].Vni, networks[0].VxlanDevice, networks[0].Domain));
             Assert.Matches($@"cluster +routed +{gateway} .* cni-cluster ", (await A.KctlAsync("get", "networks")).Stdout);
-            await Until.SeenAsync(TimeSpan.FromSeconds(15), "the subnets are counted", async () =>
+            await Until.SeenAsync("the subnets are counted", async () =>
                 (await A.KctlAsync("describe", "network", "cluster")).Stdout is var text
                 && text.Contains(" 3 of 256\n", StringComparison.Ordinal) ? null : text);
 
@@ -89,11 +89,11 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
             }
 
             (await A.KctlAsync("delete", "network", "cluster")).OrThrow();
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), "the routes are gone", async () =>
+            await Until.SeenAsync("the routes are gone", async () =>
                 (await Netns.ExecAsync(A.Namespace, "ip", "route", "show")).Stdout is var left && left.Split('\n').Any(r => r.StartsWith("10.244.", StringComparison.Ordinal) && r.Contains("vxlan", StringComparison.Ordinal)) ? left : null);
             foreach (LanNode node in Lan.Nodes)
             {
-                await Until.SeenAsync(TimeSpan.FromSeconds(20), "the bridge is gone", async () =>
+                await Until.SeenAsync("the bridge is gone", async () =>
                     await Netns.ExecAsync(node.Namespace, "ip", "link", "show", "cni-cluster") is { ExitCode: 0 } left ? left.Stdout : null);
             }
         }
@@ -117,7 +117,7 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
         finally
         {
             await A.KctlAsync("detach", "nic", "pods-vault", "--network", Secret);
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), "the encrypted network is deleted", async () =>
+            await Until.SeenAsync("the encrypted network is deleted", async () =>
                 await A.KctlAsync("delete", "network", Secret) is { ExitCode: not 0 } refused ? refused.Stderr : null);
         }
     }
@@ -127,7 +127,7 @@ public sealed class RoutedNetworkTests(ThreeNodes three, ITestOutputHelper outpu
     private static async Task<string> SeenAsync(string what, Func<Task<CommandResult>> attempt)
     {
         string answer = "";
-        await Until.SeenAsync(TimeSpan.FromSeconds(15), what, async () =>
+        await Until.SeenAsync(what, async () =>
         {
             CommandResult result = await attempt();
             answer = result.Stdout;

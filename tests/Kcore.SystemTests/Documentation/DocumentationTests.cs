@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 using System.Text.RegularExpressions;
 using Kcore.SystemTests.Systemd;
 using Kcore.SystemTests.Vms;
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Documentation;
@@ -13,7 +15,8 @@ public sealed class DocumentedHosts : InstalledCluster
     private protected override async Task LookBeforeAsync(SystemdHost host)
     {
         await HypervisorFiles.InstallAsync(host);
-        File.Copy(await RequiresVms.TinyAsync(), host.PathOf("/root/tiny-12"));
+        File.Copy(await RequiresVms.TinyAsync(), host.PathOf("/root/linux.raw"));
+        BootSector.WriteImage(host.PathOf("/root/sector.raw"));
         await File.WriteAllTextAsync(host.PathOf("/root/clean.sh"), CleanScript);
         await host.RunAsync("sh", "-c", "chmod +x /root/*.sh; ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519");
     }
@@ -33,8 +36,7 @@ public sealed class DocumentedHosts : InstalledCluster
 }
 
 /// <summary>Runs the commands that the README and the pages below docs/ show, and compares their output.</summary>
-[Collection(SystemdCollection.Name)]
-public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOutputHelper output) : IClassFixture<DocumentedHosts>
+public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOutputHelper output) : HostsTest(cluster), IClassFixture<DocumentedHosts>
 {
     /// <summary>Names and addresses that the documentation uses for the hosts of the test and their image.</summary>
     private static readonly (string Shown, string Real)[] _names =
@@ -47,9 +49,9 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
     [Fact]
     public void Every_page_with_commands_is_tested() => Assert.Equal(
         PageScript.All.Select(p => p.Page).Order(StringComparer.Ordinal),
-        Directory.GetFiles(Path.Combine(Root, "docs"), "*.md").Append(Path.Combine(Root, "README.md"))
+        Directory.GetFiles(Path.Combine(Repository.Root, "docs"), "*.md").Append(Path.Combine(Repository.Root, "README.md"))
             .Where(page => !ShownCommand.ReadAll(File.ReadAllLines(page)).IsEmpty)
-            .Select(page => Path.GetRelativePath(Root, page))
+            .Select(page => Path.GetRelativePath(Repository.Root, page))
             .Order(StringComparer.Ordinal));
 
     [SkippableTheory]
@@ -57,14 +59,17 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
     public async Task The_commands_of_a_page_have_the_output_that_it_shows(string page)
     {
         PageScript script = PageScript.All.Single(p => p.Page == page);
-        SystemdHost first = cluster.Hosts[0];
-        await cluster.AgreeAsync(Patience);
-        string[] lines = await File.ReadAllLinesAsync(Path.Combine(Root, page));
+        SystemdHost first = Cluster.Hosts[0];
+        await Cluster.AgreeAsync(Patience);
+        string[] lines = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, page));
         string functions = string.Join('\n', lines.Where(l => l.TrimStart().StartsWith("api()", StringComparison.Ordinal)));
         List<string> wrong = [];
         try
         {
-            foreach (string command in (string[])["for host in h1 h2 h3; do kctl pull image /root/tiny-12 --target-node $host; done", .. script.Before.Select(Real)])
+            string image = script.NeedsLinux ? "linux.raw" : "sector.raw";
+            string pull = $"kctl delete image tiny-12; cp /root/{image} /root/tiny-12; kctl pull image /root/tiny-12";
+            await Task.WhenAll(Cluster.Hosts.Select(host => host.RunAsync("sh", "-c", pull)));
+            foreach (string command in script.Before.Select(Real))
             {
                 (await ShellAsync(first, command)).OrThrow();
             }
@@ -85,7 +90,8 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
                     int count = seen[start] = seen.GetValueOrDefault(start) + 1;
                     foreach (string line in count == occurrence ? between.Split('\n') : [])
                     {
-                        CommandResult done = await (line.StartsWith("@h3 ", StringComparison.Ordinal) ? ShellAsync(cluster.Hosts[2], line[4..]) : ShellAsync(first, line));
+                        CommandResult done = await (line.StartsWith("@h3 ", StringComparison.Ordinal)
+                            ? ShellAsync(Cluster.Hosts[2], line[4..]) : ShellAsync(first, line));
 
                         // The cause is often an earlier command of the page.
                         Assert.True(done.ExitCode == 0, string.Join("\n\n", [.. wrong, done.ToString()]));
@@ -107,23 +113,10 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
         Assert.True(wrong.Count == 0, string.Join("\n\n", wrong));
     }
 
-    private static string Root { get; } = FindRoot();
-
-    private static string FindRoot()
-    {
-        DirectoryInfo directory = new(AppContext.BaseDirectory);
-        while (!File.Exists(Path.Combine(directory.FullName, "Kcore.sln")))
-        {
-            directory = directory.Parent ?? throw new DirectoryNotFoundException($"no repository above {AppContext.BaseDirectory}");
-        }
-
-        return directory.FullName;
-    }
-
     /// <returns>Null if the command did what the page shows.</returns>
     private async Task<string?> ProblemAsync(ShownCommand command, string functions)
     {
-        SystemdHost host = command.Host is { } name && cluster.Hosts.FirstOrDefault(h => h.Name == Real(name)) is { } named ? named : cluster.Hosts[0];
+        SystemdHost host = command.Host is { } name && Cluster.Hosts.FirstOrDefault(h => h.Name == Real(name)) is { } named ? named : Cluster.Hosts[0];
         if (command.Manifest is { } manifest && command.Text.Split(' ').FirstOrDefault(w => w.EndsWith(".yaml", StringComparison.Ordinal)) is { } file && !File.Exists(host.PathOf($"/root/{file}")))
         {
             await File.WriteAllTextAsync(host.PathOf($"/root/{file}"), Real(manifest));

@@ -19,7 +19,10 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         until kctl status | grep -q 'Consensus: leader'; do kctl cluster transfer-leader h1; sleep 0.5; done
         """;
 
-    private const string Internet = "needs the internet", Interactive = "needs a terminal or a guest with an SSH server";
+    private const string Life = "OrdinaryLifeTests runs it", Internet = "needs the internet", Interactive = "needs a terminal or a guest with an SSH server";
+
+    /// <summary>Whether a command waits for the guest of a VM. Otherwise, the image is a boot sector.</summary>
+    public bool NeedsLinux { get; init; }
 
     /// <summary>Commands that are not run, by their beginning, with the reason.</summary>
     public (string Command, string Reason)[] Skipped { get; init; } = [];
@@ -38,9 +41,13 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Skipped =
             [
                 ("sudo ./dev", "runs this test, or builds what it uses"),
-                ("sudo apt-get install", "InstallCommandTests runs it"),
-                ("sudo kctl node install", "InstallCommandTests runs it"),
+                ("sudo apt-get install", Life),
+                ("sudo kctl node install", Life),
                 ("ssh ", Interactive),
+                ("kctl create vm", Life),
+                ("kctl backup", Life),
+                ("kctl delete vm", Life),
+                ("kctl restore", Life),
             ],
         },
         new("docs/addresses.md",
@@ -68,7 +75,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             ],
         },
         new("docs/configure.md") { After = "rm /etc/kcore/disable-vxlan; systemctl restart kcored" },
-        new("docs/disks.md", Private, "kctl create vm db-01 --network private --image tiny-12 --memory 192 --disk 10G --wait"),
+        new("docs/disks.md", Private, "kctl create vm db-01 --network private --image tiny-12 --memory 192 --disk 10G --wait") { NeedsLinux = true },
         new("docs/encryption.md")
         {
             Between = [("kctl attach nic --vm db-01", 1, $"{Private}\nkctl create vm db-01 --network private --image tiny-12 --memory 192 --stopped")],
@@ -79,13 +86,16 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Skipped = [("getent ahosts", "runs in a guest: GroupTests")],
             After = "kctl delete group web",
         },
-        new("docs/images.md") { Skipped = [("kctl pull image ubuntu-24.04", Internet), ("kctl create vm erp", "ImageFormatTests does it"), ("systemctl edit", Interactive)] },
+        new("docs/images.md")
+        {
+            Skipped = [("kctl pull image ubuntu-24.04", Internet), ("kctl create vm erp", "ImageCommandTests does it"), ("systemctl edit", Interactive)],
+        },
         new("docs/install.md")
         {
             Skipped =
             [
-                ("apt-get install", "InstallCommandTests runs it"),
-                ("kctl node install", "InstallCommandTests runs it"),
+                ("apt-get install", Life),
+                ("kctl node install", Life),
                 ("(umask", "the hosts have a key already"),
             ],
         },
@@ -103,13 +113,17 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         {
             Skipped =
             [
-                ("systemctl reboot", "DrainTests restarts hosts"),
+                ("systemctl reboot", Life),
+                ("apt-get install", Life),
+                ("kctl node leave", Life),
+                ("apt-get purge", Life),
                 ("sed -i", "needs the internet"),
                 ("apt-get update", "needs the internet"),
                 ("systemctl", "belongs to the new disk"),
                 ("umount", "needs a second disk"),
                 ("mount", "needs a second disk"),
             ],
+            After = "kctl node drain h3 --undo",
         },
         new("docs/monitoring.md", Private, Lead, "kctl attach nic web-01 --network private"),
         new("docs/networks.md", "ip link add eth1 type veth peer name lan1", "ip link set eth1 up", "ip link add br0 type bridge", "ip link set br0 up")
@@ -138,6 +152,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         new("docs/troubleshooting.md") { Skipped = [("iptables", "needs Docker")], After = "rm /etc/sysctl.d/50-forward.conf" },
         new("docs/vms.md")
         {
+            NeedsLinux = true,
             Between = [("kctl apply -f web.yaml", 1, Clean), ("kctl attach nic --vm db-01", 1, "kctl create vm db-01 --image tiny-12 --memory 192 --stopped")],
             Skipped = [("ssh ", Interactive), ("kctl ssh", Interactive), ("kctl console vm", Interactive)],
         },

@@ -26,29 +26,30 @@ public sealed class EncryptedNetworkTests(ThreeNodes three, ITestOutputHelper ou
         Guest? left = null, right = null;
         try
         {
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "the other node knows the default", async () =>
+            await Until.SeenAsync("the other node knows the default", async () =>
                 (await A.KctlAsync("cluster", "status", "-o", "json")).Read(ApiJson.Default.ClusterReport).DefaultEncryption is not "wireguard" and var other ? other : null);
-            (await A.KctlAsync("create", "network", Network, "--gateway-ip", gateway, "--type", "vxlan", "--wait", "--timeout", "20s")).OrThrow();
+            (await A.KctlAsync("create", "network", Network, "--gateway-ip", gateway, "--type", "vxlan", "--wait", "--timeout", "50s")).OrThrow();
             (await A.KctlAsync("cluster", "set", "encryption", "none")).OrThrow();
             NetworkDetail detail = await B.DescribeNetworkAsync(Network);
             Assert.Equal("wireguard", detail.Encryption);
             Assert.Equal(1390, detail.Mtu);
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "every node has an address in the mesh", async () =>
+            await Until.SeenAsync("every node has an address in the mesh", async () =>
                 (await B.DescribeNetworkAsync(Network)).Nodes.All(n => n.Vtep?.StartsWith("100.127.", StringComparison.Ordinal) == true) ? null : "one has none");
 
             left = await Lan.AttachAsync(A, Network, "left");
             right = await Lan.AttachAsync(B, Network, "right");
             Assert.Equal(1390, left.Nic.Mtu);
             await using CanaryWatch watch = CanaryWatch.Start(Lan, [A]);
-            await Until.SeenAsync(TimeSpan.FromSeconds(15), "guests answer through the mesh", async () => await AnswersAsync(left, right) ? null : "no answer");
+            await Until.SeenAsync("guests answer through the mesh", async () => await AnswersAsync(left, right) ? null : "no answer");
             Assert.True(await AnswersAsync(left, right, "-s", "1362", "-M", "do"), "a packet of the full 1390 bytes is not answered");
 
             await using BackgroundProcess talk = BackgroundProcess.Start(
                 "ip", ["netns", "exec", left.Namespace, "ping", "-n", "-i", "0.01", "-p", CanaryWatch.Canary, right.Address], Path.Combine(Lan.Directory, "talk.log"));
             int before = await A.TunnelPidAsync();
             (await Command.RunAsync("kill", ["-9", before.ToString(CultureInfo.InvariantCulture)])).OrThrow();
-            await Until.SeenAsync(TimeSpan.FromSeconds(10), "the process of the mesh is back", async () => await A.TunnelPidAsync() is not 0 and int now && now != before ? null : "not yet");
-            await Until.SeenAsync(TimeSpan.FromSeconds(15), "guests answer again", async () => await AnswersAsync(left, right) ? null : "no answer");
+            await Until.SeenAsync("the process of the mesh is back", async () =>
+                await A.TunnelPidAsync() is not 0 and int now && now != before ? null : "not yet");
+            await Until.SeenAsync("guests answer again", async () => await AnswersAsync(left, right) ? null : "no answer");
 
             // The mesh keeps running if the daemon crashes, and the next daemon adopts its process.
             int kept = await B.TunnelPidAsync();
@@ -59,13 +60,14 @@ public sealed class EncryptedNetworkTests(ThreeNodes three, ITestOutputHelper ou
             Assert.Equal(kept, await B.TunnelPidAsync());
 
             KctlResult rotated = (await A.KctlAsync("node", "rotate-wireguard-key")).OrThrow();
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "the node states its new key", async () =>
+            await Until.SeenAsync("the node states its new key", async () =>
                 (await A.KctlAsync("describe", "node", A.Name, "-o", "json")).OrThrow().Read(ApiJson.Default.NodeDetail).WireguardKey is { } key && rotated.Stdout.Contains(key, StringComparison.Ordinal) ? null : "not yet");
-            await Until.SeenAsync(TimeSpan.FromSeconds(15), "guests answer under the new key", async () => await AnswersAsync(left, right) ? null : "no answer");
+            await Until.SeenAsync("guests answer under the new key", async () => await AnswersAsync(left, right) ? null : "no answer");
 
             // Wait for enough encrypted frames under the new key. A capture of only a few frames would prove little.
             long secret = watch.Secret;
-            await Until.SeenAsync(TimeSpan.FromSeconds(15), "two hundred frames under the new key", () => Task.FromResult(watch.Secret >= secret + 200 ? null : $"{watch.Secret - secret} so far"));
+            await Until.SeenAsync("two hundred frames under the new key", () =>
+                Task.FromResult(watch.Secret >= secret + 200 ? null : $"{watch.Secret - secret} so far"));
             talk.Signal(Signal.Interrupt);
             CanaryReport seen = await watch.StopAsync();
             Output.WriteLine($"{seen.Frames} frames seen at {A.Name}'s port, {seen.Secret} of WireGuard");
@@ -83,7 +85,7 @@ public sealed class EncryptedNetworkTests(ThreeNodes three, ITestOutputHelper ou
             await A.KctlAsync("cluster", "set", "encryption", "none");
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "nothing of the mesh is left", async () =>
+        await Until.SeenAsync("nothing of the mesh is left", async () =>
         {
             foreach (LanNode node in Lan.Nodes)
             {

@@ -1,6 +1,6 @@
 namespace Kcore.SystemTests.Lab;
 
-/// <summary>Tests that measure durations, or let something fail at a precise moment, on their own LANs. No other test runs at the same time.</summary>
+/// <summary>Tests that let something fail at a precise moment, on their own LANs. No other test runs at the same time.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class Alone
 {

@@ -1,3 +1,4 @@
-// Tests mostly wait for protocol timers, so several LANs run in parallel. Tests that create a high load or measure durations are in collections that run alone.
-[assembly: CollectionBehavior(MaxParallelThreads = 3)]
+// Tests wait for protocol timers half of their time, so more of them run in parallel than a small machine has processors.
+[assembly: CollectionBehavior(MaxParallelThreads = 5)]
 [assembly: TestCollectionOrderer("Kcore.SystemTests.Lab.LongestFirst", "Kcore.SystemTests")]
+[assembly: TestFramework("Kcore.SystemTests.Lab.FailureCounter", "Kcore.SystemTests")]

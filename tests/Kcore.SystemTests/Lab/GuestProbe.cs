@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.SystemTests.Lab;
@@ -37,7 +38,7 @@ internal static class GuestProbe
     /// <summary>Returns the source address of the guest's packets as a host outside the LAN sees it.</summary>
     public static async Task<string> SourceSeenOutsideAsync(NodeLan lan, Guest guest)
     {
-        using CancellationTokenSource deadline = new(TimeSpan.FromSeconds(5));
+        using CancellationTokenSource deadline = new(Until.Patience);
         using Socket outside = Listen(lan.Switch, 7002);
         using Socket sender = Netns.Run(guest.Namespace, () => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
         await sender.SendToAsync("hello"u8.ToArray(), new IPEndPoint(IPAddress.Parse(NodeLan.Outside), 7002), deadline.Token);
@@ -55,11 +56,12 @@ internal static class GuestProbe
     /// <summary>Sends a broadcast frame in a tunnel packet that the test builds itself. Returns whether the guest received the frame.</summary>
     /// <param name="mark">Last byte of the frame's source MAC. Identifies the frame.</param>
     /// <param name="source">Outer source address. If null, the kernel chooses it.</param>
-    public static async Task<bool> TunnelFrameArrivesAsync(string fromNamespace, uint vni, Guest guest, byte mark, string? source = null)
+    public static async Task<bool> TunnelFrameArrivesAsync(
+        string fromNamespace, uint vni, Guest guest, byte mark, string? source = null, TimeSpan? wait = null)
     {
         using PacketSocket listener = guest.OpenPacket(Experimental);
         byte[] sender = [0x02, 0, 0, 0, 0x46, mark];
-        Task<IReadOnlyList<byte[]>> seen = listener.CollectAsync(TimeSpan.FromSeconds(1), f => f.AsSpan(6, 6).SequenceEqual(sender), most: 1);
+        Task<IReadOnlyList<byte[]>> seen = listener.CollectAsync(wait ?? TimeSpan.FromSeconds(1), f => f.AsSpan(6, 6).SequenceEqual(sender), most: 1);
         byte[] header = [8, 0, 0, 0, 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32BigEndian(header.AsSpan(4), vni << 8);
         byte[] packet = [.. header, .. PacketSocket.Frame(Broadcast, sender, Experimental, new byte[46])];

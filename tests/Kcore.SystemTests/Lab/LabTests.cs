@@ -56,7 +56,7 @@ public sealed class LabTests
         await using NodeLan lan = await NodeLan.CreateAsync(2);
         using PacketSocket from = PacketSocket.Open(lan.Nodes[0].Namespace, "eth0", 0x88B5);
         using PacketSocket to = PacketSocket.Open(lan.Nodes[1].Namespace, "eth0", 0x88B5);
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "a frame crosses the switch", async () =>
+        await Until.SeenAsync("a frame crosses the switch", async () =>
         {
             // A new switch forwards on a port only after the kernel has detected the port's link.
             from.Send(PacketSocket.Frame([0xff, 0xff, 0xff, 0xff, 0xff, 0xff], from.Mac, 0x88B5, new byte[46]));
@@ -95,7 +95,7 @@ public sealed class LabTests
                 "ip", ["netns", "exec", namespaces[1], "sleep", "600"], Path.Combine(lan.Directory, "left.log"));
             pid = left.Pid;
             // The lab ends only processes inside its namespaces, so wait until this one has entered.
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "the process is in the namespace", async () =>
+            await Until.SeenAsync("the process is in the namespace", async () =>
                 (await Command.OutputAsync("ip", "netns", "pids", namespaces[1])).Split('\n').Contains($"{pid}") ? null : "not yet");
         }
 
@@ -103,13 +103,13 @@ public sealed class LabTests
         Assert.All(namespaces, n => Assert.DoesNotContain(n, all, StringComparison.Ordinal));
 
         // The process was killed, but on a busy machine it takes a moment to disappear.
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "the process has ended", () =>
+        await Until.SeenAsync("the process has ended", () =>
             Task.FromResult(Process.GetProcesses().Any(p => p.Id == pid && p.ProcessName == "sleep" && !p.HasExited) ? "it runs" : null));
     }
 
     /// <summary>Retries, because a new or restored link may lose the first frames.</summary>
     private static Task ReachesAsync(LanNode from, string to) => Until.SeenAsync(
-        TimeSpan.FromSeconds(5), $"{from.Name} reaches {to}", async () => await PingsAsync(from, to) ? null : "no answer");
+        $"{from.Name} reaches {to}", async () => await PingsAsync(from, to) ? null : "no answer");
 
     private static async Task<bool> PingsAsync(LanNode from, string to) =>
         (await Netns.ExecAsync(from.Namespace, "ping", "-n", "-c", "1", "-W", "1", to)).ExitCode == 0;

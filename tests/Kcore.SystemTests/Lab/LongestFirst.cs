@@ -1,4 +1,7 @@
 using Kcore.SystemTests.Cluster;
+using Kcore.SystemTests.Consensus;
+using Kcore.SystemTests.Containers;
+using Kcore.SystemTests.Documentation;
 using Kcore.SystemTests.Systemd;
 using Kcore.SystemTests.Ui;
 using Kcore.SystemTests.Vms;
@@ -12,19 +15,17 @@ namespace Kcore.SystemTests.Lab;
 /// </summary>
 public sealed class LongestFirst : ITestCollectionOrderer
 {
-    private static readonly string[] _first = [ThreeNodes.Name, OverlayNodes.Name, DisturbedNodes.Name, DepartingNodes.Name, nameof(PageTests), nameof(HostBridgeTests)];
+    private static readonly string[] _first =
+    [
+        VmNodes.Name, nameof(DocumentationTests), ThreeNodes.Name, PageNodes.Name, nameof(OrdinaryLifeTests), OverlayNodes.Name, DisturbedNodes.Name,
+        nameof(DiskSafetyTests), nameof(PageTests), nameof(ProtectedVmServiceTests), DepartingNodes.Name, SharedHosts.Name, nameof(VmShutdownTests),
+        nameof(HostBridgeTests), nameof(RecoveryTests), nameof(VoterTests), nameof(VmServiceTests), nameof(DockerTests), nameof(BookwormPodmanTests),
+    ];
 
-    /// <summary>
-    /// The longest ones. They take processor time from the tests on LANs, which have short time limits, so they run beside each other after these.
-    /// </summary>
-    private static readonly string[] _last = [SystemdCollection.Name, VmNodes.Name];
-
-    public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) => testCollections
-        .OrderBy(c => Place(c, _last))
-        .ThenBy(c => (uint)Place(c, _first))
-        .ThenBy(c => c.DisplayName, StringComparer.Ordinal);
+    public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>
+        testCollections.OrderBy(c => (uint)Place(c)).ThenBy(c => c.DisplayName, StringComparer.Ordinal);
 
     /// <summary>Returns -1 if the collection is not in the list. The name of a class without a collection of its own is the end of a longer text.</summary>
-    private static int Place(ITestCollection collection, string[] names) =>
-        Array.FindIndex(names, n => collection.DisplayName.EndsWith(n, StringComparison.Ordinal));
+    private static int Place(ITestCollection collection) => Array.FindIndex(
+        _first, n => collection.DisplayName == n || collection.DisplayName.EndsWith("." + n, StringComparison.Ordinal));
 }

@@ -54,15 +54,14 @@ internal sealed class TestNetwork : IAsyncDisposable
         TestNetwork network = new(lan, members, name, subnet);
         (await members[0].KctlAsync(
             ["create", "network", name, "--gateway-ip", network.Gateway, "--internal-netmask", "255.255.255.0", "--type", "vxlan", .. more])).OrThrow();
-        await network.ReadyAsync(TimeSpan.FromSeconds(5));
+        await network.ReadyAsync();
         return network;
     }
 
     /// <summary>The same network on other nodes, for a cluster that has grown. Dispose only the original network.</summary>
     public TestNetwork On(IReadOnlyList<LanNode> members) => new(_lan, members, Name, Subnet);
 
-    public Task<TimeSpan> ReadyAsync(TimeSpan within) => Until.SeenAsync(
-        within,
+    public Task<TimeSpan> ReadyAsync() => Until.SeenAsync(
         $"{Name} is programmed on {string.Join(", ", _members.Select(m => m.Name))}",
         async () =>
         {
@@ -99,8 +98,7 @@ internal sealed class TestNetwork : IAsyncDisposable
     }
 
     /// <summary>Waits until the tunnel entries of every member are exactly one for each peer and one for each remote NIC.</summary>
-    public Task<TimeSpan> ForwardingIsExactAsync(TimeSpan within) => Until.SeenAsync(
-        within,
+    public Task<TimeSpan> ForwardingIsExactAsync() => Until.SeenAsync(
         $"on every member, {Vxlan} has one flood entry per peer and one unicast entry per remote NIC, and nothing else",
         async () =>
         {
@@ -147,16 +145,16 @@ internal sealed class TestNetwork : IAsyncDisposable
         (await _members[0].KctlAsync("delete", "network", Name)).OrThrow();
     }
 
-    /// <summary>Removes what is left. Ignores errors, because they would hide the failure that ended the test early.</summary>
+    /// <summary>Removes what is left. Throws no exception, because it would hide the failure that ended the test early.</summary>
     public async ValueTask DisposeAsync()
     {
-        // The first member may not know yet that another one has detached its guests. A network that stays would disturb later tests.
+        // The first member may not know yet that another one has detached its guests.
         const int Attempts = 5, Refused = 4;
         for (int attempt = 1; await RemoveAsync() is { ExitCode: Refused } refusal; attempt++)
         {
-            await Console.Error.WriteLineAsync(refusal.ToString());
             if (attempt == Attempts)
             {
+                await Console.Error.WriteLineAsync(refusal.ToString());
                 return;
             }
 

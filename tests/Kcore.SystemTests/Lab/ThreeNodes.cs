@@ -4,7 +4,7 @@ using Kcore.TestKit.Lan;
 namespace Kcore.SystemTests.Lab;
 
 /// <summary>One LAN of three nodes in one cluster, shared by tests that restore its state.</summary>
-public sealed class ThreeNodes : IAsyncLifetime
+public sealed class ThreeNodes : SharedFixture
 {
     public const string Name = "three nodes";
 
@@ -19,15 +19,13 @@ public sealed class ThreeNodes : IAsyncLifetime
 
     public LanNode C => Lan.Nodes[2];
 
-    public Task InitializeAsync() => Task.CompletedTask;
-
-    /// <summary>Creates the LAN at first use. Later calls repair what a failed test left: network faults, and paused or stopped daemons.</summary>
+    /// <summary>Must be the first call of every test. Ends the network faults of the previous one, and starts the daemons that it has stopped.</summary>
     public async Task ReadyAsync()
     {
         Requires.Kernel();
-        _lan ??= await NodeLan.CreateAsync(3);
-        await _lan.HealAsync();
-        foreach (LanNode node in _lan.Nodes)
+        await RenewAsync();
+        await Lan.HealAsync();
+        foreach (LanNode node in Lan.Nodes)
         {
             node.Resume();
             if (!node.IsRunning)
@@ -36,12 +34,20 @@ public sealed class ThreeNodes : IAsyncLifetime
             }
         }
 
-        await NodeLan.OneClusterAsync(_lan.Nodes, TimeSpan.FromSeconds(60));
+        await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
+        if ((await A.KctlAsync("get", "networks", "-o", "name")).OrThrow().Stdout is { Length: > 0 } left)
+        {
+            await Console.Error.WriteLineAsync($"The shared nodes are replaced, because a test has left networks: {left}");
+            await DisposeAsync();
+            await CreateAsync();
+            await ReadyAsync();
+            return;
+        }
 
         // A node may still be removing devices that the previous test deleted. Wait, because some tests compare the state of a node before and after.
-        foreach (LanNode node in _lan.Nodes)
+        foreach (LanNode node in Lan.Nodes)
         {
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), $"nothing is left to do on {node.Name}", async () =>
+            await Until.SeenAsync($"nothing is left to do on {node.Name}", async () =>
                 await node.KctlAsync("plan") is { ExitCode: not 0 } plan ? plan.ToString() : null);
         }
     }
@@ -49,13 +55,13 @@ public sealed class ThreeNodes : IAsyncLifetime
     /// <summary>Returns the first three numbers of a /24 subnet that no other test uses.</summary>
     public string NextSubnet() => $"10.{_subnet++}.0";
 
-    public async Task DisposeAsync()
+    public override async Task DisposeAsync()
     {
-        if (_lan is not null)
-        {
-            await _lan.DisposeAsync();
-        }
+        await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);
+        _lan = null;
     }
+
+    protected override async Task CreateAsync() => _lan = await NodeLan.CreateAsync(3);
 }
 
 [CollectionDefinition(ThreeNodes.Name)]

@@ -17,7 +17,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
     /// <summary>The address at which systemd-resolved answers.</summary>
     private const string Stub = "127.0.0.53";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [SkippableFact]
     public Task Guests_of_overlay_and_nat_ask_their_own_node_which_asks_the_hosts_name_servers() => OnAsync(2, async lan =>
@@ -46,7 +46,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
 
         int pid = await OnlyAsync(a);
         await Command.OutputAsync("kill", "-9", pid.ToString(CultureInfo.InvariantCulture));
-        await Until.SeenAsync(TimeSpan.FromSeconds(2), "the resolver runs again", async () =>
+        await Until.SeenAsync("the resolver runs again", async () =>
             (await ResolversAsync(a)).Any(now => now != pid) ? null : "it does not");
         await AnswersAsync(onA, overlay.Gateway, "192.0.2.1");
 
@@ -98,13 +98,13 @@ public sealed class ResolverTests(ITestOutputHelper output)
             await AnswersAsync(other, taken.Gateway, "192.0.2.9");
         }
 
-        await AnswersAsync(other, taken.Gateway, "192.0.2.1", TimeSpan.FromSeconds(30));
+        await AnswersAsync(other, taken.Gateway, "192.0.2.1");
         await Until.SeenAsync(Patience, "the status no longer names the address", async () =>
             (await node.KctlAsync("status")).Stdout is var said && said.Contains("cannot answer", StringComparison.Ordinal) ? said : null);
     });
 
-    private static Task AnswersAsync(Guest guest, string gateway, string expected, TimeSpan? within = null) => Until.SeenAsync(
-        within ?? Patience, $"{guest.Name} gets {expected} from {gateway} by UDP and TCP", async () =>
+    private static Task AnswersAsync(Guest guest, string gateway, string expected) => Until.SeenAsync(
+        $"{guest.Name} gets {expected} from {gateway} by UDP and TCP", async () =>
         {
             string?[] said = await Task.WhenAll(new[] { ProtocolType.Udp, ProtocolType.Tcp }
                 .Select(p => DnsMessage.AskAsync(guest.Namespace, gateway, Name, p, TimeSpan.FromSeconds(1))));

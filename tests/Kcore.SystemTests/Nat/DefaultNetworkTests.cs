@@ -8,7 +8,7 @@ namespace Kcore.SystemTests.Nat;
 /// <summary>The network 'default', which every node creates for itself.</summary>
 public sealed class DefaultNetworkTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [SkippableFact]
     public async Task Every_node_has_a_network_default_that_is_hidden_and_cannot_be_made_or_deleted()
@@ -34,7 +34,7 @@ public sealed class DefaultNetworkTests
 
         Guest guest = await lan.AttachAsync(lan.Nodes[1], "default", "vm");
         await guest.PingAsync(NodeLan.Outside);
-        DhcpLease? lease = await DhcpExchange.RunAsync(guest.Namespace, "eth0", TimeSpan.FromSeconds(10));
+        DhcpLease? lease = await DhcpExchange.RunAsync(guest.Namespace, "eth0", Until.Patience);
         Assert.Equal(guest.Address, lease?.Address.ToString());
         await lan.DetachAsync(guest);
     }

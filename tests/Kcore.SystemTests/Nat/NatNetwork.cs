@@ -31,7 +31,8 @@ internal sealed class NatNetwork : IAsyncDisposable
     public static async Task<NatNetwork> CreateAsync(NodeLan lan, LanNode node, string name, string subnet, params IReadOnlyList<string> more)
     {
         NatNetwork network = new(lan, node, name, subnet);
-        (await node.KctlAsync(["create", "network", name, "--gateway-ip", network.Gateway, "--target-node", node.Name, .. more, "--wait", "--timeout", "15s"])).OrThrow();
+        (await node.KctlAsync(
+            ["create", "network", name, "--gateway-ip", network.Gateway, "--target-node", node.Name, .. more, "--wait", "--timeout", "50s"])).OrThrow();
         return network;
     }
 
@@ -50,7 +51,8 @@ internal sealed class NatNetwork : IAsyncDisposable
 
     /// <summary>Requests an address by DHCP on the guest's interface.</summary>
     public async Task<DhcpLease> AskAsync(Guest guest) =>
-        await DhcpExchange.RunAsync(guest.Namespace, "eth0", TimeSpan.FromSeconds(10)) ?? throw new NotInTimeException($"Expected {guest.Name} to get an address by DHCP; no server answered");
+        await DhcpExchange.RunAsync(guest.Namespace, "eth0", Until.Patience)
+            ?? throw new NotInTimeException($"Expected {guest.Name} to get an address by DHCP; no server answered");
 
     public async Task<int> ServerAsync() => (await ServersAsync()) is [var only] ? only : throw new NotInTimeException($"Expected one dnsmasq for {Name}");
 
@@ -83,7 +85,7 @@ internal sealed class NatNetwork : IAsyncDisposable
         }
 
         // Wait until the kernel state of this network is removed, because the next test compares the state of the host before and after.
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), $"{Name} is gone from the kernel of {_node.Name}", async () =>
+        await Until.SeenAsync($"{Name} is gone from the kernel of {_node.Name}", async () =>
             (await Link.AllAsync(_node.Namespace)).Any(link => link.Name == $"kbr-{Name}") ? "its bridge is there"
             : (await _node.KctlAsync("plan")).ExitCode != 0 ? "the plan is not empty"
             : null);

@@ -12,7 +12,7 @@ namespace Kcore.SystemTests.Nat;
 /// <summary>A nat network on one node, with real DHCP, real traffic to the outside and published ports.</summary>
 public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [Trait("Category", "short")]
     [SkippableFact]
@@ -163,8 +163,9 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         }
     }
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task A_DHCP_server_that_is_killed_is_back_within_two_seconds_and_reported()
+    public async Task A_DHCP_server_that_is_killed_is_back_and_reported()
     {
         await ReadyAsync();
         await using NatNetwork lan = await NatNetwork.CreateAsync(Lan, A, "kill", Three.NextSubnet());
@@ -172,11 +173,13 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         long before = await A.LastEventAsync();
         int pid = await lan.ServerAsync();
         await Command.OutputAsync("kill", "-9", $"{pid}");
-        TimeSpan took = await Until.SeenAsync(TimeSpan.FromSeconds(2), "dnsmasq runs again", async () =>
+        TimeSpan took = await Until.SeenAsync("dnsmasq runs again", async () =>
             await lan.ServersAsync() is [var now] && now != pid ? null : "it does not");
-        Output.WriteLine($"dnsmasq back after {took.TotalMilliseconds:0} ms");
+        Output.Took("dhcp-restart", took);
         Assert.Equal(web.Address, (await lan.AskAsync(web)).Address.ToString());
-        EventInfo[] repairs = [.. (await A.EventsAsync(before)).Where(e => e.Type == "DriftRepaired" && e.Network == "kill")];
+        EventInfo[] repairs = [];
+        await Until.SeenAsync("the repair is reported", async () =>
+            (repairs = [.. (await A.EventsAsync(before)).Where(e => e.Type == "DriftRepaired" && e.Network == "kill")]).Length > 0 ? null : "no event");
         Assert.Contains("dnsmasq", Assert.Single(repairs).Message, StringComparison.Ordinal);
 
         // DNS is served only at the gateway address, and DHCP only on the bridge.
@@ -235,13 +238,13 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         string ns = A.Namespace;
 
         await Command.OutputAsync("ip", "-n", ns, "addr", "del", $"{lan.Gateway}/24", "dev", "kbr-drift");
-        await Until.SeenAsync(TimeSpan.FromSeconds(1), "the gateway address is back", async () =>
+        await Until.SeenAsync("the gateway address is back", async () =>
             (await Command.OutputAsync("ip", "-n", ns, "addr", "show", "dev", "kbr-drift")).Contains($" {lan.Gateway}/24 ", StringComparison.Ordinal) ? null : "it is not");
         (await Netns.ExecAsync(ns, "nft", "delete", "table", "inet", "kcore")).OrThrow();
-        await Until.SeenAsync(TimeSpan.FromSeconds(1), "the guest reaches the outside", async () =>
+        await Until.SeenAsync("the guest reaches the outside", async () =>
             (await web.ExecAsync("ping", "-n", "-c", "1", "-W", "1", NodeLan.Outside)).ExitCode == 0 ? null : "it does not");
         await Command.OutputAsync("ip", "-n", ns, "link", "del", "kbr-drift");
-        await Until.SeenAsync(TimeSpan.FromSeconds(2), "the bridge is back with its port", async () =>
+        await Until.SeenAsync("the bridge is back with its port", async () =>
             (await Link.AllAsync(ns)).Any(l => l.Master == "kbr-drift") ? null : "it is not");
 
         // A server that is bound to the deleted bridge receives nothing. This exchange shows that the daemon replaced it.
@@ -270,7 +273,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
                 Assert.True(before.DifferencesTo(await HostSnapshot.TakeAsync(B)).All(l => l.StartsWith('+')));
             }
 
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "the node is as it was", async () =>
+            await Until.SeenAsync("the node is as it was", async () =>
                 before.DifferencesTo(await HostSnapshot.TakeAsync(B)) is { Count: > 0 } differences ? string.Join('\n', differences)
                 : Directory.Exists(Path.Combine(B.Directory, "dhcp")) ? "files of DHCP are there"
                 : Netns.ReadSysctl(B.Namespace, "net/ipv4/ip_forward") != "0" ? "it forwards"
@@ -287,7 +290,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     {
         await ReadyAsync();
         string subnet = Three.NextSubnet();
-        (await A.KctlAsync("create", "network", "twin", "--gateway-ip", $"{subnet}.1", "--target-node", B.Name, "--wait", "--timeout", "15s")).OrThrow();
+        (await A.KctlAsync("create", "network", "twin", "--gateway-ip", $"{subnet}.1", "--target-node", B.Name, "--wait", "--timeout", "50s")).OrThrow();
         await using NatNetwork own = await NatNetwork.CreateAsync(Lan, A, "twin", subnet);
         NetworkSummary row = (await A.KctlAsync("get", "networks", "-o", "json")).OrThrow()
             .Read(ApiJson.Default.ImmutableArrayNetworkSummary).Single(n => n.Name == "twin");

@@ -13,7 +13,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
     private const string Mac = "52:54:00:aa:bb:02";
     private const string Name = "guest-aabb02";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [Trait("Category", "short")]
     [SkippableFact]

@@ -8,19 +8,18 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Overlay;
 
-/// <summary>Manual changes of kernel state are reverted within a second and reported once.</summary>
+/// <summary>Manual changes of kernel state are reverted and reported once.</summary>
 [Collection(DisturbedNodes.Name)]
 public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    private static readonly TimeSpan Soon = TimeSpan.FromSeconds(1);
-
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task A_hand_deleted_entry_port_address_or_table_is_back_in_a_second_and_logged_once()
+    public async Task A_hand_deleted_entry_port_address_or_table_is_back_and_logged_once()
     {
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "drift", Three.NextSubnet());
         Guest far = await network.AttachAsync(B, "far");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         string ns = A.Namespace;
 
         await RepairedAsync(
@@ -49,7 +48,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
                 async () => (await OwnTablesAsync(ns)).Contains((family, name)));
         }
 
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(1));
+        await network.ForwardingIsExactAsync();
     }
 
     [SkippableFact]
@@ -65,7 +64,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
         // repairs of other tests count too.
         (await Netns.ExecAsync(A.Namespace, "nft", "flush", "ruleset")).OrThrow();
         await Until.SeenAsync(
-            TimeSpan.FromSeconds(2), "the tables are back", async () => (await OwnTablesAsync(A.Namespace)).SequenceEqual(tables) ? null : "they are not all there");
+            "the tables are back", async () => (await OwnTablesAsync(A.Namespace)).SequenceEqual(tables) ? null : "they are not all there");
 
         // The first full pass after a change may start programs to read the new state. Later passes must not start any.
         await SawEverythingAsync();
@@ -106,19 +105,22 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
     {
         long before = await A.LastEventAsync();
         await harm();
-        TimeSpan took = await Until.SeenAsync(Soon, what + " is back", async () => await whole() ? null : "it is still missing");
-        Output.WriteLine($"{what}: back after {took.TotalMilliseconds:0} ms");
+        TimeSpan took = await Until.SeenAsync(what + " is back", async () => await whole() ? null : "it is still missing");
+        Output.Took("repair", took);
+        await Until.SeenAsync($"a DriftRepaired event names {word}", async () =>
+        {
+            string said = string.Join('\n', (await RepairsAsync()).Select(e => e.Message + string.Join(' ', e.Details.Values)));
+            return said.Contains(word, StringComparison.Ordinal) ? null : said;
+        });
 
         // Wait long enough to detect a second report of the same repair.
-        await Task.Delay(Soon);
-        EventInfo[] repairs = [.. (await A.EventsAsync(before)).Where(e => e.Type == "DriftRepaired")];
+        await Task.Delay(TimeSpan.FromSeconds(1));
+        EventInfo[] repairs = await RepairsAsync();
         string seen = string.Join('\n', repairs.Select(e => $"{e.Sequence} {e.Message} {string.Join(' ', e.Details)}"));
-        Assert.True(repairs.Length > 0, $"Expected a DriftRepaired event for {what}; there is none");
-        Assert.True(
-            repairs.Any(e => (e.Message + string.Join(' ', e.Details.Values)).Contains(word, StringComparison.Ordinal)),
-            $"Expected a DriftRepaired event that names {word}; seen:\n{seen}");
         Assert.True(
             repairs.Select(e => e.Message + string.Join(' ', e.Details.Where(d => d.Key.Contains("object", StringComparison.OrdinalIgnoreCase)))).Distinct(StringComparer.Ordinal).Count() == repairs.Length,
             $"Expected one DriftRepaired event for each object of {what}; seen:\n{seen}");
+
+        async Task<EventInfo[]> RepairsAsync() => [.. (await A.EventsAsync(before)).Where(e => e.Type == "DriftRepaired")];
     }
 }

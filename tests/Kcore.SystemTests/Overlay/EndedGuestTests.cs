@@ -27,7 +27,7 @@ public sealed class EndedGuestTests(ITestOutputHelper output)
             Assert.True(early.ExitCode != 0 && early.Stderr.Contains("attached otherwise", StringComparison.Ordinal), $"A NIC in use was attached to another container: {early}");
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the NIC says that its namespace is gone", async () =>
+        await Until.SeenAsync("the NIC says that its namespace is gone", async () =>
             Assert.Single(await node.NicsAsync("boxes")) is { State: "Failed" } nic && nic.Reason!.Contains("is gone", StringComparison.Ordinal) ? null : "not yet");
         KctlResult status = await node.KctlAsync("status");
         Assert.True(status.ExitCode == 0, $"Expected a healthy node: {status}");
@@ -39,7 +39,7 @@ public sealed class EndedGuestTests(ITestOutputHelper output)
         async Task<KctlResult> AttachAsync(BackgroundProcess container)
         {
             string id = container.Pid.ToString(CultureInfo.InvariantCulture);
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "the container has a namespace of its own", () => Task.FromResult(
+            await Until.SeenAsync("the container has a namespace of its own", () => Task.FromResult(
                 new FileInfo($"/proc/{id}/ns/net").LinkTarget != new FileInfo("/proc/self/ns/net").LinkTarget ? null : "not yet"));
             return await node.KctlAsync("attach", "nic", "box", "--network", "boxes", "--netns", id, "-o", "json");
         }

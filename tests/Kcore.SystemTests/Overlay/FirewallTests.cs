@@ -22,7 +22,7 @@ public sealed class FirewallTests(ITestOutputHelper output)
 
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [SkippableFact]
     public Task A_closed_firewall_is_opened_for_the_networks_and_closed_again_after_them() => OwnLan.OnAsync(2, output, async lan =>

@@ -33,7 +33,7 @@ public sealed class GatewayTests(ITestOutputHelper output)
 
             await NodeLan.OneClusterAsync(members, TimeSpan.FromSeconds(60));
             TestNetwork all = first.On(members);
-            await all.ReadyAsync(TimeSpan.FromSeconds(5));
+            await all.ReadyAsync();
             foreach (LanNode node in members.Where(m => guests.TrueForAll(g => g.Node != m)))
             {
                 guests.Add(await first.AttachAsync(node, $"gw-{guests.Count + 1}"));
@@ -57,7 +57,7 @@ public sealed class GatewayTests(ITestOutputHelper output)
 
         foreach (Guest guest in guests)
         {
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), $"{guest.Name} reaches its gateway", async () =>
+            await Until.SeenAsync($"{guest.Name} reaches its gateway", async () =>
                 (await guest.ExecAsync("ping", "-n", "-c", "1", "-W", "1", network.Gateway)).ExitCode == 0 ? null : "no answer");
             Assert.Equal(guest.Node.Address, await GuestProbe.SourceSeenOutsideAsync(lan, guest));
         }

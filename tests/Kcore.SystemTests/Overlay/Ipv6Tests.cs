@@ -80,7 +80,7 @@ public sealed class Ipv6Tests(ThreeNodes three, ITestOutputHelper output) : Shar
             await A.KctlAsync("delete", "network", Secret);
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "every node is as it was before", async () =>
+        await Until.SeenAsync("every node is as it was before", async () =>
         {
             foreach (LanNode node in Lan.Nodes)
             {
@@ -107,14 +107,14 @@ public sealed class Ipv6Tests(ThreeNodes three, ITestOutputHelper output) : Shar
         await ReachesAsync("the guest reaches its gateway", guest.Namespace, (await B.DescribeNetworkAsync("six-nat")).Ipv6Gateway!);
 
         byte[] answer = [];
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the DHCP server answers", async () => (answer = await SolicitAsync(guest)).Length == 0 ? "not yet" : null);
+        await Until.SeenAsync("the DHCP server answers", async () => (answer = await SolicitAsync(guest)).Length == 0 ? "not yet" : null);
         Assert.NotEqual(-1, answer.AsSpan().IndexOf(IPAddress.Parse(address).GetAddressBytes()));
 
         // The kernel of the guest asks for a router when the interface comes up.
         (await guest.ExecAsync("sysctl", "-qw", "net.ipv6.conf.eth0.accept_ra=1")).OrThrow();
         (await guest.ExecAsync("ip", "link", "set", "eth0", "down")).OrThrow();
         (await guest.ExecAsync("ip", "link", "set", "eth0", "up")).OrThrow();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the host advertises itself", async () =>
+        await Until.SeenAsync("the host advertises itself", async () =>
             (await guest.ExecAsync("ip", "-6", "route", "show", "default")).Stdout is var routes && routes.Contains("via fe80::1 dev eth0 proto ra", StringComparison.Ordinal) ? null : routes);
         Assert.DoesNotContain(" dynamic ", (await guest.ExecAsync("ip", "-6", "addr", "show", "dev", "eth0")).Stdout, StringComparison.Ordinal);
     }
@@ -151,13 +151,14 @@ public sealed class Ipv6Tests(ThreeNodes three, ITestOutputHelper output) : Shar
     private static async Task<string> AddressAsync(LanNode node, Guest guest)
     {
         NicInfo nic = guest.Nic;
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), $"{guest.Name} has an IPv6 address", async () => (nic = await DescribeAsync(node, guest)).Ipv6Address is null ? "not yet" : null);
+        await Until.SeenAsync($"{guest.Name} has an IPv6 address", async () =>
+            (nic = await DescribeAsync(node, guest)).Ipv6Address is null ? "not yet" : null);
         return nic.Ipv6Address!.Split('/')[0];
     }
 
     /// <summary>WireGuard repeats a lost handshake after 5 s.</summary>
     private static Task ReachesAsync(string what, string from, string to, params string[] more) =>
-        Until.SeenAsync(TimeSpan.FromSeconds(20), what, async () => (await PingAsync(from, to, more)) is { ExitCode: not 0 } failed ? failed.ToString() : null);
+        Until.SeenAsync(what, async () => (await PingAsync(from, to, more)) is { ExitCode: not 0 } failed ? failed.ToString() : null);
 
     private static Task<CommandResult> PingAsync(string from, string to, params string[] more) =>
         Command.RunAsync("ip", ["netns", "exec", from, "ping", "-6", "-n", "-c", "2", "-i", "0.2", "-W", "1", .. more, to]);

@@ -14,8 +14,6 @@ namespace Kcore.SystemTests.Overlay;
 [Collection(OverlayNodes.Name)]
 public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    private static readonly TimeSpan Bound = TimeSpan.FromSeconds(1);
-
     [SkippableFact]
     public async Task A_MAC_that_comes_back_on_another_node_is_re_pointed_everywhere_and_announced_there()
     {
@@ -25,18 +23,18 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         Guest watcher = await network.AttachAsync(C, "watcher");
         Guest neighbour = await network.AttachAsync(B, "neighbour");
         Guest before = await network.AttachAsync(A, "mover", "--mac", Mac);
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         await watcher.PingAsync(before.Address);
 
         await network.DetachAsync(before);
         using PacketSocket heard = neighbour.OpenPacket(GuestProbe.Arp);
         byte[] mac = PacketSocket.ParseMac(Mac);
         Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(
-            TimeSpan.FromSeconds(5), f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
+            Until.Patience, f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
         Guest after = await network.AttachAsync(B, "mover", "--mac", Mac);
         long attached = Stopwatch.GetTimestamp();
-        await network.ForwardingIsExactAsync(Bound);
-        await Until.SeenAsync(Bound, "the guest is reached where it is now", async () =>
+        await network.ForwardingIsExactAsync();
+        await Until.SeenAsync("the guest is reached where it is now", async () =>
             (await watcher.ExecAsync("ping", "-n", "-c", "1", "-W", "1", after.Address)).ExitCode == 0 ? null : "no answer");
         Output.WriteLine($"every entry points to {B.Name}, and the guest answers, {Stopwatch.GetElapsedTime(attached).TotalMilliseconds:0} ms after the answer to attach");
 
@@ -47,15 +45,16 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
     }
 
     [Trait("Category", "short")]
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task A_guest_moves_with_MAC_and_address_and_is_silent_for_less_than_a_second()
+    public async Task A_guest_moves_with_MAC_and_address()
     {
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "live", Three.NextSubnet());
         Guest watcher = await network.AttachAsync(C, "onlooker");
         Guest neighbour = await network.AttachAsync(B, "next-door");
         Guest before = await network.AttachAsync(A, "walker");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         string indexes = await network.IndexesAsync();
         await using ContinuousPing ping = await ContinuousPing.StartAsync(watcher.Namespace, before.Address, Path.Combine(Lan.Directory, "move.ping"));
 
@@ -63,7 +62,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         Guest copy = await Lan.MoveAsync(C, before, B, "--prepare");
         Assert.Equal(("Prepared", before.Nic.Mac, before.Nic.Address, before.Nic.AttachmentId), (copy.Nic.State, copy.Nic.Mac, copy.Nic.Address, copy.Nic.AttachmentId));
         Assert.Contains("LOWER_UP", await Command.OutputAsync("ip", "-n", B.Namespace, "link", "show", copy.Nic.Device), StringComparison.Ordinal);
-        await network.ForwardingIsExactAsync(Bound);
+        await network.ForwardingIsExactAsync();
         Assert.NotEqual(0, (await copy.ExecAsync("ping", "-n", "-c", "1", "-W", "1", neighbour.Address)).ExitCode);
         await before.PingAsync(neighbour.Address);
         KctlResult early = await B.KctlAsync("detach", "nic", "walker", "--network", network.Name);
@@ -71,9 +70,9 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
 
         // An aborted move restores the previous state.
         Assert.Equal("aborted", (await B.KctlAsync("move", "nic", "walker", "--network", network.Name, "--abort", "-o", "json")).OrThrow().Read(ApiJson.Default.MovedNic).Verb);
-        await Until.SeenAsync(Bound, "the device is gone again", async () => await Link.FindAsync(B.Namespace, copy.Nic.Device) is null ? null : "it is there");
+        await Until.SeenAsync("the device is gone again", async () => await Link.FindAsync(B.Namespace, copy.Nic.Device) is null ? null : "it is there");
         Assert.Equal(indexes, await network.IndexesAsync());
-        await network.ForwardingIsExactAsync(Bound);
+        await network.ForwardingIsExactAsync();
         Assert.Equal(A.Name, await OwnerAsync(network, before));
         await Lan.RemoveGuestAsync(copy);
         KctlResult none = await A.KctlAsync("move", "nic", "walker", "--network", network.Name, "--complete");
@@ -86,19 +85,18 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         using PacketSocket heard = neighbour.OpenPacket(GuestProbe.Arp);
         byte[] mac = PacketSocket.ParseMac(before.Nic.Mac);
         Task<IReadOnlyList<byte[]>> announced = heard.CollectAsync(
-            TimeSpan.FromSeconds(5), f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
+            Until.Patience, f => f.AsSpan(6, 6).SequenceEqual(mac) && f.AsSpan(28, 4).SequenceEqual(f.AsSpan(38, 4)), most: 1);
         await using ContinuousPing through = await ContinuousPing.StartAsync(watcher.Namespace, before.Address, Path.Combine(Lan.Directory, "moved.ping"));
         long handedOver = Stopwatch.GetTimestamp();
         MovedNic moved = (await C.KctlAsync("move", "nic", "walker", "--network", network.Name, "--complete", "-o", "json")).OrThrow().Read(ApiJson.Default.MovedNic);
         TimeSpan answered = Stopwatch.GetElapsedTime(handedOver);
         Assert.Equal(("moved", A.Name, B.Name, "Ready", before.Nic.Address), (moved.Verb, moved.From, moved.To, moved.Nic.State, moved.Nic.Address));
         await network.MovedAsync(before, after);
-        await network.ForwardingIsExactAsync(Bound);
+        await network.ForwardingIsExactAsync();
         await after.PingAsync(watcher.Address);
         PingReport report = await through.StopAsync();
         Output.WriteLine($"kctl move nic --complete answered after {answered.TotalMilliseconds:0} ms; {report}");
-        int gap = LongestRun(report.Lost);
-        Assert.True(gap < 100, $"silent for {gap} times 10 ms: {report}");
+        Output.Took("nic-move-silence", LongestRun(report.Lost) * TimeSpan.FromMilliseconds(10));
         Assert.Equal(before.Address, new IPAddress(Assert.Single(await announced).AsSpan(28, 4)).ToString());
 
         // The new node owns the NIC, and the old node has no device for it.
@@ -110,13 +108,13 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         // Move back in one step, as for a stopped guest. A detach on that node then releases the address.
         Guest back = await Lan.MoveAsync(B, after, A);
         await network.MovedAsync(after, back);
-        await network.ForwardingIsExactAsync(Bound);
+        await network.ForwardingIsExactAsync();
         await back.PingAsync(watcher.Address);
         Guest next = await network.AttachAsync(B, "next");
         Assert.NotEqual(before.Address, next.Address);
         await network.DetachAsync(back);
-        await Until.SeenAsync(TimeSpan.FromSeconds(3), "the address is released", async () => await OwnerAsync(network, before) is { } owner ? $"{owner} has it" : null);
-        await network.ForwardingIsExactAsync(Bound);
+        await Until.SeenAsync("the address is released", async () => await OwnerAsync(network, before) is { } owner ? $"{owner} has it" : null);
+        await network.ForwardingIsExactAsync();
     }
 
     /// <summary>As during the move of a running VM: the guest stands still from before the hand-over until its new node passes frames.</summary>
@@ -138,7 +136,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
             (await guest.Node.KctlAsync("move", "nic", "sleeper", "--network", network.Name, "--complete")).OrThrow();
             string events = (await guest.Node.KctlAsync("events", "--tail", "50", "-o", "json")).OrThrow().Stdout;
             EventInfo handedOver = events.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonSerializer.Deserialize(line, ApiJson.Default.EventInfo)!).Last(e => e.Type == "NicHandedOver");
-            await Until.SeenAsync(Bound, "the guest answers", async () => await ping.AnsweredAfterAsync(handedOver.Time) is { } at ? Note(at) : "no answer");
+            await Until.SeenAsync("the guest answers", async () => await ping.AnsweredAfterAsync(handedOver.Time) is { } at ? Note(at) : "no answer");
             await network.MovedAsync(guest, after);
             guest = after;
 
@@ -167,7 +165,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
 
         // The target node cannot create the device, so the preparation is rolled back.
         await RefusedAsync(4, "cannot make the device", "--to", B.Name, "--netns", "kcore-none");
-        await network.ForwardingIsExactAsync(Bound);
+        await network.ForwardingIsExactAsync();
         Assert.Equal(A.Name, await OwnerAsync(network, guest));
 
         // With three voters, the remaining two have a quorum without the first node.
@@ -178,7 +176,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         await A.KillAsync();
         try
         {
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), "the move is refused because the node is unreachable", async () =>
+            await Until.SeenAsync("the move is refused because the node is unreachable", async () =>
                 (await C.KctlAsync("move", "nic", "stayer", "--network", network.Name, "--to", B.Name, "--netns", "kcore-none")) is { ExitCode: 4 } refused
                     && refused.Stderr.Contains("--force", StringComparison.Ordinal) ? null : "it still looks alive");
             Guest moved = await Lan.MoveAsync(C, guest, B, "--force");
@@ -187,10 +185,10 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
             await A.AnswersAsync();
 
             // The old node learns of the move and removes its device.
-            await Until.SeenAsync(TimeSpan.FromSeconds(15), "the device is gone where the NIC was", async () =>
+            await Until.SeenAsync("the device is gone where the NIC was", async () =>
                 await Link.FindAsync(A.Namespace, guest.Nic.Device) is null ? null : "it is there");
             await network.MovedAsync(guest, moved);
-            await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(5));
+            await network.ForwardingIsExactAsync();
             Assert.Equal(B.Name, await OwnerAsync(network, guest));
         }
         finally

@@ -10,8 +10,6 @@ namespace Kcore.SystemTests.Overlay;
 /// <summary>Names and numbers that nodes derive without contact to each other, and foreign devices that have such names.</summary>
 public sealed class NamingTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Soon = TimeSpan.FromSeconds(8);
-
     // Some names, and the VNI that every node must derive from each of them.
     private static readonly (string Name, uint Vni)[] Worked = [("prod", 14458), ("private", 14416), ("lan", 13920), ("a", 13670)];
 
@@ -24,7 +22,8 @@ public sealed class NamingTests(ITestOutputHelper output)
         {
             for (int i = 0; i < all.Length; i++)
             {
-                (await node.KctlAsync("create", "network", all[i], "--type", "vxlan", "--gateway-ip", $"10.{70 + i}.0.1", "--wait", "--timeout", "15s")).OrThrow();
+                (await node.KctlAsync(
+                    "create", "network", all[i], "--type", "vxlan", "--gateway-ip", $"10.{70 + i}.0.1", "--wait", "--timeout", "50s")).OrThrow();
             }
 
             foreach ((string name, uint vni) in Worked)
@@ -80,20 +79,20 @@ public sealed class NamingTests(ITestOutputHelper output)
         await IpAsync(node, "link", "add", "vxlan15999", "group", "27491", "type", "vxlan", "id", "15999", "dstport", "4789", "local", "10.77.0.1");
         string before = await ForeignAsync(node);
         await AloneAsync(lan.Nodes);
-        await Until.SeenAsync(Soon, "the orphans are gone", async () =>
+        await Until.SeenAsync("the orphans are gone", async () =>
             (await Link.AllAsync(node.Namespace)).Where(l => l.Name is "kbr-orphan" or "vxlan15999").Select(l => l.Name).ToArray() is { Length: > 0 } left ? string.Join(' ', left) : null);
 
         (string Network, string Device, string Gateway)[] blocked = [("lan", "kbr-lan", "10.71.0.1"), ("a", "vxlan13670", "10.72.0.1"), ("prod", "vx1", "10.73.0.1")];
         foreach ((string network, string device, string gateway) in blocked)
         {
             (await node.KctlAsync("create", "network", network, "--type", "vxlan", "--gateway-ip", gateway)).OrThrow();
-            await Until.SeenAsync(Soon, $"{network} fails because of {device}", async () =>
+            await Until.SeenAsync($"{network} fails because of {device}", async () =>
                 (await node.DescribeNetworkAsync(network)).Nodes.SingleOrDefault() is { } at && at.State == "Failed" && at.Reason?.Contains(device, StringComparison.Ordinal) == true
                     ? null : (await node.KctlAsync("describe", "network", network)).Stdout);
         }
 
         // A foreign device with the name of a guest's device fails only that NIC.
-        (await node.KctlAsync("create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.74.0.1", "--wait", "--timeout", "15s")).OrThrow();
+        (await node.KctlAsync("create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.74.0.1", "--wait", "--timeout", "50s")).OrThrow();
         KctlResult nic = await node.KctlAsync("attach", "nic", "web-01", "--network", "private");
         Assert.True(nic.ExitCode == 4 && nic.Stderr.Contains("tap-0b9d9f06", StringComparison.Ordinal), nic.ToString());
         (await node.KctlAsync("detach", "nic", "web-01", "--network", "private")).OrThrow();
@@ -101,14 +100,14 @@ public sealed class NamingTests(ITestOutputHelper output)
 
         // After the foreign bridge is deleted, the network becomes ready. Deleting the networks does not delete the other foreign devices.
         await IpAsync(node, "link", "del", "kbr-lan");
-        await Until.SeenAsync(Soon, "lan is ready", async () => (await node.DescribeNetworkAsync("lan")).Nodes.Single() is { State: "Ready" } ? null : "it is not");
+        await Until.SeenAsync("lan is ready", async () => (await node.DescribeNetworkAsync("lan")).Nodes.Single() is { State: "Ready" } ? null : "it is not");
         foreach (string network in (string[])[.. blocked.Select(b => b.Network), "private"])
         {
             (await node.KctlAsync("delete", "network", network)).OrThrow();
         }
 
         string rest = string.Join('\n', before.Split('\n').Where(l => !l.Contains("kbr-lan", StringComparison.Ordinal)));
-        await Until.SeenAsync(Soon, "only foreign devices are left", async () =>
+        await Until.SeenAsync("only foreign devices are left", async () =>
             (await Link.AllAsync(node.Namespace)).Any(l => l.Name is "kbr-lan" or "kbr-private" or "vxlan14416") ? "a device of Kcore still exists" : null);
         Assert.Equal(rest, await ForeignAsync(node));
     });

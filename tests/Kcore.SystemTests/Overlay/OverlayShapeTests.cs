@@ -12,8 +12,6 @@ namespace Kcore.SystemTests.Overlay;
 [Collection(OverlayNodes.Name)]
 public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    private static readonly TimeSpan Soon = TimeSpan.FromSeconds(2);
-
     [Trait("Category", "short")]
     [SkippableFact]
     public async Task An_overlay_has_a_bridge_a_tunnel_and_a_gateway_and_no_DHCP()
@@ -39,9 +37,9 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
                 e => Assert.Single(entries.Split('\n'), l => l.StartsWith($"{e.Mac} dst {e.Destination} ", StringComparison.Ordinal) && l.Contains("self permanent", StringComparison.Ordinal)));
         }
 
-        Assert.Null(await DhcpExchange.RunAsync(guest.Namespace, "eth0", Soon));
+        Assert.Null(await DhcpExchange.RunAsync(guest.Namespace, "eth0", TimeSpan.FromSeconds(2)));
         NetworkDetail detail = await C.DescribeNetworkAsync(network.Name);
-        await Until.SeenAsync(Soon, "describe counts both addresses", async () =>
+        await Until.SeenAsync("describe counts both addresses", async () =>
             (await C.DescribeNetworkAsync(network.Name)).Addresses is { Used: 2, Free: 251 } now && now.Next == $"{network.Subnet}.4" ? null : "not yet");
         Assert.Equal(("vxlan", (int?)network.Vni, network.Vxlan), (detail.Type, detail.Vni, detail.VxlanDevice));
         Assert.NotEqual(guest.Address, other.Address);
@@ -54,7 +52,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "asked", Three.NextSubnet());
         Guest near = await network.AttachAsync(A, "near");
         Guest far = await network.AttachAsync(B, "far");
-        await network.ForwardingIsExactAsync(Soon);
+        await network.ForwardingIsExactAsync();
         foreach (LanNode node in (LanNode[])[A, B])
         {
             string device = await Command.OutputAsync("ip", "-n", node.Namespace, "-d", "link", "show", network.Vxlan);
@@ -74,7 +72,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
 
         // A deleted subnet route is restored within a second. Until then, guests cannot reach the outside.
         await Command.OutputAsync("ip", "-n", A.Namespace, "route", "del", $"{network.Subnet}.0/24", "dev", network.Bridge);
-        await Until.SeenAsync(TimeSpan.FromSeconds(1), "the route is back", async () =>
+        await Until.SeenAsync("the route is back", async () =>
             (await Command.OutputAsync("ip", "-n", A.Namespace, "route", "show")).Contains($"{network.Subnet}.0/24 dev {network.Bridge} ", StringComparison.Ordinal) ? null : "it is not");
 
         // kctl doctor names a foreign device that blocks a network.
@@ -91,7 +89,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
             await B.KctlAsync("delete", "network", "taken");
         }
 
-        Task<TimeSpan> ChecksAsync(params string[] words) => Until.SeenAsync(TimeSpan.FromSeconds(10), $"the check of the networks says {string.Join(' ', words)}", async () =>
+        Task<TimeSpan> ChecksAsync(params string[] words) => Until.SeenAsync($"the check of the networks says {string.Join(' ', words)}", async () =>
         {
             string said = (await A.KctlAsync("doctor")).Stdout;
             string networks = string.Join('\n', said.Split('\n').SkipWhile(l => !l.StartsWith("networks ", StringComparison.Ordinal)).TakeWhile((l, i) => i == 0 || l.StartsWith(' ')));
@@ -106,7 +104,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "quiet", Three.NextSubnet());
         Guest[] guests = [await network.AttachAsync(A, "qa"), await network.AttachAsync(B, "qb"), await network.AttachAsync(C, "qc")];
-        await network.ForwardingIsExactAsync(Soon);
+        await network.ForwardingIsExactAsync();
 
         // Pause the daemons, because they would restore the deleted entries.
         foreach (LanNode node in Lan.Nodes)
@@ -148,7 +146,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
             }
         }
 
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(5));
+        await network.ForwardingIsExactAsync();
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
     }
 
@@ -159,7 +157,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "twenty", Three.NextSubnet());
         Guest[] guests = [.. await Task.WhenAll(Enumerable.Range(0, Count).Select(i => network.AttachAsync(Lan.Nodes[i % 3], $"t{i}")))];
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(5));
+        await network.ForwardingIsExactAsync();
         // New guests are announced twice, two seconds apart. Wait until that is over.
         await Task.Delay(TimeSpan.FromSeconds(3));
 
@@ -169,7 +167,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
             foreach (Guest from in guests)
             {
                 using PacketSocket socket = from.OpenPacket(GuestProbe.Arp);
-                Task<IReadOnlyList<byte[]>> replies = socket.CollectAsync(Soon, f => f.Length >= 42 && f[21] == 2, most: Count - 1);
+                Task<IReadOnlyList<byte[]>> replies = socket.CollectAsync(Until.Patience, f => f.Length >= 42 && f[21] == 2, most: Count - 1);
                 foreach (Guest to in guests.Where(g => g != from))
                 {
                     socket.Send(GuestProbe.ArpRequest(socket, from.Address, to.Address));
@@ -204,7 +202,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         string[] words = ["4789", "policy drop", "chain incoming", "table inet hardened"];
         try
         {
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), "describe network, describe node and doctor name table and chain", async () =>
+            await Until.SeenAsync("describe network, describe node and doctor name table and chain", async () =>
             {
                 string shown = (await A.DescribeNetworkAsync(network.Name)).Nodes.Single(n => n.Node == A.Name).Warning ?? "";
                 ImmutableArray<string> node = (await A.KctlAsync("describe", "node", A.Name, "-o", "json")).OrThrow().Read(ApiJson.Default.NodeDetail).Warnings;
@@ -225,7 +223,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
             await NftAsync("delete table inet hardened\n");
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the warning ends when the foreign table is deleted", async () =>
+        await Until.SeenAsync("the warning ends when the foreign table is deleted", async () =>
             (await A.DescribeNetworkAsync(network.Name)).Nodes.Single(n => n.Node == A.Name).Warning);
     }
 

@@ -26,7 +26,7 @@ public sealed class PathTests(ThreeNodes three, ITestOutputHelper output) : Shar
         {
             await NftAsync(C.Namespace, $"{Rule} {{\n chain input {{\n type filter hook input priority 0; policy accept;\n ip saddr {A.Address} udp dport 4789 drop\n }}\n}}\n");
             await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "path", Three.NextSubnet());
-            TimeSpan took = await Until.SeenAsync(TimeSpan.FromSeconds(20), "both paths are named by kctl doctor", async () =>
+            TimeSpan took = await Until.SeenAsync("both paths are named by kctl doctor", async () =>
             {
                 string[] findings = await FindingsAsync(A);
                 return findings.Any(f => f.Contains($"UDP 4789 to node {C.Name} ({C.Address})", StringComparison.Ordinal))
@@ -45,7 +45,6 @@ public sealed class PathTests(ThreeNodes three, ITestOutputHelper output) : Shar
 
             await NftAsync(C.Namespace, $"delete {Rule}\n");
             await Until.SeenAsync(
-                TimeSpan.FromSeconds(10),
                 "the restored path is reported",
                 async () => (await A.EventsAsync(before)).Any(e => e.Type == "PathRestored" && e.Message.Contains(C.Name, StringComparison.Ordinal)) ? null : string.Join('\n', await FindingsAsync(A)));
             Assert.Equal("works", await PathAsync(A, C));

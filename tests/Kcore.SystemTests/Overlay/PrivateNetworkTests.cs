@@ -16,8 +16,9 @@ public sealed class PrivateNetworkTests(ThreeNodes three, ITestOutputHelper outp
         "--internal-netmask", "255.255.255.0", "--type", "vxlan",
     ];
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
-    public async Task Private_is_on_all_nodes_within_two_seconds_and_leaves_nothing_when_deleted()
+    public async Task Private_is_on_all_nodes_and_leaves_nothing_when_deleted()
     {
         await ReadyAsync();
         Dictionary<LanNode, HostSnapshot> before = [];
@@ -28,7 +29,7 @@ public sealed class PrivateNetworkTests(ThreeNodes three, ITestOutputHelper outp
 
         long begun = Stopwatch.GetTimestamp();
         (await A.KctlAsync(Create)).OrThrow();
-        await Until.SeenAsync(TimeSpan.FromSeconds(2) - Stopwatch.GetElapsedTime(begun), "private is programmed on all three nodes", async () =>
+        await Until.SeenAsync("private is programmed on all three nodes", async () =>
         {
             foreach (LanNode node in Lan.Nodes)
             {
@@ -40,7 +41,7 @@ public sealed class PrivateNetworkTests(ThreeNodes three, ITestOutputHelper outp
 
             return null;
         });
-        Output.WriteLine($"ready everywhere {Stopwatch.GetElapsedTime(begun).TotalMilliseconds:0} ms after the command was started");
+        Output.Took("network-everywhere", Stopwatch.GetElapsedTime(begun));
 
         string[] addresses = [.. (await AttachEverywhereAsync()).Select(n => n.Address!)];
         Assert.Equal(["10.250.0.2/24", "10.250.0.3/24", "10.250.0.4/24"], addresses);
@@ -56,7 +57,7 @@ public sealed class PrivateNetworkTests(ThreeNodes three, ITestOutputHelper outp
         }
 
         (await C.KctlAsync("delete", "network", "private")).OrThrow();
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "every node is as it was before private was created", async () =>
+        await Until.SeenAsync("every node is as it was before private was created", async () =>
         {
             foreach (LanNode node in Lan.Nodes)
             {

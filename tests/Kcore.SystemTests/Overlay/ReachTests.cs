@@ -110,7 +110,8 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
             (await A.KctlAsync("move", "nic", guest.Name, "--network", network.Name, "--complete")).OrThrow();
             await network.MovedAsync(guest, arrived);
             guest = arrived;
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), $"{B.Name} reaches it on {to.Name}", async () => (await PingAsync(B.Namespace, guest.Address)).ExitCode == 0 ? null : "no answer");
+            await Until.SeenAsync($"{B.Name} reaches it on {to.Name}", async () =>
+                (await PingAsync(B.Namespace, guest.Address)).ExitCode == 0 ? null : "no answer");
         }
 
         PingReport report = await ping.StopAsync();
@@ -144,7 +145,7 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
         await ReachesAsync("a crash");
 
         Task ReachesAsync(string damage) => Until.SeenAsync(
-            TimeSpan.FromSeconds(20), $"{B.Name} reaches the guest after: {damage}", async () => (await PingAsync(B.Namespace, guest.Address)).ExitCode == 0 ? null : "no answer");
+            $"{B.Name} reaches the guest after: {damage}", async () => (await PingAsync(B.Namespace, guest.Address)).ExitCode == 0 ? null : "no answer");
     }
 
     [SkippableFact]
@@ -229,7 +230,7 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
 
     private static async Task<int> ReadAsync(string from, string address, bool isSecret)
     {
-        using CancellationTokenSource limit = new(TimeSpan.FromSeconds(5));
+        using CancellationTokenSource limit = new(Until.Patience);
         using Socket socket = Netns.Run(from, () => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
         int read = 0;
         try

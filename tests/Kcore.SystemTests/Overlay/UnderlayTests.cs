@@ -25,7 +25,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         Guest a = await network.AttachAsync(lan.Nodes[0], "ja");
         Guest b = await network.AttachAsync(lan.Nodes[1], "jb");
         await network.AttachAsync(lan.Nodes[2], "jc");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(3));
+        await network.ForwardingIsExactAsync();
         foreach (LanNode node in lan.Nodes)
         {
             foreach (string device in (string[])[network.Vxlan, network.Bridge])
@@ -45,7 +45,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         await Command.OutputAsync("ip", "-n", moved.Namespace, "addr", "del", moved.Address + "/24", "dev", "eth0");
         await Command.OutputAsync("ip", "-n", moved.Namespace, "addr", "add", To + "/24", "dev", "eth0");
         await Command.OutputAsync("ip", "-n", moved.Namespace, "route", "replace", "default", "via", "10.77.0.254");
-        TimeSpan took = await Until.SeenAsync(TimeSpan.FromSeconds(10), "every node sends to the new address, and the moved one from it", async () =>
+        TimeSpan took = await Until.SeenAsync("every node sends to the new address, and the moved one from it", async () =>
         {
             string? local = (string?)(await Link.FindAsync(moved.Namespace, network.Vxlan))!.Data?["local"];
             if (local != To)
@@ -64,11 +64,11 @@ public sealed class UnderlayTests(ITestOutputHelper output)
 
             return null;
         });
-        await Until.SeenAsync(TimeSpan.FromSeconds(2), "guests reach each other again", async () =>
+        await Until.SeenAsync("guests reach each other again", async () =>
             (await a.ExecAsync("ping", "-n", "-c", "1", "-W", "1", b.Address)).ExitCode == 0 ? null : "no answer");
         output.WriteLine($"followed {took.TotalSeconds:0.0} s after the address changed");
         Assert.Equal(indexes, await network.IndexesAsync());
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the change is an event", async () =>
+        await Until.SeenAsync("the change is an event", async () =>
             (await lan.Nodes[0].EventsAsync()).Any(e => e.Type == "AddressChanged" && e.Message.Contains(To, StringComparison.Ordinal)) ? null : "there is none");
     });
 
@@ -88,7 +88,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         await ReachAsync(a, b);
 
         await Command.OutputAsync("ip", "-n", second.Namespace, "route", "replace", "default", "via", "10.79.0.254", "dev", "lte0");
-        await Until.SeenAsync(TimeSpan.FromSeconds(15), "guests leave the host by the new default route", async () =>
+        await Until.SeenAsync("guests leave the host by the new default route", async () =>
             (await Command.OutputAsync("ip", "netns", "exec", second.Namespace, "nft", "list", "set", "inet", "kcore", "egress")).Contains("lte0", StringComparison.Ordinal) ? null : "not by lte0");
 
         // The egress of the guests has changed, so the daemon has seen the new default route. It must still advertise its old address.
@@ -138,7 +138,7 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         }
 
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "every node is known by its address on the LAN", async () =>
+        await Until.SeenAsync("every node is known by its address on the LAN", async () =>
             (await lan.Nodes[0].StatusAsync()).Members.Select(m => m.Address).Order(StringComparer.Ordinal).SequenceEqual(lan.Nodes.Select(n => n.Address).Order(StringComparer.Ordinal))
                 ? null
                 : string.Join(", ", (await lan.Nodes[0].StatusAsync()).Members.Select(m => m.Address)));
@@ -150,14 +150,14 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         LanNode node = lan.Nodes[0];
         await FlushAsync();
         node.Start();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "a node that was in no cluster answers and waits", () => WaitsAsync("founding"));
+        await Until.SeenAsync("a node that was in no cluster answers and waits", () => WaitsAsync("founding"));
         Assert.Equal(0, await node.TerminateAsync());
 
         node.Start();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "it answers and waits", () => WaitsAsync("founding"));
+        await Until.SeenAsync("it answers and waits", () => WaitsAsync("founding"));
         await Command.OutputAsync("ip", "-n", node.Namespace, "addr", "add", node.Address + "/24", "dev", "eth0");
         await node.AnswersAsync();
-        await Until.SeenAsync(TimeSpan.FromSeconds(5), "nothing is wrong any more", async () =>
+        await Until.SeenAsync("nothing is wrong any more", async () =>
             (await node.StatusAsync()).Degraded is [] ? null : string.Join("; ", (await node.StatusAsync()).Degraded));
         (await node.KctlAsync("create", "network", "lab", "--type", "nat", "--gateway-ip", "10.40.0.1", "--wait")).OrThrow();
         Guest before = await lan.AttachAsync(node, "lab", "before");
@@ -190,6 +190,6 @@ public sealed class UnderlayTests(ITestOutputHelper output)
         }
     }
 
-    private static Task ReachAsync(Guest from, Guest to) => Until.SeenAsync(TimeSpan.FromSeconds(10), $"{from.Name} reaches {to.Name}", async () =>
+    private static Task ReachAsync(Guest from, Guest to) => Until.SeenAsync($"{from.Name} reaches {to.Name}", async () =>
         (await from.ExecAsync("ping", "-n", "-c", "1", "-W", "1", to.Address)).ExitCode == 0 ? null : "no answer");
 }

@@ -21,7 +21,7 @@ public sealed partial class MetricsTests(ITestOutputHelper output)
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "measured", "10.68.0");
         await network.AttachAsync(lan.Nodes[0], "ma");
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "both nodes export the expected values", async () =>
+        await Until.SeenAsync("both nodes export the expected values", async () =>
         {
             ImmutableDictionary<string, double> a = await ScrapeAsync(lan.Nodes[0]), b = await ScrapeAsync(lan.Nodes[1]);
             (string Metric, double Value, double Expected)[] seen =

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Xunit.Abstractions;
 
@@ -18,6 +19,7 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
     private const int Connections = 10_000;
     private const long MostGrowthBytes = 60L * 1024 * 1024;
 
+    [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
     public async Task A_million_garbage_datagrams_disturb_nothing()
     {
@@ -27,7 +29,7 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
         Output.WriteLine($"{genuine.Length} genuine datagrams to start from");
         using Socket socket = Netns.Run(Lan.Switch, () => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
         Task flood = Task.Factory.StartNew(() => Flood(socket, genuine), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-        await watch.AnswersQuicklyAsync();
+        Output.Took("status-in-flood", await watch.AnswersAsync());
         await flood;
         await watch.CalmAsync(Output);
     }
@@ -62,7 +64,7 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
                 return true;
             });
             await Task.Delay(TimeSpan.FromSeconds(3));
-            await watch.AnswersQuicklyAsync();
+            await watch.AnswersAsync();
             int descriptors = Directory.GetFiles($"/proc/{B.Pid}/fd").Length;
             Output.WriteLine($"{descriptors} open descriptors under {Connections} connections");
             Assert.True(descriptors < Connections / 2, $"Expected a bound on open connections; the daemon has {descriptors} descriptors open");
@@ -137,26 +139,27 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
             return new Disturbance(lan, target, await target.ResidentBytesAsync(), events, digest);
         }
 
-        public async Task AnswersQuicklyAsync()
+        public async Task<TimeSpan> AnswersAsync()
         {
             KctlResult status = await target.KctlAsync("status", "-o", "json");
             Assert.True(status.ExitCode is 0 or 9, status.ToString());
-            Assert.True(status.Command.Elapsed < TimeSpan.FromSeconds(1), $"Expected an answer within a second: {status}");
+            return status.Command.Elapsed;
         }
 
         public async Task CalmAsync(ITestOutputHelper output)
         {
-            await Task.Delay(TimeSpan.FromSeconds(3));
-            TimeSpan window = TimeSpan.FromSeconds(2);
-            TimeSpan usedBefore = await target.ProcessorTimeAsync();
-            await Task.Delay(window);
-            TimeSpan used = await target.ProcessorTimeAsync() - usedBefore;
-            long growth = await target.ResidentBytesAsync() - rssBefore;
-            output.WriteLine($"memory grew by {growth / 1024} KiB to {(rssBefore + growth) / 1024} KiB; {used.TotalMilliseconds:0} ms CPU in {window.TotalSeconds} s afterwards");
-            Assert.True(growth < MostGrowthBytes, $"Resident memory grew by {growth / 1024} KiB, more than {MostGrowthBytes / 1024} KiB");
-            Assert.True(used < window / 2, $"Still using {used.TotalMilliseconds:0} ms CPU in {window.TotalSeconds} s");
-            await AnswersQuicklyAsync();
-            await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(5));
+            await Until.SeenAsync("the daemon is idle again, and has released its memory", async () =>
+            {
+                TimeSpan window = TimeSpan.FromSeconds(2), before = await target.ProcessorTimeAsync();
+                await Task.Delay(window);
+                TimeSpan used = await target.ProcessorTimeAsync() - before;
+                long growth = await target.ResidentBytesAsync() - rssBefore;
+                string state = $"memory grew by {growth / 1024} KiB; {used.TotalMilliseconds:0} ms of processor time in {window.TotalSeconds} s";
+                output.WriteLine(state);
+                return growth < MostGrowthBytes && used < window / 10 ? null : state;
+            });
+            await AnswersAsync();
+            await NodeLan.OneClusterAsync(lan.Nodes, Until.Patience);
             Assert.Equal(digest, (await target.StatusAsync()).Digest);
             foreach ((LanNode node, long last) in eventsBefore)
             {

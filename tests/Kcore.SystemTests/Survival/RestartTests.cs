@@ -22,7 +22,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "survive", Three.NextSubnet());
         Guest a = await network.AttachAsync(A, "sa");
         Guest b = await network.AttachAsync(B, "sb");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         string indexes = await network.IndexesAsync();
 
         await using ContinuousPing ping = await ContinuousPing.StartAsync(a.Namespace, b.Address, Path.Combine(Lan.Directory, "survive.log"));
@@ -52,7 +52,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "asleep", Three.NextSubnet());
         Guest a = await network.AttachAsync(A, "za");
         Guest b = await network.AttachAsync(B, "zb");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         string indexes = await network.IndexesAsync();
 
         await using ContinuousPing ping = await ContinuousPing.StartAsync(a.Namespace, b.Address, Path.Combine(Lan.Directory, "asleep.log"));
@@ -62,7 +62,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
             await Task.Delay(Pause);
 
             // The cluster considers the node dead, but its host still answers, so no tunnel entry was removed.
-            await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(1));
+            await network.ForwardingIsExactAsync();
             NodeDetail asleep = (await A.KctlAsync("describe", "node", B.Name, "-o", "json")).OrThrow().Read(ApiJson.Default.NodeDetail);
             Assert.Equal(("dead", "answers"), (asleep.Summary.Status, asleep.Host));
         }
@@ -75,7 +75,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
         PingReport report = await ping.StopAsync();
         Output.WriteLine(report.ToString());
         Assert.True(report is { Lost.Count: 0, Duplicates: 0 }, report.ToString());
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         Assert.Equal(indexes, await network.IndexesAsync());
     }
 

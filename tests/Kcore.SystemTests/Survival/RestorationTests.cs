@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Survival;
 /// <summary>A host is the same before Kcore runs and after its last network is deleted. The output of network tools is compared byte for byte.</summary>
 public sealed class RestorationTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [Trait("Category", "short")]
     [SkippableFact]
@@ -50,12 +50,12 @@ public sealed class RestorationTests(ITestOutputHelper output)
 
         foreach (string[] network in networks)
         {
-            (await node.KctlAsync(["create", "network", .. network, "--wait", "--timeout", "20s"])).OrThrow();
+            (await node.KctlAsync(["create", "network", .. network, "--wait", "--timeout", "50s"])).OrThrow();
             (await node.KctlAsync("attach", "nic", "vm", "--network", network[0])).OrThrow();
         }
 
         Guest guest = await lan.AttachAsync(node, "inside", "web");
-        Assert.NotNull(await DhcpExchange.RunAsync(guest.Namespace, "eth0", TimeSpan.FromSeconds(10)));
+        Assert.NotNull(await DhcpExchange.RunAsync(guest.Namespace, "eth0", Until.Patience));
         await guest.PingAsync(NodeLan.Outside);
         Assert.NotEqual(before, await DumpAsync(node));
         Assert.Equal("1", Netns.ReadSysctl(node.Namespace, "net/ipv4/ip_forward"));

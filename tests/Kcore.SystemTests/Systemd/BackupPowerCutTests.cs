@@ -5,26 +5,39 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>A power cut during a backup, of the host with the VM or of the one with the backups, leaves only complete backups.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class BackupPowerCutTests
 {
     private const string Vm = "db-01";
     private const string Folder = "/srv/backup";
 
-    /// <summary>Milliseconds from the start of a backup to the power cut. A backup takes one to two seconds.</summary>
-    private static readonly int[] _moments = [300, 900];
+    /// <summary>Takes the place of qemu-nbd. If /run/hold exists, it holds the backup whose new file has just been opened.</summary>
+    private const string Holder = """
+        #!/bin/sh
+        /usr/bin/qemu-nbd.real "$@" || exit
+        case $* in *--read-only*) exit 0 ;; esac
+        mv /run/hold /run/held 2> /dev/null
+        while [ -e /run/held ]; do sleep 0.02; done
+        """;
 
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
 
     [SkippableFact]
-    public async Task Earlier_backups_stay_usable_and_the_next_one_succeeds()
+    public Task Earlier_backups_stay_usable_and_the_next_one_succeeds() => CutAsync(0);
+
+    [Trait("Category", "slow")]
+    [SkippableFact]
+    public Task Earlier_backups_stay_usable_after_a_series_of_power_cuts() => CutAsync(0, 300, 900);
+
+    /// <param name="moments">For how many milliseconds a backup continues after it was held. With 0, it is still held when the power fails.</param>
+    private static async Task CutAsync(params int[] moments)
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        string image = await RequiresVms.TinyAsync();
+        RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(2, losesUnflushed: true);
         SystemdHost runs = lan.Hosts[0], stores = lan.Hosts[1];
         string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
@@ -34,9 +47,12 @@ public sealed class BackupPowerCutTests
             await InstalledCluster.InstallAsync(host, PackageFile.Find(), key);
         }));
         await JoinedAsync(stores);
-        File.Copy(image, runs.PathOf("/root/tiny.raw"));
+        await File.AppendAllBytesAsync(BootSector.WriteImage(runs.PathOf("/root/sector.raw")), RandomNumberGenerator.GetBytes(32 << 20));
+        await stores.RunAsync("mv", "/usr/bin/qemu-nbd", "/usr/bin/qemu-nbd.real");
+        await File.WriteAllTextAsync(stores.PathOf("/usr/bin/qemu-nbd"), Holder);
+        await stores.RunAsync("chmod", "+x", "/usr/bin/qemu-nbd");
         await runs.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
-        (await runs.TryAsync(["kctl", "create", "vm", Vm, "--network", "private", "--image", "/root/tiny.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "--wait"], _patience)).OrThrow();
+        (await runs.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", "/root/sector.raw")], _patience)).OrThrow();
         await stores.RunAsync("mkdir", Folder);
 
         // The files of the test are no part of what it examines.
@@ -44,11 +60,23 @@ public sealed class BackupPowerCutTests
         await BackUpAsync(stores);
         foreach (SystemdHost dark in lan.Hosts)
         {
-            foreach (int moment in _moments)
+            foreach (int moment in moments)
             {
+                await stores.RunAsync("touch", "/run/hold");
                 Task<CommandResult> backup = TryBackUpAsync(stores);
-                await Task.Delay(moment);
+                await Until.SeenAsync(_patience, "the backup is held", () => Task.FromResult(File.Exists(stores.PathOf("/run/held")) ? null : "not yet"));
+                if (moment > 0)
+                {
+                    File.Delete(stores.PathOf("/run/held"));
+                    await Task.Delay(moment);
+                }
+
                 await dark.PowerOffAsync();
+                if (dark != stores)
+                {
+                    File.Delete(stores.PathOf("/run/held"));
+                }
+
                 await backup;
                 await dark.PowerOnAsync(_patience);
                 await JoinedAsync(stores);
@@ -59,7 +87,7 @@ public sealed class BackupPowerCutTests
         }
 
         (await stores.TryAsync(["kctl", "restore", "vm", Vm, "--from", Folder, "--as", "copy"], _patience)).OrThrow();
-        (await stores.TryAsync(["kctl", "wait", "vm", "copy", "--timeout", "2m"], _patience)).OrThrow();
+        (await stores.TryAsync(["kctl", "wait", "vm", "copy", "--for", "running", "--timeout", "2m"], _patience)).OrThrow();
     }
 
     private static Task<CommandResult> TryBackUpAsync(SystemdHost host) => host.TryAsync(["kctl", "backup", "vm", Vm, "--to", Folder, "--new"], _patience);

@@ -11,8 +11,8 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The hosts of a cluster are upgraded and rebooted, one after the other, while their VMs run.</summary>
-[Collection(VmNodes.Name)]
-public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output) : IClassFixture<VmHosts>
+[Trait("Category", "slow")]
+public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output) : HostsTest(cluster), IClassFixture<VmHosts>
 {
     private const int VmsOnEachHost = 2;
 
@@ -30,11 +30,11 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
     {
         try
         {
-            await MaintainAsync(cluster.Hosts);
+            await MaintainAsync(Cluster.Hosts);
         }
         finally
         {
-            foreach (SystemdHost host in cluster.Hosts)
+            foreach (SystemdHost host in Cluster.Hosts)
             {
                 output.WriteLine(await host.JournalAsync("kcored.service"));
             }
@@ -44,7 +44,7 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
     private async Task MaintainAsync(IReadOnlyList<SystemdHost> hosts)
     {
         string image = await RequiresVms.TinyAsync();
-        await cluster.AgreeAsync(TimeSpan.FromSeconds(60));
+        await Cluster.AgreeAsync(TimeSpan.FromSeconds(60));
         await hosts[0].RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
         List<VmSummary> vms = [];
         foreach (SystemdHost host in hosts)
@@ -77,7 +77,7 @@ public sealed partial class DrainTests(VmHosts cluster, ITestOutputHelper output
             await RunAsync(host, "dpkg", "--install", "/root/new.deb");
             await host.PowerOffAsync();
             await host.PowerOnAsync(Patience);
-            await cluster.AgreeAsync(Patience);
+            await Cluster.AgreeAsync(Patience);
             await RunAsync(other, "kctl", "node", "drain", host.Name, "--undo", "--move");
 
             // Each guest must have answered again, or its last silence would not count.

@@ -9,7 +9,6 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>Groups of guests that other programs run: containers of podman on one host, and a virtual machine of libvirt on the other.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class GroupMemberTests
 {
     private const string Programs = "/usr:/usr:ro";

@@ -3,7 +3,6 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>Tests of the systemd hosts themselves, on which the tests of the package rely.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class HarnessTests
 {
     [SkippableFact]

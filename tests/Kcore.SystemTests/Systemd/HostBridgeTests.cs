@@ -5,12 +5,11 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>
-/// Guests on the LAN of a host with a single network card: the address of the host moves to a bridge. This test mostly waits for a confirmation that does not
-/// come, so unlike other tests that boot hosts it runs beside those on LANs.
+/// Guests on the LAN of a host with a single network card: the address of the host moves to a bridge.
 /// </summary>
 public sealed class HostBridgeTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
     private static readonly string Create = $"kctl create network lan --type bridge --gateway-ip {SystemdLan.Router}/24", Move = $"{Create} --move-host-ip";
 
     [SkippableFact]

@@ -5,7 +5,6 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>Hosts with ufw and firewalld, as their packages configure them. Kcore adds its rules through their own commands.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class HostFirewallTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

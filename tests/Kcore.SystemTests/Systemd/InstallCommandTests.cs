@@ -9,7 +9,7 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>From two hosts without Kcore to two virtual machines that reach each other, with the commands of the documentation.</summary>
-[Collection(SystemdCollection.Name)]
+[Trait("Category", "slow")]
 public sealed class InstallCommandTests(ITestOutputHelper output)
 {
     private const string Package = "/root/kcore.deb", Image = "/root/tiny.raw";

@@ -1,13 +1,14 @@
 using System.Security.Cryptography;
 using System.Text.Json;
 using Kcore.Contracts;
+using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>Three hosts with one cluster key and the package; nothing else is configured on them.</summary>
-public class InstalledCluster : IAsyncLifetime
+public class InstalledCluster : SharedFixture
 {
     /// <summary>The group of all devices of Kcore, 0x6b63, in decimal as iproute2 prints it.</summary>
     internal const string DeviceGroup = "27491";
@@ -23,7 +24,10 @@ public class InstalledCluster : IAsyncLifetime
 
     private protected virtual DebianRelease Release => DebianRelease.Bookworm;
 
-    public async Task InitializeAsync()
+    /// <summary>Must be called before each test. <c>HostsTest</c> does that.</summary>
+    internal Task ReadyAsync() => RenewAsync();
+
+    protected override async Task CreateAsync()
     {
         if (SystemdLan.WhyNot() is not null)
         {
@@ -33,30 +37,20 @@ public class InstalledCluster : IAsyncLifetime
         string package = PackageFile.Find();
         string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
         _lan = await SystemdLan.BootAsync(3, Release);
-        try
+        await Task.WhenAll(_lan.Hosts.Select(async host =>
         {
-            await Task.WhenAll(_lan.Hosts.Select(async host =>
-            {
-                await LookBeforeAsync(host);
-                await InstallAsync(host, package, key);
-            }));
-        }
-        catch
-        {
-            await _lan.DisposeAsync();
-            throw;
-        }
+            await LookBeforeAsync(host);
+            await InstallAsync(host, package, key);
+        }));
     }
 
     /// <summary>Prepares a host before the package is installed.</summary>
     private protected virtual Task LookBeforeAsync(SystemdHost host) => Task.CompletedTask;
 
-    public async Task DisposeAsync()
+    public override async Task DisposeAsync()
     {
-        if (_lan is not null)
-        {
-            await _lan.DisposeAsync();
-        }
+        await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);
+        (_lan, _guests) = (null, null);
     }
 
     /// <summary>Waits until every node sees all three nodes alive, in one cluster with one catalog.</summary>
@@ -86,22 +80,22 @@ public class InstalledCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Creates the network <c>private</c> and a guest on every host: a namespace with a NIC. Only the first call creates them. If it fails, all later
-    /// calls fail with the same error. No lock is needed, because tests of one cluster run one after the other.
+    /// Creates the network <c>private</c> and a guest on every host: a namespace with a NIC. Only the first call creates them.
+    /// No lock is needed, because tests of one cluster run one after the other.
     /// </summary>
     /// <returns>The guests' NICs, in the order of the hosts.</returns>
     internal Task<NicInfo[]> GuestsAsync() => _guests ??= ConnectGuestsAsync();
 
     private async Task<NicInfo[]> ConnectGuestsAsync()
     {
-        await AgreeAsync(TimeSpan.FromSeconds(30));
+        await AgreeAsync(Until.Patience);
         await Hosts[0].RunAsync(
             "kctl", "create", "network", "private", "--external-ip", Hosts[0].Address.ToString(),
             "--gateway-ip", "10.250.0.1", "--internal-netmask", "255.255.255.0", "--type", "vxlan");
         List<NicInfo> nics = [];
         foreach (SystemdHost host in Hosts)
         {
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), $"network private on {host.Name}", async () =>
+            await Until.SeenAsync($"network private on {host.Name}", async () =>
                 (await host.TryAsync("kctl", "get", "networks")).Stdout is var list && list.Contains("private", StringComparison.Ordinal)
                     ? null
                     : list);

@@ -9,7 +9,7 @@ using Kcore.TestKit.Vms;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>Running VMs move between hosts with different versions of Debian and its QEMU.</summary>
-[Collection(SystemdCollection.Name)]
+[Trait("Category", "slow")]
 public sealed class MixedReleaseTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);

@@ -11,7 +11,6 @@ namespace Kcore.SystemTests.Systemd;
 /// installation to the purge. Not tested: VMs of libvirt (a namespace is on their bridge instead), and the kernel modules of WireGuard and
 /// br_netfilter.
 /// </summary>
-[Collection(SystemdCollection.Name)]
 public sealed partial class NeighbourTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

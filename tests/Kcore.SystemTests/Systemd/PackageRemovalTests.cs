@@ -6,13 +6,13 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>Removing the package leaves guests connected. Purging it removes everything that Kcore created, and nothing else.</summary>
-public abstract class PackageRemovalTests(WatchedCluster cluster)
+public abstract class PackageRemovalTests(WatchedCluster cluster) : HostsTest(cluster)
 {
     [SkippableFact]
     public async Task Removal_leaves_guests_connected_and_purge_leaves_the_host_as_before_byte_for_byte()
     {
-        SystemdHost host = cluster.Hosts[0];
-        NicInfo[] nics = await cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[0];
+        NicInfo[] nics = await Cluster.GuestsAsync();
 
         // One network of each further kind. The overlay and the network 'default' exist already.
         string[][] networks =
@@ -23,7 +23,7 @@ public abstract class PackageRemovalTests(WatchedCluster cluster)
         ];
         foreach (string[] network in networks)
         {
-            await host.RunAsync(["kctl", "create", "network", .. network, "--wait", "--timeout", "20s"]);
+            await host.RunAsync(["kctl", "create", "network", .. network, "--wait", "--timeout", "50s"]);
             await host.RunAsync("kctl", "attach", "nic", "vm", "--network", network[0]);
         }
 
@@ -42,15 +42,16 @@ public abstract class PackageRemovalTests(WatchedCluster cluster)
 
         CommandResult purged = await host.TryAsync(["dpkg", "--purge", "kcore"], TimeSpan.FromMinutes(1));
         Assert.True(purged.ExitCode == 0, purged.ToString());
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the host is as it was", async () => HostDump.Difference(cluster.Before, await WatchedCluster.LookAsync(host)));
+        await Until.SeenAsync("the host is as it was", async () =>
+            HostDump.Difference(((WatchedCluster)Cluster).Before, await WatchedCluster.LookAsync(host)));
 
         // Guests on the other two hosts still reach each other.
-        CommandResult ping = await cluster.Hosts[1].InNetnsAsync(
+        CommandResult ping = await Cluster.Hosts[1].InNetnsAsync(
             "guest", "ping", "-c", "3", "-i", "0.1", "-W", "2", InstalledCluster.AddressOf(nics[2]));
         Assert.True(ping.ExitCode == 0, ping.ToString());
     }
 }
 
-/// <inheritdoc/>
-[Collection(SystemdCollection.Name)]
+/// <summary>The same test runs on Debian 13 in <see cref="TrixieTests"/>.</summary>
+[Trait("Category", "slow")]
 public sealed class BookwormRemovalTests(WatchedCluster cluster) : PackageRemovalTests(cluster), IClassFixture<WatchedCluster>;

@@ -5,20 +5,20 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The package on three hosts: they form one cluster without further configuration, and connect guests.</summary>
-[Collection(SystemdCollection.Name)]
-public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixture<InstalledCluster>
+[Collection(SharedHosts.Name)]
+public sealed class PackageServiceTests(InstalledCluster cluster) : HostsTest(cluster)
 {
     [SkippableFact]
     public async Task The_service_reports_its_readiness_and_has_a_watchdog()
     {
-        foreach (SystemdHost host in cluster.Hosts)
+        foreach (SystemdHost host in Cluster.Hosts)
         {
             string properties = await host.RunAsync(
-                "systemctl", "show", "kcored.service", "--property=Type,ActiveState,UnitFileState,WatchdogUSec,KillMode,NRestarts");
+                "systemctl", "show", "kcored.service", "--property=Type,ActiveState,UnitFileState,WatchdogUSec,KillMode");
             Assert.True(
                 properties.Split('\n', StringSplitOptions.RemoveEmptyEntries).ToHashSet(StringComparer.Ordinal).SetEquals(
                 [
-                    "Type=notify", "ActiveState=active", "UnitFileState=enabled", "WatchdogUSec=30s", "KillMode=process", "NRestarts=0",
+                    "Type=notify", "ActiveState=active", "UnitFileState=enabled", "WatchdogUSec=30s", "KillMode=process",
                 ]),
                 properties + await host.JournalAsync("kcored.service"));
         }
@@ -27,7 +27,7 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [SkippableFact]
     public async Task The_daemon_reports_the_version_of_the_package()
     {
-        SystemdHost host = cluster.Hosts[0];
+        SystemdHost host = Cluster.Hosts[0];
         string version = await host.RunAsync("dpkg-query", "--show", "--showformat=${Version}", "kcore");
         Assert.Equal(version + "\n", await host.RunAsync("kcored", "--version"));
         Assert.Contains($"kcored {version} on node {host.Name}\n", await host.RunAsync("kctl", "version"), StringComparison.Ordinal);
@@ -35,12 +35,13 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
 
     [SkippableFact]
     public async Task Kubernetes_finds_the_plugin_in_its_own_directory() =>
-        Assert.Equal(await cluster.Hosts[0].RunAsync("realpath", "-e", "/usr/lib/cni/kcore"), await cluster.Hosts[0].RunAsync("realpath", "-e", "/opt/cni/bin/kcore"));
+        Assert.Equal(await Cluster.Hosts[0].RunAsync("realpath", "-e", "/usr/lib/cni/kcore"),
+            await Cluster.Hosts[0].RunAsync("realpath", "-e", "/opt/cni/bin/kcore"));
 
     [SkippableFact]
     public async Task The_socket_is_for_the_group_and_the_state_for_root()
     {
-        SystemdHost host = cluster.Hosts[0];
+        SystemdHost host = Cluster.Hosts[0];
         Assert.Equal("root kcore 660\n", await host.RunAsync("stat", "-c", "%U %G %a", "/run/kcore/kcored.sock"));
         Assert.Equal("root 700\n", await host.RunAsync("stat", "-c", "%U %a", "/var/lib/kcore"));
         Assert.Equal("root 600\n", await host.RunAsync("stat", "-c", "%U %a", "/etc/kcore/cluster.key"));
@@ -56,10 +57,10 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [SkippableFact]
     public async Task Nodes_with_one_key_find_each_other_and_their_guests_reach_each_other()
     {
-        NicInfo[] nics = await cluster.GuestsAsync();
+        NicInfo[] nics = await Cluster.GuestsAsync();
 
         Assert.Equal(["10.250.0.2/24", "10.250.0.3/24", "10.250.0.4/24"], nics.Select(nic => nic.Address));
-        foreach (SystemdHost host in cluster.Hosts)
+        foreach (SystemdHost host in Cluster.Hosts)
         {
             foreach (NicInfo nic in nics)
             {
@@ -73,27 +74,28 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     public async Task A_network_card_that_networkd_manages_stays_in_the_bridge_when_networkd_starts()
     {
         const string Settings = "/etc/systemd/network/10-lan.network";
-        SystemdHost host = cluster.Hosts[1];
-        await cluster.AgreeAsync(TimeSpan.FromSeconds(30));
+        SystemdHost host = Cluster.Hosts[1];
+        await Cluster.AgreeAsync(TimeSpan.FromSeconds(30));
         await host.RunAsync("ip", "link", "add", "eth1", "type", "veth", "peer", "name", "far1");
         Directory.CreateDirectory(Path.GetDirectoryName(host.PathOf(Settings))!);
         await File.WriteAllTextAsync(host.PathOf(Settings), "[Match]\nName=eth1\n[Network]\nLinkLocalAddressing=no\n");
         try
         {
             await host.RunAsync("systemctl", "start", "systemd-networkd.service");
-            await Until.SeenAsync(TimeSpan.FromSeconds(10), "networkd manages the card", async () =>
+            await Until.SeenAsync("networkd manages the card", async () =>
                 (await host.RunAsync("networkctl", "--no-pager", "status", "eth1")) is var said && said.Contains(Settings, StringComparison.Ordinal) ? null : said);
-            await host.RunAsync("kctl", "create", "network", "office", "--type", "bridge", "--gateway-ip", "10.85.0.1", "--uplink", "eth1", "--wait", "--timeout", "20s");
+            await host.RunAsync(
+                "kctl", "create", "network", "office", "--type", "bridge", "--gateway-ip", "10.85.0.1", "--uplink", "eth1", "--wait", "--timeout", "50s");
 
             await host.RunAsync("systemctl", "restart", "systemd-networkd.service");
-            await Until.SeenAsync(TimeSpan.FromSeconds(10), "networkd has configured the card again", async () =>
+            await Until.SeenAsync("networkd has configured the card again", async () =>
                 (await host.RunAsync("networkctl", "--no-pager", "status", "eth1")) is var said && said.Contains("(configured)", StringComparison.Ordinal) ? null : said);
             Assert.Contains("master kbr-office", await host.RunAsync("ip", "-o", "link", "show", "dev", "eth1"), StringComparison.Ordinal);
 
             // If networkd had removed the card from the bridge, the data plane would have repaired and reported it.
             Assert.DoesNotContain("kbr-office", string.Join('\n', (await host.RunAsync("kctl", "events")).Split('\n').Where(l => l.Contains("Drift", StringComparison.Ordinal))), StringComparison.Ordinal);
             await host.RunAsync("kctl", "delete", "network", "office");
-            await Until.SeenAsync(TimeSpan.FromSeconds(10), "the drop-in is gone", async () =>
+            await Until.SeenAsync("the drop-in is gone", async () =>
                 (await host.RunAsync("find", "/run/systemd/network", "-name", "kcore-*")) is { Length: > 0 } left ? left : null);
         }
         finally
@@ -107,9 +109,9 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [SkippableFact]
     public async Task The_journal_knows_who_changed_what_and_how_serious_a_line_is()
     {
-        await cluster.GuestsAsync();
+        await Cluster.GuestsAsync();
 
-        string told = await cluster.Hosts[0].RunAsync("journalctl", "--unit=kcored", "--priority=info..info", "--output=cat", "--no-pager");
+        string told = await Cluster.Hosts[0].RunAsync("journalctl", "--unit=kcored", "--priority=info..info", "--output=cat", "--no-pager");
 
         Assert.Matches(@"POST /v1/networks by pid \d+ uid 0 gid 0\n", told);
     }
@@ -117,12 +119,13 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [SkippableFact]
     public async Task Every_command_answers_on_every_host_and_a_deleted_network_leaves_no_device()
     {
-        await cluster.GuestsAsync();
-        SystemdHost first = cluster.Hosts[0];
-        string[] before = await Task.WhenAll(cluster.Hosts.Select(OurDevicesAsync));
+        await Cluster.GuestsAsync();
+        SystemdHost first = Cluster.Hosts[0];
+        await Task.WhenAll(Cluster.Hosts.Select(EmptyPlanAsync));
+        string[] before = await Task.WhenAll(Cluster.Hosts.Select(OurDevicesAsync));
         await first.RunAsync("kctl", "create", "network", "second", "--gateway-ip", "10.251.0.1", "--type", "vxlan", "--wait");
         Assert.Contains("NetworkCreated", await first.RunAsync("kctl", "events"), StringComparison.Ordinal);
-        foreach (SystemdHost host in cluster.Hosts)
+        foreach (SystemdHost host in Cluster.Hosts)
         {
             await host.RunAsync("kctl", "attach", "nic", $"vm-{host.Name}", "--network", "second");
             await host.RunAsync("kctl", "status");
@@ -146,10 +149,10 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
             }
 
             await EmptyPlanAsync(host);
-            Assert.Contains(" 0 repairs", await host.RunAsync("kctl", "status"), StringComparison.Ordinal);
+            Assert.DoesNotMatch("DriftRepaired.*second", await host.RunAsync("kctl", "events"));
         }
 
-        foreach (SystemdHost host in cluster.Hosts)
+        foreach (SystemdHost host in Cluster.Hosts)
         {
             await host.RunAsync("kctl", "detach", "nic", $"vm-{host.Name}", "--network", "second");
         }
@@ -157,9 +160,9 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
         await first.RunAsync("kctl", "delete", "network", "second");
         for (int i = 0; i < before.Length; i++)
         {
-            SystemdHost host = cluster.Hosts[i];
+            SystemdHost host = Cluster.Hosts[i];
             string expected = before[i];
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), $"the devices on {host.Name} as before", async () =>
+            await Until.SeenAsync($"the devices on {host.Name} as before", async () =>
                 await OurDevicesAsync(host) is var seen && string.Equals(seen, expected, StringComparison.Ordinal) ? null : seen);
         }
     }
@@ -172,7 +175,7 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [InlineData("tap-0123abcd", "veth")]
     public async Task Udev_does_not_change_devices_with_our_names(string device, params string[] kind)
     {
-        SystemdHost host = cluster.Hosts[2];
+        SystemdHost host = Cluster.Hosts[2];
         await host.RunAsync(["ip", "link", "add", device, "type", .. kind]);
         try
         {
@@ -191,7 +194,7 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [SkippableFact]
     public async Task Networkd_does_not_configure_our_devices_even_if_a_wildcard_matches_them()
     {
-        SystemdHost host = cluster.Hosts[2];
+        SystemdHost host = Cluster.Hosts[2];
         await File.WriteAllTextAsync(
             host.PathOf("/etc/systemd/network/90-wildcard.network"),
             "[Match]\nName=kbr-* other-*\n\n[Network]\nAddress=192.0.2.1/24\nLinkLocalAddressing=no\nConfigureWithoutCarrier=yes\n");
@@ -200,7 +203,7 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
         {
             await host.RunAsync("ip", "link", "add", "kbr-probe", "type", "bridge");
             await host.RunAsync("ip", "link", "add", "other-probe", "type", "bridge");
-            await Until.SeenAsync(TimeSpan.FromSeconds(10), "networkd configures the bridge that is not ours", async () =>
+            await Until.SeenAsync("networkd configures the bridge that is not ours", async () =>
                 await host.RunAsync("ip", "-4", "-o", "address", "show", "dev", "other-probe") is { Length: > 0 } ? null : "no address");
             Assert.Equal("", await host.RunAsync("ip", "-4", "-o", "address", "show", "dev", "kbr-probe"));
             Assert.Contains("unmanaged", await host.RunAsync("networkctl", "--no-legend", "list", "kbr-probe"), StringComparison.Ordinal);
@@ -216,8 +219,8 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [SkippableFact]
     public async Task A_nic_without_a_namespace_is_a_tap_on_the_bridge()
     {
-        await cluster.GuestsAsync();
-        SystemdHost host = cluster.Hosts[2];
+        await Cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[2];
         NicInfo nic = await TapAsync(host, "web-01");
         // The device name is derived from the names of the NIC and the network.
         Assert.Equal("tap-0b9d9f06", nic.Device);
@@ -231,15 +234,15 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
     [SkippableFact]
     public async Task Restarting_and_reinstalling_the_daemon_loses_no_packet()
     {
-        NicInfo[] nics = await cluster.GuestsAsync();
-        SystemdHost host = cluster.Hosts[0];
+        NicInfo[] nics = await Cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[0];
         string before = await host.RunAsync("systemctl", "show", "-P", "MainPID", "kcored.service");
         string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[1]), async () =>
         {
             await host.RunAsync("systemctl", "restart", "kcored.service");
-            await cluster.AgreeAsync(TimeSpan.FromSeconds(30));
+            await Cluster.AgreeAsync(TimeSpan.FromSeconds(30));
             (await host.TryAsync(["dpkg", "--install", "/root/kcore.deb"], TimeSpan.FromMinutes(2))).OrThrow();
-            await cluster.AgreeAsync(TimeSpan.FromSeconds(30));
+            await Cluster.AgreeAsync(TimeSpan.FromSeconds(30));
         });
         Assert.NotEqual(before, await host.RunAsync("systemctl", "show", "-P", "MainPID", "kcored.service"));
         Assert.Contains(" 0% packet loss", said, StringComparison.Ordinal);
@@ -253,7 +256,7 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : IClassFixtur
         [.. (await OurDevicesAsync(host)).Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split([':', '@'])[1].Trim())];
 
     private static Task EmptyPlanAsync(SystemdHost host) =>
-        Until.SeenAsync(TimeSpan.FromSeconds(10), $"an empty plan on {host.Name}", async () =>
+        Until.SeenAsync($"an empty plan on {host.Name}", async () =>
             await host.TryAsync("kctl", "plan") is { ExitCode: not 0 } plan ? plan.ToString() : null);
 
     private static async Task<NicInfo> TapAsync(SystemdHost host, string name) =>

@@ -3,7 +3,6 @@ using Kcore.TestKit;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>apt upgrades an older package, also one that had its units below /lib.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class PackageUpgradeTests
 {
     // Makes a package as version 0.1.0 was built: Debian 12 has a link from /lib to /usr/lib, and packages could use both paths.
@@ -16,13 +15,17 @@ public sealed class PackageUpgradeTests
         dpkg-deb --build -Znone /root/old /root/old.deb
         """;
 
-    [SkippableTheory]
-    [InlineData("Bookworm")]
-    [InlineData("Trixie")]
-    public async Task An_upgrade_moves_the_units_and_restarts_the_service(string release)
+    [SkippableFact]
+    public Task An_upgrade_moves_the_units_and_restarts_the_service() => UpgradeAsync(DebianRelease.Bookworm);
+
+    [Trait("Category", "slow")]
+    [SkippableFact]
+    public Task An_upgrade_on_Debian_13_does_the_same() => UpgradeAsync(DebianRelease.Trixie);
+
+    private static async Task UpgradeAsync(DebianRelease release)
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        await using SystemdLan lan = await SystemdLan.BootAsync(1, Enum.Parse<DebianRelease>(release));
+        await using SystemdLan lan = await SystemdLan.BootAsync(1, release);
         SystemdHost host = lan.Hosts[0];
         File.Copy(PackageFile.Find(), host.PathOf("/root/kcore.deb"));
         await host.RunAsync("sh", "-euc", MakeOld);

@@ -9,18 +9,21 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>A VM that was created survives a power failure of its host, however soon it comes.</summary>
-[Collection(VmNodes.Name)]
 public sealed class PowerCutTests(ITestOutputHelper output)
 {
     private const string Firmware = "/usr/share/OVMF";
 
-    /// <summary>Seconds between the answer of <c>kctl create vm</c> and the power failure.</summary>
-    private static readonly int[] _moments = [0, 1, 3, 8];
-
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
 
     [SkippableFact]
-    public async Task Every_VM_is_back_at_its_address_after_a_power_cut_soon_after_its_creation()
+    public Task A_VM_is_back_at_its_address_after_a_power_cut_right_after_its_creation() => CutAsync(0);
+
+    [Trait("Category", "slow")]
+    [SkippableFact]
+    public Task Every_VM_is_back_at_its_address_after_a_series_of_power_cuts() => CutAsync(0, 1, 3, 8);
+
+    /// <param name="moments">Seconds between the answer of <c>kctl create vm</c> and the power failure.</param>
+    private async Task CutAsync(params int[] moments)
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
         Skip.IfNot(Directory.Exists(Firmware), $"{Firmware} is missing (apt-get install ovmf)");
@@ -36,7 +39,7 @@ public sealed class PowerCutTests(ITestOutputHelper output)
         // The files of the test are no part of what it examines.
         await host.RunAsync("sync");
         List<VmSummary> vms = [];
-        foreach (int seconds in _moments)
+        foreach (int seconds in moments)
         {
             CommandResult created = await host.TryAsync(
                 [

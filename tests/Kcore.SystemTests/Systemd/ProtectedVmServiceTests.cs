@@ -4,12 +4,12 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>systemd ends a protected VM whose daemon does not work, and no host starts it without the cluster's log.</summary>
-[Collection(VmNodes.Name)]
 public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
 {
     private const string Vm = "db-01";
@@ -28,7 +28,7 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
     public async Task A_hanging_daemon_a_stopped_one_and_a_power_cut_of_all_hosts_never_let_the_VM_run_twice()
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        string image = await RequiresVms.TinyAsync();
+        RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(3, losesUnflushed: true);
         try
         {
@@ -42,12 +42,11 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
                 await host.RunAsync("sync");
             }));
             SystemdHost first = lan.Hosts[0];
-            File.Copy(image, first.PathOf("/root/tiny.raw"));
+            BootSector.WriteImage(first.PathOf("/root/sector.raw"));
             await Until.SeenAsync(_patience, "three voters", async () =>
                 JsonSerializer.Deserialize((await first.TryAsync("kctl", "status", "-o", "json")).Stdout, ApiJson.Default.StatusReport) is { Consensus.Voters.Length: 3 } ? null : "not yet");
             await first.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
-            (await first.TryAsync(
-                ["kctl", "create", "vm", Vm, "--network", "private", "--image", "/root/tiny.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "--protect", "--wait"], _patience)).OrThrow();
+            (await first.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", "/root/sector.raw", "--protect")], _patience)).OrThrow();
 
             // The daemon stops by itself, for example for an upgrade. The VM needs neither the daemon nor its copy.
             SystemdHost host = await CompleteAsync(lan);
@@ -97,7 +96,7 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
 
     private static async Task<string> ProcessAsync(SystemdHost host) => (await host.RunAsync("systemctl", "show", "--value", "--property=MainPID", $"kcore-vm-{Vm}")).Trim();
 
-    /// <summary>Waits until the VM runs on one of these hosts only, and its guest answers.</summary>
+    /// <summary>Waits until the VM runs on one of these hosts only.</summary>
     private static async Task<SystemdHost> RunsOnceAsync(IReadOnlyList<SystemdHost> hosts)
     {
         SystemdHost? found = null;
@@ -110,8 +109,8 @@ public sealed class ProtectedVmServiceTests(ITestOutputHelper output)
                 return $"processes {string.Join(", ", processes)}: {answers[0].Stdout}{answers[0].Stderr}";
             }
 
-            found = hosts.Single(h => h.Name == vm.Summary.Node);
-            return (await found.TryAsync("ping", "-c", "1", "-W", "1", vm.Summary.Address!)).ExitCode == 0 ? null : "the guest does not answer";
+            found = hosts.Where((_, i) => processes[i] != "0").Single();
+            return found.Name == vm.Summary.Node ? null : $"it is listed on {vm.Summary.Node}";
         });
         return found!;
     }

@@ -1,28 +1,35 @@
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The life of a VM, controlled from a machine that has only <c>kctl</c> and ssh.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class RemoteControlTests(ITestOutputHelper output)
 {
-    private const string Image = "/root/debian.img";
+    private const string Image = "/root/guest.img";
 
     /// <summary>Debian boots in 17 s on an idle machine.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
     [SkippableFact]
-    public async Task A_machine_without_kcored_creates_a_VM_uses_it_and_deletes_it()
+    public Task A_machine_without_kcored_creates_a_VM_controls_it_and_deletes_it() => ControlAsync(debian: null);
+
+    [Trait("Category", "slow")]
+    [SkippableFact]
+    public async Task A_machine_without_kcored_logs_in_to_a_VM_with_Debian() => await ControlAsync(await RequiresVms.DebianAsync());
+
+    /// <param name="debian">The image of Debian. Without it, the guest is a boot sector.</param>
+    private async Task ControlAsync(string? debian)
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        string image = await RequiresVms.DebianAsync();
+        RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(2);
         SystemdHost host = lan.Hosts[0], laptop = lan.Hosts[1];
         await HypervisorFiles.InstallAsync(host);
-        File.Copy(image, host.PathOf(Image));
+        File.Copy(debian ?? BootSector.WriteImage(host.PathOf("/root/sector.raw")), host.PathOf(Image));
         File.Copy(PackageFile.Find(), host.PathOf(InstalledCluster.PackageInHost));
         (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Patience)).OrThrow();
         File.Copy(host.PathOf("/usr/bin/kctl"), laptop.PathOf("/usr/bin/kctl"));
@@ -36,25 +43,34 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
         }
 
         await KctlAsync("create", "network", "private", "--gateway-ip", "10.250.0.1");
-        await KctlAsync("create", "vm", "web-01", "--network", "private", "--image", Image, "--memory", "512M", "--disk", "2G", "--ssh-key", "/root/.ssh/id_ed25519.pub", "--wait", "--timeout", "4m");
+        await KctlAsync(
+            "create", "vm", "web-01", "--network", "private", "--image", Image, "--memory", "512M", "--disk", "2G", "--ssh-key", "/root/.ssh/id_ed25519.pub");
         Assert.Contains("web-01", await KctlAsync("get", "vms"), StringComparison.Ordinal);
         Assert.Contains("Running", await KctlAsync("describe", "vm", "web-01"), StringComparison.Ordinal);
 
-        // The guest answers a ping before its ssh does.
-        await Until.SeenAsync(Patience, "the guest accepts the key of the laptop", async () =>
+        if (debian is null)
         {
-            try
+            await Until.SeenAsync("the guest has booted", async () =>
+                await KctlAsync("logs", "web-01") is var log && log.Contains(TestVm.ReadyLine, StringComparison.Ordinal) ? null : log);
+        }
+        else
+        {
+            await Until.SeenAsync(Patience, "the guest accepts the key of the laptop", async () =>
             {
-                return await KctlAsync("ssh", "web-01", "--user", "debian", "--", "hostname") is "web-01\n" ? null : "another guest answered";
-            }
-            catch (CommandFailedException e)
-            {
-                return e.Message;
-            }
-        });
-        Assert.Contains("cloud-init", await KctlAsync("logs", "web-01"), StringComparison.Ordinal);
-        await Until.SeenAsync(Patience, "the console asks for a name", async () =>
-            (await laptop.TryAsync("sh", "-c", $"echo | KCORE_HOST=ssh://root@{host.Address} kctl console vm web-01")).ToString() is var said && said.Contains("login:", StringComparison.Ordinal) ? null : said);
+                try
+                {
+                    return await KctlAsync("ssh", "web-01", "--user", "debian", "--", "hostname") is "web-01\n" ? null : "another guest answered";
+                }
+                catch (CommandFailedException e)
+                {
+                    return e.Message;
+                }
+            });
+            Assert.Contains("cloud-init", await KctlAsync("logs", "web-01"), StringComparison.Ordinal);
+            await Until.SeenAsync(Patience, "the console asks for a name", async () =>
+                (await laptop.TryAsync("sh", "-c", $"echo | KCORE_HOST=ssh://root@{host.Address} kctl console vm web-01")).ToString() is var said
+                    && said.Contains("login:", StringComparison.Ordinal) ? null : said);
+        }
 
         await KctlAsync("stop", "vm", "web-01");
         Assert.Contains("Stopped", await KctlAsync("get", "vm", "web-01"), StringComparison.Ordinal);

@@ -1,13 +1,16 @@
 namespace Kcore.SystemTests.Systemd;
 
-/// <summary>Lets root of one host log in to another one by ssh, as a user would prepare it.</summary>
+/// <summary>Lets root of one host log in to others by ssh, as a user would prepare it.</summary>
 internal static class RootLogin
 {
-    public static async Task AllowAsync(SystemdHost from, SystemdHost to)
+    public static async Task AllowAsync(SystemdHost from, params SystemdHost[] others)
     {
         await from.RunAsync("sh", "-euc", "ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519; echo 'StrictHostKeyChecking accept-new' > /root/.ssh/config");
-        Directory.CreateDirectory(to.PathOf("/root/.ssh"));
-        File.Copy(from.PathOf("/root/.ssh/id_ed25519.pub"), to.PathOf("/root/.ssh/authorized_keys"));
-        await to.RunAsync("sh", "-euc", "chmod -R go= /root/.ssh; rm -f /etc/systemd/system/ssh.service; systemctl daemon-reload; systemctl start ssh");
+        foreach (SystemdHost to in others)
+        {
+            Directory.CreateDirectory(to.PathOf("/root/.ssh"));
+            File.Copy(from.PathOf("/root/.ssh/id_ed25519.pub"), to.PathOf("/root/.ssh/authorized_keys"));
+            await to.RunAsync("sh", "-euc", "chmod -R go= /root/.ssh; rm -f /etc/systemd/system/ssh.service; systemctl daemon-reload; systemctl start ssh");
+        }
     }
 }

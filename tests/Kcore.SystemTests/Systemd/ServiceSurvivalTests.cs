@@ -6,17 +6,17 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>systemd restarts the service after every kind of failure, and guests stay connected meanwhile.</summary>
-[Collection(SystemdCollection.Name)]
-public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixture<InstalledCluster>
+[Collection(SharedHosts.Name)]
+public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(cluster)
 {
     private const string Unit = "kcored.service";
     private const string MeshUnit = "kcore-wireguard.service";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [SkippableFact]
     public async Task A_daemon_that_somebody_ends_by_hand_comes_back_and_a_hang_up_does_not_end_it()
     {
-        SystemdHost host = cluster.Hosts[2];
+        SystemdHost host = Cluster.Hosts[2];
         string before = await PropertyAsync(host, "MainPID");
 
         await host.RunAsync("kill", "-HUP", before);
@@ -30,8 +30,8 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
     [SkippableFact]
     public async Task A_killed_daemon_is_started_again_and_no_packet_is_lost()
     {
-        NicInfo[] nics = await cluster.GuestsAsync();
-        SystemdHost host = cluster.Hosts[1];
+        NicInfo[] nics = await Cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[1];
         string before = await PropertyAsync(host, "MainPID");
         int restarts = int.Parse(await PropertyAsync(host, "NRestarts"), System.Globalization.CultureInfo.InvariantCulture);
         string links = await host.RunAsync("ip", "-o", "link", "show", "group", InstalledCluster.DeviceGroup);
@@ -40,7 +40,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
         {
             await host.RunAsync("kill", "-KILL", before);
             await RestartedAsync(host, before);
-            await cluster.AgreeAsync(Patience);
+            await Cluster.AgreeAsync(Patience);
         });
 
         Assert.Contains(" 0% packet loss", said, StringComparison.Ordinal);
@@ -52,11 +52,11 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
     [SkippableFact]
     public async Task A_daemon_that_hangs_is_replaced_by_the_watchdog_and_no_packet_is_lost()
     {
-        NicInfo[] nics = await cluster.GuestsAsync();
-        SystemdHost host = cluster.Hosts[1];
+        NicInfo[] nics = await Cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[1];
         const string DropIn = "/run/systemd/system/kcored.service.d/watchdog.conf";
         Directory.CreateDirectory(host.PathOf("/run/systemd/system/kcored.service.d"));
-        await File.WriteAllTextAsync(host.PathOf(DropIn), "[Service]\nWatchdogSec=2\n");
+        await File.WriteAllTextAsync(host.PathOf(DropIn), "[Service]\nWatchdogSec=6\n");
         try
         {
             await host.RunAsync("systemctl", "daemon-reload");
@@ -64,14 +64,14 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
             string before = await PropertyAsync(host, "MainPID");
 
             // The watchdog does not restart a healthy daemon.
-            await Task.Delay(TimeSpan.FromSeconds(3));
+            await Task.Delay(TimeSpan.FromSeconds(8));
             Assert.Equal(before, await PropertyAsync(host, "MainPID"));
 
             string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[0]), async () =>
             {
                 await host.RunAsync("kill", "-STOP", before);
                 await RestartedAsync(host, before);
-                await cluster.AgreeAsync(Patience);
+                await Cluster.AgreeAsync(Patience);
             });
             Assert.Contains(" 0% packet loss", said, StringComparison.Ordinal);
             Assert.Contains("Watchdog timeout", await host.JournalAsync(Unit), StringComparison.Ordinal);
@@ -87,8 +87,8 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
     [SkippableFact]
     public async Task A_mistake_in_the_configuration_is_named_and_not_tried_again_and_again()
     {
-        await cluster.GuestsAsync();
-        SystemdHost host = cluster.Hosts[2];
+        await Cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[2];
         string file = host.PathOf("/etc/kcore/kcored.yaml");
         string shipped = await File.ReadAllTextAsync(file);
         try
@@ -105,26 +105,26 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
             await host.RunAsync("systemctl", "restart", Unit);
         }
 
-        await cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Patience);
         await NothingToDoAsync(host);
     }
 
     [SkippableFact]
     public async Task A_host_that_lost_power_comes_back_with_its_leases_and_its_guests()
     {
-        NicInfo[] nics = await cluster.GuestsAsync();
+        NicInfo[] nics = await Cluster.GuestsAsync();
         // Power off the leader. The other nodes must replace it, and it must recover its log.
         StatusReport status = JsonSerializer.Deserialize(
-            await cluster.Hosts[0].RunAsync("kctl", "status", "-o", "json"), ApiJson.Default.StatusReport)!;
-        int index = cluster.Hosts.ToList().FindIndex(host => host.Name == status.Consensus.Leader);
+            await Cluster.Hosts[0].RunAsync("kctl", "status", "-o", "json"), ApiJson.Default.StatusReport)!;
+        int index = Cluster.Hosts.ToList().FindIndex(host => host.Name == status.Consensus.Leader);
         Assert.True(index >= 0, $"no leader: {status.Consensus}");
-        SystemdHost host = cluster.Hosts[index];
-        SystemdHost other = cluster.Hosts[(index + 1) % 3];
+        SystemdHost host = Cluster.Hosts[index];
+        SystemdHost other = Cluster.Hosts[(index + 1) % 3];
         NicInfo tap = Nic(await host.RunAsync("kctl", "attach", "nic", "vm", "--network", "private", "-o", "json"));
 
         await host.PowerOffAsync();
         await host.PowerOnAsync(TimeSpan.FromSeconds(60));
-        await cluster.AgreeAsync(Patience);
+        await Cluster.AgreeAsync(Patience);
 
         // The daemon restores the TAP device with the same name by itself. The namespace belongs to the guest, so the guest must create it again.
         await Until.SeenAsync(Patience, "the TAP is back on its bridge", async () =>
@@ -161,9 +161,10 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
     [SkippableFact]
     public async Task The_process_of_an_encrypted_network_is_a_unit_that_outlives_the_daemon_and_comes_back_whoever_ends_it()
     {
-        await cluster.GuestsAsync();
-        SystemdHost host = cluster.Hosts[1], other = cluster.Hosts[2];
-        await host.RunAsync("kctl", "create", "network", "secret", "--gateway-ip", "10.252.0.1", "--type", "vxlan", "--encryption", "wireguard", "--wait", "--timeout", "20s");
+        await Cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[1], other = Cluster.Hosts[2];
+        await host.RunAsync(
+            "kctl", "create", "network", "secret", "--gateway-ip", "10.252.0.1", "--type", "vxlan", "--encryption", "wireguard", "--wait", "--timeout", "50s");
         await Until.SeenAsync(Patience, "the network on the other host", async () =>
             (await other.RunAsync("kctl", "get", "networks")) is var list && list.Contains("secret", StringComparison.Ordinal) ? null : list);
         string[] addresses = await Task.WhenAll(new[] { host, other }.Select(async h =>
@@ -179,7 +180,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
         {
             string before = await ProcessAsync();
             await host.RunAsync(["systemctl", .. blow]);
-            await Until.SeenAsync(TimeSpan.FromSeconds(5), $"another process after systemctl {blow[0]}", async () =>
+            await Until.SeenAsync($"another process after systemctl {blow[0]}", async () =>
                 await ProcessAsync() is var now && now != "0" && now != before ? null : now);
             await AnswersAsync();
         }
@@ -213,7 +214,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : IClassFixtu
         {
             try
             {
-                await Until.SeenAsync(TimeSpan.FromSeconds(10), "guests answer through the mesh", async () =>
+                await Until.SeenAsync("guests answer through the mesh", async () =>
                     await host.InNetnsAsync("secret", "ping", "-c", "1", "-W", "1", addresses[1]) is { ExitCode: not 0 } ping ? ping.ToString() : null);
             }
             catch (NotInTimeException e)

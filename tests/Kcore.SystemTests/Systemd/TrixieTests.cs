@@ -7,14 +7,13 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The package on Debian 13: hosts form a cluster, all types of networks connect guests, and purging the package leaves nothing behind.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class TrixieTests(TrixieTests.TrixieCluster cluster) : PackageRemovalTests(cluster), IClassFixture<TrixieTests.TrixieCluster>
 {
     [SkippableFact]
     public async Task Lintian_finds_no_problem_in_the_package()
     {
         // lintian needs a current directory that exists in the host.
-        CommandResult report = await cluster.Hosts[2].TryAsync(
+        CommandResult report = await Cluster.Hosts[2].TryAsync(
             ["sh", "-c", $"cd / && lintian --allow-root --display-info {InstalledCluster.PackageInHost}"], TimeSpan.FromMinutes(3));
 
         // Some overrides are only for the lintian of Debian 12.
@@ -27,8 +26,8 @@ public sealed class TrixieTests(TrixieTests.TrixieCluster cluster) : PackageRemo
     public async Task The_hypervisor_of_Debian_runs_a_VM_that_answers()
     {
         string image = await RequiresVms.TinyAsync();
-        SystemdHost host = cluster.Hosts[1];
-        await cluster.GuestsAsync();
+        SystemdHost host = Cluster.Hosts[1];
+        await Cluster.GuestsAsync();
         File.Copy(image, host.PathOf("/root/tiny.raw"));
 
         // The network of this host needs no quorum. The other test may already have removed the only voter.

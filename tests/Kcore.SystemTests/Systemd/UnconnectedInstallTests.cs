@@ -4,7 +4,6 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The package on a host that has no address, such as an image that is being prepared.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class UnconnectedInstallTests
 {
     [SkippableFact]
@@ -26,6 +25,6 @@ public sealed class UnconnectedInstallTests
         Assert.Contains("waits for an address", await host.RunAsync("systemctl", "show", "kcored.service", "--property=StatusText"), StringComparison.Ordinal);
 
         // Without a key file the node founded a cluster of its own, so networks of this host can be made.
-        await host.RunAsync("kctl", "create", "network", "inside", "--type", "nat", "--gateway-ip", "10.82.0.1", "--wait", "--timeout", "20s");
+        await host.RunAsync("kctl", "create", "network", "inside", "--type", "nat", "--gateway-ip", "10.82.0.1", "--wait", "--timeout", "50s");
     }
 }

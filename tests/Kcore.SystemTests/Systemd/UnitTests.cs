@@ -4,8 +4,8 @@ using Kcore.TestKit;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>A real systemd reads the units and the systemd-run arguments that the daemon creates for external programs.</summary>
-[Collection(SystemdCollection.Name)]
-public sealed class UnitTests
+[Collection(SharedHosts.Name)]
+public sealed class UnitTests(InstalledCluster cluster) : HostsTest(cluster)
 {
     private static readonly string[] Hostile =
         ["", " ", ";", "a b", "$HOME", "${HOME}", "$$", "%n", "50%", "%%", "\"", "'", "\\", "\\x41", "\\n", "two\nlines", "\ttab", "#no", "-x", "é", "{}*?~"];
@@ -13,9 +13,7 @@ public sealed class UnitTests
     [SkippableFact]
     public async Task Arguments_and_variables_reach_a_program_unchanged_in_both_kinds_of_unit_070_074()
     {
-        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        await using SystemdLan lan = await SystemdLan.BootAsync(1);
-        SystemdHost host = lan.Hosts[0];
+        SystemdHost host = Cluster.Hosts[0];
         UnitFiles files = new(host.PathOf("/etc/systemd/system"));
         foreach (UnitLifetime lifetime in new[] { UnitLifetime.UntilReboot, UnitLifetime.StartsAtBoot })
         {
@@ -43,7 +41,7 @@ public sealed class UnitTests
             }
 
             string expected = string.Join('\0', ["SAID=50% of \"$HOME\" \\x41", .. Hostile, ""]);
-            await Until.SeenAsync(TimeSpan.FromSeconds(10), "what the program was given", async () =>
+            await Until.SeenAsync("what the program was given", async () =>
             {
                 string seen = File.Exists(host.PathOf(output)) ? await File.ReadAllTextAsync(host.PathOf(output)) : "";
                 return seen == expected ? null : $"{seen.Replace('\0', '|')}\ninstead of\n{expected.Replace('\0', '|')}";
@@ -55,6 +53,7 @@ public sealed class UnitTests
             Assert.Equal((ProgramActivity.Running, "running", null), (state.Activity, state.Detail, state.ExitStatus));
             Assert.InRange(state.RunningSince!.Value, DateTimeOffset.UtcNow.AddMinutes(-2), DateTimeOffset.UtcNow);
             await host.RunAsync("systemctl", "stop", program.Unit);
+            await host.RunAsync("find", "/etc/systemd/system", "-name", "kcore-test*", "-delete");
         }
     }
 }

@@ -15,8 +15,7 @@ public sealed class VmHosts : InstalledCluster
 }
 
 /// <summary>Virtual machines as units of real systemd hosts.</summary>
-[Collection(VmNodes.Name)]
-public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
+public sealed class VmServiceTests(VmHosts cluster) : HostsTest(cluster), IClassFixture<VmHosts>
 {
     private static readonly TimeSpan Boots = TimeSpan.FromMinutes(2);
 
@@ -24,13 +23,13 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
     [SkippableFact]
     public async Task Units_start_in_order_and_VMs_outlive_the_daemon_a_power_failure_and_the_package()
     {
-        IReadOnlyList<SystemdHost> hosts = cluster.Hosts;
+        IReadOnlyList<SystemdHost> hosts = Cluster.Hosts;
         string image = await RequiresVms.TinyAsync();
-        await cluster.AgreeAsync(TimeSpan.FromSeconds(60));
+        await Cluster.AgreeAsync(TimeSpan.FromSeconds(60));
         await hosts[0].RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
-        VmSummary[] vms = await Task.WhenAll(hosts.Select(host => CreateAsync(host, image)));
+        VmSummary[] vms = await Task.WhenAll(hosts.Select(host => CreateAsync(host, host == hosts[2] ? image : null)));
         Assert.Equal(hosts.Count, vms.Select(v => v.Address).Distinct(StringComparer.Ordinal).Count());
-        await Task.WhenAll(hosts.Zip(vms, AnswersAsync));
+        await Task.WhenAll(hosts.Select(h => HasStateAsync(h, "Running", reason: null)));
 
         // The hypervisor has a unit of its own, so none of these restarts ends it.
         SystemdHost host = hosts[0];
@@ -52,7 +51,7 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
             }
         }
 
-        await Task.WhenAll(hosts.Zip(vms, AnswersAsync));
+        await Task.WhenAll(hosts.Select(h => HasStateAsync(h, "Running", reason: null)));
         Assert.Contains("cpus=2", await host.RunAsync("ps", "-ww", "-o", "args=", "-p", await MainProcessAsync(host)), StringComparison.Ordinal);
         foreach (SystemdHost each in hosts)
         {
@@ -77,7 +76,7 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
         await host.RunAsync("sh", "-ec", "mkdir /srv/ssd; sed -i 's/^  #fast:/  fast:/' /etc/kcore/kcored.yaml; systemctl restart kcored");
         foreach (string vm in (string[])["other", "off"])
         {
-            (await host.TryAsync(["kctl", .. TestVm.CreateWords(vm, "private", "/root/tiny.raw", vm == "off" ? ["--stopped"] : [])], Boots)).OrThrow();
+            (await host.TryAsync(["kctl", .. TestVm.CreateWords(vm, "private", "/root/guest.raw", vm == "off" ? ["--stopped"] : [])], Boots)).OrThrow();
         }
 
         await Until.SeenAsync(Boots, "the hypervisor reaches only its own VM", async () =>
@@ -129,11 +128,13 @@ public sealed class VmServiceTests(VmHosts cluster) : IClassFixture<VmHosts>
 
     private static string UnitOf(SystemdHost host) => $"kcore-vm-{NameOf(host)}";
 
-    private static async Task<VmSummary> CreateAsync(SystemdHost host, string image)
+    /// <param name="image">Null for a boot sector.</param>
+    private static async Task<VmSummary> CreateAsync(SystemdHost host, string? image)
     {
-        File.Copy(image, host.PathOf("/root/tiny.raw"));
+        File.Copy(image ?? BootSector.WriteImage(host.PathOf("/root/sector.raw")), host.PathOf("/root/guest.raw"));
         CommandResult created = await host.TryAsync(
-            ["kctl", "create", "vm", NameOf(host), "--network", "private", "--image", "/root/tiny.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "-o", "json"], Boots);
+            ["kctl", "create", "vm", NameOf(host), "--network", "private", "--image", "/root/guest.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "-o", "json"],
+            Boots);
         return JsonSerializer.Deserialize(created.OrThrow().Stdout, ApiJson.Default.VmReceipt)!.Vm;
     }
 

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
@@ -10,8 +9,7 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>Checks the table "When the host, the daemon or a unit stops" of docs/vms.md, with a plain and a protected VM on one host.</summary>
-[Collection(VmNodes.Name)]
-public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) : IClassFixture<VmHosts>
+public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) : HostsTest(cluster), IClassFixture<VmHosts>
 {
     private const string Plain = "web-01";
     private const string Protected = "db-01";
@@ -23,7 +21,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
     /// <summary>Longer than another host waits before it takes a protected VM over.</summary>
     private static readonly TimeSpan Takeover = TimeSpan.FromSeconds(25);
 
-    private SystemdHost Host => cluster.Hosts[0];
+    private SystemdHost Host => Cluster.Hosts[0];
 
     /// <summary>One test for all steps, because booting the hosts and their VMs takes most of the time.</summary>
     [SkippableFact]
@@ -50,12 +48,12 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 
     private async Task CreateAsync()
     {
-        File.Copy(await RequiresVms.TinyAsync(), Host.PathOf("/root/tiny.raw"));
+        BootSector.WriteImage(Host.PathOf("/root/sector.raw"));
         await Until.SeenAsync(Patience, "three voters", async () =>
             await Host.TryAsync("kctl", "status", "-o", "json") is var status
             && JsonSerializer.Deserialize(status.Stdout, ApiJson.Default.StatusReport) is { Consensus.Voters.Length: 3 } ? null : status.ToString());
         await RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
-        string[] small = ["--network", "private", "--image", "/root/tiny.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "--firmware", "bios"];
+        string[] small = ["--network", "private", "--image", "/root/sector.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "--firmware", "bios"];
         await RunAsync(["kctl", "create", "vm", Plain, .. small]);
         await RunAsync(["kctl", "create", "vm", Protected, "--protect", .. small]);
         await RunAgainAsync(boots: 1, Both);
@@ -94,7 +92,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 
         await Host.ShutDownAsync("poweroff", Patience);
         await Task.Delay(Takeover);
-        foreach (SystemdHost other in cluster.Hosts.Skip(1))
+        foreach (SystemdHost other in Cluster.Hosts.Skip(1))
         {
             Assert.Equal("0\n", await ProcessesAsync(other, UnitOf(Protected)));
         }
@@ -110,7 +108,9 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
         using (var console = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified))
         {
             await console.ConnectAsync(new UnixDomainSocketEndPoint(Host.PathOf($"/run/kcore-vm/{Plain}/console")));
-            await console.SendAsync("poweroff -f\n"u8.ToArray());
+
+            // Any key makes this guest switch itself off.
+            await console.SendAsync("x"u8.ToArray());
             await Until.SeenAsync(Patience, "the guest is off", async () =>
                 (await Host.TryAsync("systemctl", "is-active", UnitOf(Plain))).Stdout is var state && state == "inactive\n" ? null : state);
         }
@@ -136,7 +136,10 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
                 lines = (await RunAsync("cat", $"/var/lib/kcore-vm/vms/{vm}/console.log")).Split('\n');
                 return lines.Count(l => l.Contains(TestVm.ReadyLine, StringComparison.Ordinal)) == boots ? null : string.Join('\n', lines);
             });
-            Assert.InRange(lines.Count(l => l.Contains("guest: power button pressed", StringComparison.Ordinal)), boots - 1, int.MaxValue);
+            if (lines.Count(l => l.Contains(TestVm.ButtonLine, StringComparison.Ordinal)) < boots - 1)
+            {
+                Assert.Fail($"{vm} has ended without its power button before boot {boots}. {await Host.JournalAsync(UnitOf(vm))}");
+            }
         }
     }
 

@@ -1,11 +1,11 @@
 using System.Security.Cryptography;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The upkeep of a host neither ends its VMs nor prevents their start.</summary>
-[Collection(SystemdCollection.Name)]
 public sealed class VmUpkeepTests
 {
     private const string Disks = "/var/lib/kcore-vm";
@@ -16,16 +16,17 @@ public sealed class VmUpkeepTests
     public async Task A_VM_outlives_upgrades_and_starts_when_its_disk_is_mounted_late()
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
-        string image = await RequiresVms.TinyAsync();
+        RequiresVms.Hypervisor();
         await using SystemdLan lan = await SystemdLan.BootAsync(1);
         SystemdHost host = lan.Hosts[0];
         await HypervisorFiles.InstallAsync(host);
         await InstalledCluster.InstallAsync(host, PackageFile.Find(), Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
-        File.Copy(image, host.PathOf("/root/tiny.raw"));
+        BootSector.WriteImage(host.PathOf("/root/sector.raw"));
 
         // A new host needs a moment to create the network 'default'.
         await Until.SeenAsync(Patience, "the VM is created", async () =>
-            (await host.TryAsync(["kctl", "create", "vm", "web-01", "--image", "/root/tiny.raw", "--cpus", "1", "--memory", "192", "--disk", "1"], Patience)) is var created
+            (await host.TryAsync(
+                ["kctl", "create", "vm", "web-01", "--image", "/root/sector.raw", "--cpus", "1", "--memory", "192", "--disk", "1"], Patience)) is var created
                 && created.ExitCode == 0 ? null : created.ToString());
         string process = await ProcessAsync(host);
         Assert.NotEqual("0\n", process);

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Kcore.SystemTests.Lab;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Xunit.Abstractions;
@@ -20,7 +21,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "segment", Three.NextSubnet());
         Guest[] guests = [await network.AttachAsync(A, "ga"), await network.AttachAsync(B, "gb"), await network.AttachAsync(C, "gc")];
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
 
         foreach (Guest from in guests)
         {
@@ -55,7 +56,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "segments", Three.NextSubnet());
         Guest guest = await network.AttachAsync(A, "gs");
         (await guest.ExecAsync("ip", "route", "replace", "default", "via", network.Gateway, "advmss", "1460")).OrThrow();
-        using CancellationTokenSource deadline = new(TimeSpan.FromSeconds(10));
+        using CancellationTokenSource deadline = new(Until.Patience);
         using Socket site = Netns.Run(Lan.Switch, () => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
         site.Bind(new IPEndPoint(IPAddress.Any, 7003));
         site.Listen();
@@ -79,7 +80,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
         Guest redB = await red.AttachAsync(B, "red-b");
         Guest blueA = await blue.AttachAsync(A, "blue-a");
         Guest blueB = await blue.AttachAsync(B, "blue-b");
-        await red.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await red.ForwardingIsExactAsync();
 
         using PacketSocket near = blueA.OpenPacket(GuestProbe.Experimental);
         using PacketSocket far = blueB.OpenPacket(GuestProbe.Experimental);
@@ -138,7 +139,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
 
     private static async Task<string> TcpEchoAsync(Guest client, Guest server, string text)
     {
-        using CancellationTokenSource deadline = new(TimeSpan.FromSeconds(5));
+        using CancellationTokenSource deadline = new(Until.Patience);
         using Socket listener = Netns.Run(server.Namespace, () =>
         {
             Socket s = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -156,7 +157,7 @@ public sealed class TrafficTests(ThreeNodes three, ITestOutputHelper output) : S
 
     private static async Task<string> UdpBroadcastAsync(Guest from, Guest to, string address, string text)
     {
-        using CancellationTokenSource deadline = new(TimeSpan.FromSeconds(5));
+        using CancellationTokenSource deadline = new(Until.Patience);
         using Socket receiver = GuestProbe.Listen(to.Namespace, 7001);
         using Socket sender = Netns.Run(from.Namespace, () => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp) { EnableBroadcast = true });
         await sender.SendToAsync(Encoding.UTF8.GetBytes(text), new IPEndPoint(IPAddress.Parse(address), 7001), deadline.Token);

@@ -1,4 +1,5 @@
 using Kcore.SystemTests.Lab;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Xunit.Abstractions;
@@ -40,7 +41,9 @@ public sealed class TunnelGuardTests(ThreeNodes three, ITestOutputHelper output)
                 await GuestProbe.TunnelFrameArrivesAsync(B.Namespace, network.Vni, guest, 4, wrong), "With an administrator's accept, a frame from a wrong address reached the guest");
 
             // The same packet from a member's own address arrives. The packets above were therefore dropped only because of their source.
-            Assert.True(await GuestProbe.TunnelFrameArrivesAsync(B.Namespace, network.Vni, guest, 5), "A frame in a tunnel packet of a member did not reach the guest");
+            Assert.True(
+                await GuestProbe.TunnelFrameArrivesAsync(B.Namespace, network.Vni, guest, 5, wait: Until.Patience),
+                "A frame in a tunnel packet of a member did not reach the guest");
         }
         finally
         {
@@ -51,7 +54,7 @@ public sealed class TunnelGuardTests(ThreeNodes three, ITestOutputHelper output)
         // The rules exist only while there is an overlay.
         Assert.Contains("udp dport 4789", await RulesAsync(), StringComparison.Ordinal);
         await network.DeleteAsync();
-        await Kcore.TestKit.Until.SeenAsync(TimeSpan.FromSeconds(5), "no rule about UDP 4789 is left", async () =>
+        await Kcore.TestKit.Until.SeenAsync("no rule about UDP 4789 is left", async () =>
             (await RulesAsync()).Contains("4789", StringComparison.Ordinal) ? "there is" : null);
     }
 
@@ -63,7 +66,7 @@ public sealed class TunnelGuardTests(ThreeNodes three, ITestOutputHelper output)
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "seen", Three.NextSubnet());
         Guest a = await network.AttachAsync(A, "sa");
         Guest b = await network.AttachAsync(B, "sb");
-        await network.ForwardingIsExactAsync(TimeSpan.FromSeconds(2));
+        await network.ForwardingIsExactAsync();
         // Match only IPv4 packets of this network. The daemons send path probes to the same port, and the kernels of guests send IPv6 by themselves.
         string filter = $"udp port 4789 and udp[12:4] = {network.Vni << 8} and udp[28:2] = 0x0800";
         Task<CommandResult> listening = Netns.ExecAsync(A.Namespace, "timeout", "10", "tcpdump", "-l", "-n", "-c", "2", "-i", "eth0", filter);

@@ -119,7 +119,6 @@ public sealed class RotationTests(ITestOutputHelper output)
 
     // A rotation is refused until every node has reported its keys and has only one.
     private static Task<TimeSpan> AllSaidAsync(LanNode asked, IReadOnlyList<LanNode> nodes) => Until.SeenAsync(
-        TimeSpan.FromSeconds(10),
         $"{asked.Name} has heard that each node has one key",
         async () =>
         {

@@ -23,7 +23,7 @@ public sealed class TokenTests(ITestOutputHelper output)
         foreach ((LanNode node, string subnet) in ((LanNode, string)[])[(first, "10.91.0.1"), (busy, "10.92.0.1")])
         {
             (await node.KctlAsync("create", "network", "used", "--type", "vxlan", "--gateway-ip", subnet)).OrThrow();
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), "it has addresses", async () => (await node.DescribeNetworkAsync("used")).Addresses is null ? "no pool" : null);
+            await Until.SeenAsync("it has addresses", async () => (await node.DescribeNetworkAsync("used")).Addresses is null ? "no pool" : null);
         }
 
         await Until.SeenAsync(TimeSpan.FromSeconds(70), "the other two nodes are discovered as nodes of other clusters", async () =>
@@ -63,7 +63,8 @@ public sealed class TokenTests(ITestOutputHelper output)
         await first.AnswersAsync(TimeSpan.FromSeconds(30));
         waiting.Start(new DaemonSettings { Key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)), Extra = ["--found", "never"] });
         string token = (await first.KctlAsync("cluster", "token")).OrThrow().Stdout.Trim();
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the node has the token", async () => await waiting.KctlAsync("cluster", "join", token) is { ExitCode: not 0 } not ? not.ToString() : null);
+        await Until.SeenAsync("the node has the token", async () =>
+            await waiting.KctlAsync("cluster", "join", token) is { ExitCode: not 0 } not ? not.ToString() : null);
         await NodeLan.OneClusterAsync([first, waiting], TimeSpan.FromSeconds(60));
 
         // The last node can ask only the second one.

@@ -45,7 +45,7 @@ public sealed class TwinTests(ITestOutputHelper output)
         output.WriteLine($"four nodes {took.TotalSeconds:0.0} s after the copy was started");
 
         // The node that keeps the identity may restart once more, because the other nodes saw the copy start later.
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "one has the identity, the other a new one, and the conflict is an event", async () =>
+        await Until.SeenAsync("one has the identity, the other a new one, and the conflict is an event", async () =>
         {
             string[] ids = [(await original.StatusAsync()).NodeId, (await copy.StatusAsync()).NodeId];
             bool isTold = (await original.EventsAsync()).Concat(await copy.EventsAsync())

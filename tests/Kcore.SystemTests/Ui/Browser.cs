@@ -12,7 +12,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>Debian's Chromium with the page of a node, which <c>kctl ui</c> serves.</summary>
 internal sealed class Browser : IAsyncDisposable
 {
-    private const string Program = "/usr/bin/chromium", DriverProgram = "/usr/bin/chromedriver";
+    private const string Program = "/usr/lib/chromium/chromium-headless-shell", DriverProgram = "/usr/bin/chromedriver";
 
     /// <summary>Long enough for a machine that is busy with other tests.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
@@ -32,7 +32,8 @@ internal sealed class Browser : IAsyncDisposable
 
     public IWebDriver Driver => _driver;
 
-    public static void Require() => Skip.IfNot(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium and chromium-driver (./dev setup installs them)");
+    public static void Require() =>
+        Skip.IfNot(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium-headless-shell and chromium-driver (./dev setup installs them)");
 
     /// <summary>Lets pages show the screens of VMs. Unpacks Debian's package novnc, which would install a web server and Node.js with it.</summary>
     /// <param name="directory">For the files.</param>
@@ -54,7 +55,8 @@ internal sealed class Browser : IAsyncDisposable
         try
         {
             ChromeOptions options = new() { BinaryLocation = Program };
-            options.AddArguments("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900", isDark ? "--force-dark-mode" : "--lang=en");
+            options.AddArguments(
+                "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900", isDark ? "--force-dark-mode" : "--lang=en");
             var service = ChromeDriverService.CreateDefaultService(Path.GetDirectoryName(DriverProgram), Path.GetFileName(DriverProgram));
             service.SuppressInitialDiagnosticInformation = true;
             ChromeDriver driver = new(service, options, 2 * Patience);
@@ -142,6 +144,10 @@ internal sealed class Browser : IAsyncDisposable
         field.SendKeys(value);
     }
 
+    /// <summary>A browser with a window lets each page write to the clipboard. The headless one does not.</summary>
+    public void AllowCopying() => _driver.ExecuteCdpCommand(
+        "Browser.grantPermissions", new Dictionary<string, object?> { ["permissions"] = (string[])["clipboardSanitizedWrite", "clipboardReadWrite"] });
+
     public object? Run(string script) => _driver.ExecuteScript(script);
 
     /// <summary>
@@ -170,7 +176,8 @@ internal sealed class Browser : IAsyncDisposable
     /// <summary>Returns what axe-core finds on the present page, or nothing.</summary>
     /// <param name="axe">The script.</param>
     public string Obstacles(string axe) => (string?)_driver.ExecuteScript(
-        axe + "\nreturn window.axe.run(document).then(r => r.violations.map(v => `${v.id}: ${v.nodes.slice(0, 3).map(n => n.html + ' ' + n.failureSummary).join(' | ')}`).join('\\n'));") ?? "";
+        (_driver.ExecuteScript("return 'axe' in window") is true ? "" : axe) + "\nreturn window.axe.run(document, { resultTypes: ['violations'] })"
+        + ".then(r => r.violations.map(v => `${v.id}: ${v.nodes.slice(0, 3).map(n => n.html + ' ' + n.failureSummary).join(' | ')}`).join('\\n'));") ?? "";
 
     public async ValueTask DisposeAsync()
     {

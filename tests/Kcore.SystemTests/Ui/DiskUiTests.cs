@@ -7,6 +7,7 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Ui;
 
 /// <summary>Disks and ISO files in the page of <c>kctl ui</c>, with real daemons and a virtual machine.</summary>
+[Collection(PageNodes.Name)]
 public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
     private const string Name = "setup";

@@ -13,44 +13,14 @@ public sealed class PageTests
         "overview", "vms", "vms/vm-000-00", "console/vm-000-00", "images", "disks", "backups", "networks", "networks/private", "groups", "groups/db", "nics", "hosts", "hosts/host-000", "hosts/host-002", "events",
     ];
 
+    [SkippableFact]
+    public Task No_page_has_an_obstacle_for_people_with_disabilities() => CheckObstaclesAsync(isDark: false, widths: [1280]);
+
+    [Trait("Category", "slow")]
     [SkippableTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task No_page_has_an_obstacle_for_people_with_disabilities(bool isDark)
-    {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(4, 3);
-        string axe = await AxeCore.ScriptAsync(cluster.Directory);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory, isDark);
-        foreach (string page in Pages)
-        {
-            browser.Go(page);
-            await browser.FindsAsync(page.StartsWith("console", StringComparison.Ordinal) ? ".xterm-screen" : "main .card");
-            foreach (int width in (int[])[1280, 390])
-            {
-                await browser.FitsAsync(width, $"axe-{page.Replace('/', '-')}-{width}{(isDark ? "-dark" : "")}");
-                Assert.Equal((page, width, ""), (page, width, browser.Obstacles(axe)));
-            }
-        }
-
-        foreach (string page in (string[])["vms", "images", "networks", "groups"])
-        {
-            browser.Go(page);
-            await browser.CreateAsync();
-            await browser.FitsAsync(390, $"axe-{page}-create{(isDark ? "-dark" : "")}");
-            Assert.Equal((page, ""), (page, browser.Obstacles(axe)));
-            browser.Press("Cancel");
-        }
-
-        foreach ((string page, string action) in ((string, string)[])[("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("disks", "Delete")])
-        {
-            browser.Go(page);
-            browser.Press(action);
-            await browser.FindsAsync("dialog[open]");
-            Assert.Equal((action, ""), (action, browser.Obstacles(axe)));
-            browser.Press("Cancel");
-        }
-    }
+    [InlineData(false, 390)]
+    [InlineData(true, 390, 1280)]
+    public Task No_page_has_an_obstacle_on_a_phone_or_in_the_dark(bool isDark, params int[] widths) => CheckObstaclesAsync(isDark, widths);
 
     [SkippableFact]
     public async Task All_pages_stay_readable_with_twenty_hosts_and_two_hundred_VMs()
@@ -285,6 +255,7 @@ public sealed class PageTests
         browser.Type("\r\n|[{\\}]~€ word");
         await browser.SeesAsync("|[{\\}]~€ word");
 
+        browser.AllowCopying();
         browser.Run("XtermBlazor.getTerminalById('vm-000-00').select(9, 0, 4)");
         browser.Type(Keys.Control + Keys.Shift + "c" + Keys.Null);
 
@@ -305,5 +276,49 @@ public sealed class PageTests
         using TcpListener probe = new(IPAddress.Loopback, 0);
         probe.Start();
         return ((IPEndPoint)probe.LocalEndpoint).Port;
+    }
+
+    private static async Task CheckObstaclesAsync(bool isDark, int[] widths)
+    {
+        Browser.Require();
+        string axe = await AxeScriptAsync();
+        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(4, 3);
+        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory, isDark);
+        foreach (string page in Pages)
+        {
+            browser.Go(page);
+            await browser.FindsAsync(page.StartsWith("console", StringComparison.Ordinal) ? ".xterm-screen" : "main .card");
+            foreach (int width in widths)
+            {
+                await browser.FitsAsync(width, $"axe-{page.Replace('/', '-')}-{width}{(isDark ? "-dark" : "")}");
+                Assert.Equal((page, width, ""), (page, width, browser.Obstacles(axe)));
+            }
+        }
+
+        foreach (string page in (string[])["vms", "images", "networks", "groups"])
+        {
+            browser.Go(page);
+            await browser.CreateAsync();
+            await browser.FitsAsync(390, $"axe-{page}-create{(isDark ? "-dark" : "")}");
+            Assert.Equal((page, ""), (page, browser.Obstacles(axe)));
+            browser.Press("Cancel");
+        }
+
+        foreach ((string page, string action) in ((string, string)[])[("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("disks", "Delete")])
+        {
+            browser.Go(page);
+            browser.Press(action);
+            await browser.FindsAsync("dialog[open]");
+            Assert.Equal((action, ""), (action, browser.Obstacles(axe)));
+            browser.Press("Cancel");
+        }
+    }
+
+    /// <summary>axe-core finds parts of a page that some people cannot see or use.</summary>
+    private static Task<string> AxeScriptAsync()
+    {
+        string path = Path.Combine(Repository.Root, "tests/scripts/node_modules/axe-core/axe.min.js");
+        Skip.IfNot(File.Exists(path), "needs axe-core (./dev test installs it)");
+        return File.ReadAllTextAsync(path);
     }
 }

@@ -8,6 +8,7 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Ui;
 
 /// <summary>The page of <c>kctl ui</c> in a browser, with real daemons and a virtual machine.</summary>
+[Collection(PageNodes.Name)]
 public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
     private static readonly TimeSpan Long = TimeSpan.FromMinutes(2);
@@ -77,7 +78,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     {
         Browser.Require();
         await ReadyAsync();
-        TestVm vm = await TestVm.CreateAsync(Nodes.A, "moving", VmNodes.Network, Nodes.Image, "--stopped");
+        TestVm vm = await TestVm.CreateAsync(Nodes.A, "moving", VmNodes.Network, Nodes.Sector, "--stopped");
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         a.Go($"vms/{vm.Name}");
         await a.SeesAsync("Move");
@@ -97,7 +98,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     {
         Browser.Require();
         await ReadyAsync();
-        TestVm vm = await TestVm.CreateAsync(Nodes.B, "changed", VmNodes.Network, Nodes.Image, "--stopped");
+        TestVm vm = await TestVm.CreateAsync(Nodes.B, "changed", VmNodes.Network, Nodes.Sector, "--stopped");
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         a.Go($"vms/{vm.Name}");
         await a.SeesAsync("Hypervisor");
@@ -140,7 +141,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     {
         Browser.Require();
         await ReadyAsync();
-        TestVm vm = await TestVm.CreateAsync(Nodes.C, "guest", VmNodes.Network, Nodes.Image, "--stopped");
+        TestVm vm = await TestVm.CreateAsync(Nodes.C, "guest", VmNodes.Network, Nodes.Sector, "--stopped");
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         a.Go($"hosts/{Nodes.C.Name}");
         await a.SeesAsync(vm.Name);
@@ -164,7 +165,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     {
         Browser.Require();
         await ReadyAsync();
-        TestVm vm = await TestVm.CreateAsync(Nodes.C, "saved", VmNodes.Network, Nodes.Image, "--stopped");
+        TestVm vm = await TestVm.CreateAsync(Nodes.C, "saved", VmNodes.Network, Nodes.Sector, "--stopped");
         string folder = Directory.CreateDirectory(Path.Combine(Nodes.B.Directory, "saved")).FullName;
         (await Nodes.B.KctlAsync("create", "backup", "weekly", "--to", folder, "--new", "--vm", vm.Name)).OrThrow();
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
@@ -197,7 +198,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     {
         Browser.Require();
         await ReadyAsync();
-        TestVm vm = await TestVm.CreateAsync(Nodes.B, "kept", VmNodes.Network, Nodes.Image, "--stopped");
+        TestVm vm = await TestVm.CreateAsync(Nodes.B, "kept", VmNodes.Network, Nodes.Sector, "--stopped");
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         a.Go($"vms/{vm.Name}");
         await a.SeesAsync("There are no snapshots.");
@@ -412,7 +413,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     {
         Browser.Require();
         await ReadyAsync();
-        TestVm web = await Nodes.WebAsync();
+        TestVm web = await TestVm.CreateAsync(Nodes.A, "web", VmNodes.Network, Nodes.Sector);
         foreach (bool isDark in (bool[])[false, true])
         {
             await using Browser browser = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory, isDark);
@@ -438,6 +439,8 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
 
             Assert.Empty(browser.Errors());
         }
+
+        await web.DeleteAsync();
     }
 
     private static async Task<HttpStatusCode> AskAsync(Browser browser, string cookie, HttpMethod method, string? origin)

@@ -17,7 +17,7 @@ public sealed class BackupScheduleTests(VmNodes nodes, ITestOutputHelper output)
         await ReadyAsync();
         LanNode a = Nodes.A, b = Nodes.B, c = Nodes.C;
         string folder = Directory.CreateDirectory(Path.Combine(c.Directory, "nightly")).FullName;
-        TestVm vm = await TestVm.CreateAsync(a, "kept-01", VmNodes.Network, Nodes.Image);
+        TestVm vm = await TestVm.CreateAsync(a, "kept-01", VmNodes.Network, Nodes.Sector);
         (await b.KctlAsync("create", "backup", "nightly", "--to", folder, "--new", "--vm", vm.Name, "--node", b.Name, "--node", c.Name, "--keep-daily", "1")).OrThrow();
         Assert.Contains("unchanged", (await c.KctlAsync("create", "backup", "nightly", "--to", folder, "--vm", vm.Name, "--node", b.Name, "--node", c.Name, "--keep-daily", "1")).OrThrow().Stdout, StringComparison.Ordinal);
 

@@ -29,7 +29,7 @@ public sealed class BackupTests(VmNodes nodes, ITestOutputHelper output) : VmTes
               storageSizeBytes: 1G
               desiredState: stopped
               nics: [{Braced("network: backed, macAddress: 52:54:00:AA:BB:01")}]
-              disks: [{Braced($"image: {Nodes.Image}")}]
+              disks: [{Braced($"image: {Nodes.Sector}")}]
               userData: "#cloud-config\nhostname: ümlaut # no: yes\n"
             """);
         await KctlAsync($"apply -f {vm}");

@@ -13,7 +13,7 @@ public sealed class ClusterRebuildTests
     [SkippableFact]
     public async Task All_VMs_and_networks_return_after_the_loss_of_all_hosts()
     {
-        string image = await RequiresVms.TinyAsync();
+        RequiresVms.Hypervisor();
         DirectoryInfo backups = Directory.CreateTempSubdirectory("kcore-backups-");
         try
         {
@@ -21,6 +21,7 @@ public sealed class ClusterRebuildTests
             await using (NodeLan lost = await StartAsync())
             {
                 LanNode node = lost.Nodes[0];
+                string image = BootSector.WriteImage(Path.Combine(lost.Directory, "sector.raw"));
                 (await node.KctlAsync("create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.98.0.1/24", "--wait")).OrThrow();
                 await TestVm.CreateAsync(node, "web-01", "private", image, "--target-node", lost.Nodes[1].Name);
                 await TestVm.CreateAsync(node, "db-01", "private", image, "--stopped");

@@ -8,7 +8,6 @@ using static Kcore.SystemTests.Vms.ProtectedCluster;
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>No disk is lost where protection meets moves, deletions, recoveries and failing disks.</summary>
-[Collection(VmNodes.Name)]
 public sealed class DiskSafetyTests(ITestOutputHelper output)
 {
     [SkippableFact]

@@ -9,13 +9,12 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>A file system on a thin volume accepts writes, and reports only at the flush that some blocks have no place.</summary>
-[Collection(VmNodes.Name)]
 public sealed partial class FailingDiskTests(ITestOutputHelper output)
 {
     [SkippableFact]
     public async Task A_VM_stays_on_its_node_if_the_target_cannot_flush_its_disk()
     {
-        Skip.IfNot(File.Exists(RequiresVms.Qemu), "needs the program qemu-system-x86_64 (./dev setup installs it)");
+        RequiresVms.Hypervisor();
         await OwnLan.OnAsync(2, output, async lan =>
         {
             (LanNode from, LanNode to) = (lan.Nodes[0], lan.Nodes[1]);

@@ -10,7 +10,6 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>VMs whose disks no longer fit on their host.</summary>
-[Collection(VmNodes.Name)]
 public sealed class FullDiskTests(ITestOutputHelper output)
 {
     /// <summary>Room for the image, the VM's copy of it, and what the guest writes.</summary>

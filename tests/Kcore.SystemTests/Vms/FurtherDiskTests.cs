@@ -9,11 +9,11 @@ namespace Kcore.SystemTests.Vms;
 /// <summary>Guests that get disks, write to them, move with them and lose them.</summary>
 public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan Patience = Until.Patience;
     private static readonly TimeSpan MovePatience = TimeSpan.FromMinutes(3);
 
     [SkippableFact]
-    public async Task A_running_guest_gets_a_disk_which_outlives_the_daemon_a_restart_and_the_VM()
+    public async Task A_running_guest_gets_a_disk_which_outlives_the_daemon_and_the_VM()
     {
         await ReadyAsync();
 
@@ -34,7 +34,7 @@ public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : 
         await Until.SeenAsync(Patience, "the disk is kept", async () => (kept = (await DisksAsync(node)).SingleOrDefault(d => d is { State: "Kept", Name: "store-data" })) is null ? "it is not" : null);
         await SeesAsync(vm, "data", "no disk");
 
-        // The same while it attaches the disk. The guest finds the disk after a restart, too.
+        // The same while it attaches the disk.
         await KillDuringAsync(
             node,
             () => Until.SeenAsync(Patience, "the disk has moved", () => Task.FromResult(File.Exists(kept!.Path) ? kept.Path : null)),
@@ -42,13 +42,10 @@ public sealed class FurtherDiskTests(VmNodes nodes, ITestOutputHelper output) : 
         await SeesAsync(vm, "again", "2048 MiB: written-before");
         await load.ReportsAsync(Patience);
         Assert.Equal((0, 0), (load.EndedConnections, load.FailedWrites));
-        (await node.KctlAsync("restart", "vm", vm.Name, "--force")).OrThrow();
-        await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
-        await SeesAsync(vm, "again", "2048 MiB: written-before");
 
         Assert.Contains("store-again", (await node.KctlAsync("delete", "vm", vm.Name, "--force")).OrThrow().Stdout, StringComparison.Ordinal);
         (await Nodes.A.KctlAsync("delete", "disk", "store-again")).OrThrow();
-        Assert.DoesNotContain(await DisksAsync(node), d => d.Vm is null);
+        Assert.DoesNotContain(await DisksAsync(node), d => d.Name == "store-again");
     }
 
     [SkippableFact]

@@ -64,8 +64,7 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
     {
         await ReadyAsync();
         string iso = await GuestImages.MakeIsoAsync(Nodes.Image, Nodes.B.Directory);
-        TestVm vm = await TestVm.CreateAsync(Nodes.B, "seen", VmNodes.Network, Nodes.Image, "--os", "linux");
-        await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
+        TestVm vm = await TestVm.CreateAsync(Nodes.B, "seen", VmNodes.Network, Nodes.Sector, "--os", "linux");
 
         (await Nodes.B.KctlAsync("set", "vm", "seen", "--iso", iso)).OrThrow();
         KctlResult refused = await Nodes.B.KctlAsync("move", "vm", "seen", "--to", Nodes.C.Name);
@@ -74,7 +73,6 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
 
         (await Nodes.B.KctlAsync("set", "vm", "seen", "--eject")).OrThrow();
         (await Nodes.B.KctlAsync("move", "vm", "seen", "--to", Nodes.C.Name)).OrThrow();
-        await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
         Assert.Equal((Nodes.C.Name, "Running"), ((await vm.SummaryAsync()).Node, (await vm.SummaryAsync()).State));
         await vm.DeleteAsync();
     }

@@ -49,7 +49,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         (await Nodes.A.KctlAsync("create", "group", "visitors", "--member", visitor.Name)).OrThrow();
         (await Nodes.A.KctlAsync("create", "group", "twofold", "--member", vm.Name, "--allow", "visitors:9", "--allow", $"{Nodes.Guest.Address}/32:80")).OrThrow();
         using GuestWatch watch = await GuestWatch.StartAsync(Nodes.Guest.Namespace, vm.Address);
-        GuestState asked = await watch.AskAsync();
+        GuestAnswer asked = await watch.AskAsync();
         using Socket open = await ConnectAsync(visitor, before.Nics[1].Ipv6Address!.Split('/')[0]);
 
         // The setting is for the next start, and must neither prevent the move nor change the guest.
@@ -71,7 +71,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         open.Shutdown(SocketShutdown.Send);
         byte[] answer = new byte[100];
         Assert.Equal("received\n"u8.ToArray(), answer[..await open.ReceiveAsync(answer).WaitAsync(Patience)]);
-        GuestState after = await watch.AskAsync();
+        GuestAnswer after = await watch.AskAsync();
         Assert.True(after.BootId == asked.BootId && after.Uptime > asked.Uptime, $"{asked} became {after}");
         Assert.Equal((0, 0, 0), (watch.EndedConnections, watch.FailedWrites, watch.RepeatedBeats));
 
@@ -116,13 +116,13 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
     {
         await ReadyAsync();
         (await Nodes.B.KctlAsync("create", "network", "house", "--gateway-ip", "10.95.0.1", "--wait")).OrThrow();
-        TestVm local = await TestVm.CreateAsync(Nodes.B, "homely", "house", Nodes.Image);
+        TestVm local = await TestVm.CreateAsync(Nodes.B, "homely", "house", Nodes.Sector);
         await RefusesAsync(local, Nodes.C, "of type nat");
         await local.DeleteAsync();
         (await Nodes.B.KctlAsync("delete", "network", "house")).OrThrow();
 
         // The other node has less memory than the VM.
-        TestVm vm = await CreateAsync("demanding");
+        TestVm vm = await TestVm.CreateAsync(Nodes.B, "demanding", VmNodes.Network, Nodes.Sector);
         string daemon = Path.Combine(Nodes.C.Directory, "kcored-with-less-memory"), memory = Path.Combine(Nodes.C.Directory, "meminfo");
         await File.WriteAllTextAsync(memory, "MemTotal: 200000 kB\nMemAvailable: 100000 kB\n");
         await File.WriteAllTextAsync(daemon, $"#!/bin/sh\nmount --bind {memory} /proc/meminfo\nexec {Binaries.Daemon} \"$@\"\n");

@@ -11,7 +11,7 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>
-/// Three nodes with protected VMs whose disks cannot boot, so that a start costs no time. While a VM is off, a test can write a text into its disk, and
+/// Three nodes with protected VMs whose guest is a boot sector, so that a start costs no time. While a VM is off, a test can write a text into its disk, and
 /// find it later.
 /// </summary>
 internal sealed class ProtectedCluster(NodeLan lan)
@@ -30,11 +30,11 @@ internal sealed class ProtectedCluster(NodeLan lan)
 
     public LanNode C => lan.Nodes[2];
 
-    private string Image => Path.Combine(lan.Directory, "blank.img");
+    private string Image => Path.Combine(lan.Directory, "sector.raw");
 
     public static async Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Task> test)
     {
-        Skip.IfNot(File.Exists(RequiresVms.Qemu), "needs the program qemu-system-x86_64 (./dev setup installs it)");
+        RequiresVms.Hypervisor();
         await OwnLan.OnAsync(3, output, async lan =>
         {
             var cluster = new ProtectedCluster(lan);
@@ -43,7 +43,7 @@ internal sealed class ProtectedCluster(NodeLan lan)
                 node.Start(VmNodes.BiosSettings);
             }
 
-            await File.WriteAllTextAsync(cluster.Image, new string('x', 4096));
+            BootSector.WriteImage(cluster.Image);
             await FaultCourse.VotersAsync(lan, 3);
             (await cluster.A.KctlAsync("create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.92.0.1", "--wait")).OrThrow();
             await test(cluster);

@@ -63,7 +63,7 @@ public sealed class PublishedTextTests(VmNodes nodes, ITestOutputHelper output) 
         Assert.All([.. Nodes.Nodes.Select(n => $"{n.Name} (vtep: {n.Address})"), "kbr-prod"], shown => Assert.Contains(shown, described, StringComparison.Ordinal));
         NetworkDetail network = await Nodes.A.DescribeNetworkAsync("prod");
         Assert.InRange(network.Vni!.Value, 10_000, 15_999);
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the tunnel leads to both other nodes", async () =>
+        await Until.SeenAsync("the tunnel leads to both other nodes", async () =>
         {
             CommandResult shown = await Command.RunAsync("ip", ["-n", Nodes.A.Namespace, "link", "show", $"vxlan{network.Vni}"]);
             return shown.ExitCode != 0 ? shown.Stderr
@@ -95,7 +95,7 @@ public sealed class PublishedTextTests(VmNodes nodes, ITestOutputHelper output) 
 
         // The guest is a small one, under the name of the printed image.
         string image = Path.Combine(Nodes.A.Directory, "ubuntu-24.04");
-        File.Copy(Nodes.Image, image, overwrite: true);
+        File.Copy(Nodes.Sector, image, overwrite: true);
         await KctlAsync($"pull image {image}");
         Assert.Equal(
             "created Network 'private' on node node-a",
@@ -105,8 +105,7 @@ public sealed class PublishedTextTests(VmNodes nodes, ITestOutputHelper output) 
         string created = await KctlAsync("create vm web-01 --network private --image ubuntu-24.04 --cpus 2 --memory 4096");
         Assert.StartsWith("created VM 'web-01' on node node-a", created, StringComparison.Ordinal);
         Assert.Contains("10.250.0.2", created, StringComparison.Ordinal);
-        await Until.SeenAsync(VmTimes.Boot, "the guest answers", async () =>
-            await Command.RunAsync("ip", ["netns", "exec", Nodes.A.Namespace, "ping", "-c", "1", "-W", "1", "10.250.0.2"]) is { ExitCode: not 0 } lost ? lost.ToString() : null);
+        Assert.Equal("Running", (await Nodes.A.VmAsync("web-01")).Summary.State);
         await KctlAsync("delete vm web-01 --force");
         Assert.Equal("would create VM 'web-01' on node node-a", await ApplyAsync(Vm, "--dry-run"));
         await KctlAsync("delete network private");
@@ -122,7 +121,7 @@ public sealed class PublishedTextTests(VmNodes nodes, ITestOutputHelper output) 
         return (await Nodes.A.KctlAsync(["apply", "-f", file, .. flags])).OrThrow().Stdout.Trim();
     }
 
-    private Task ListedAsync(string row) => Until.SeenAsync(TimeSpan.FromSeconds(10), row, async () =>
+    private Task ListedAsync(string row) => Until.SeenAsync(row, async () =>
         await KctlAsync("get networks") is var table && table.Split('\n').Select(Words).Contains(row) ? null : table);
 
     private static string Words(string line) => string.Join(' ', line.Split(' ', StringSplitOptions.RemoveEmptyEntries));

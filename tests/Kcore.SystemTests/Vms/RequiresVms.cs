@@ -8,14 +8,19 @@ internal static class RequiresVms
 {
     public const string Qemu = "/usr/bin/qemu-system-x86_64";
 
+    public static void Hypervisor()
+    {
+        Requires.Kernel();
+        Skip.IfNot(File.Exists(Qemu), "needs the program qemu-system-x86_64 (./dev setup installs it)");
+    }
+
     public static Task<string> TinyAsync() => OrSkipAsync(GuestImages.TinyAsync);
 
     public static Task<string> DebianAsync() => OrSkipAsync(GuestImages.DebianAsync);
 
     private static async Task<string> OrSkipAsync(Func<Task<GuestImage>> build)
     {
-        Requires.Kernel();
-        Skip.IfNot(File.Exists(Qemu), "needs the program qemu-system-x86_64 (./dev setup installs it)");
+        Hypervisor();
         GuestImage image = await build();
         Skip.If(image.Path is null, image.MissingBecause);
         return image.Path!;

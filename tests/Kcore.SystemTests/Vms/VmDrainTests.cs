@@ -70,7 +70,7 @@ public sealed class VmDrainTests(VmNodes nodes, ITestOutputHelper output) : VmTe
 
     private static async Task<KctlResult> ApplyAsync(LanNode node, string manifest, params string[] flags) => (await node.KctlAsync(["apply", "-f", manifest, .. flags])).OrThrow();
 
-    private Task<TestVm> CreateAsync(string name, string network, LanNode node) => TestVm.CreateAsync(node, name, network, Nodes.Image, "--stopped");
+    private Task<TestVm> CreateAsync(string name, string network, LanNode node) => TestVm.CreateAsync(node, name, network, Nodes.Sector, "--stopped");
 
     private async Task DeleteAsync(params string[] names)
     {

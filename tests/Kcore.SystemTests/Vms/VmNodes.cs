@@ -1,5 +1,5 @@
-using System.Globalization;
 using Kcore.SystemTests.Lab;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 
@@ -9,7 +9,7 @@ namespace Kcore.SystemTests.Vms;
 /// Three nodes in one cluster with an overlay, a guest in a namespace, and a VM that tests share. The first node has the firmware of a usual
 /// installation; the others lack it and boot their VMs by BIOS, which takes half the time where the processor is emulated.
 /// </summary>
-public sealed class VmNodes : IAsyncLifetime
+public sealed class VmNodes : SharedFixture
 {
     public const string Name = "virtual machines";
     public const string Network = "vms";
@@ -20,10 +20,7 @@ public sealed class VmNodes : IAsyncLifetime
     /// <summary>Directory of Debian's package ovmf.</summary>
     private const string Firmware = "/usr/share/OVMF";
 
-    private static readonly TimeSpan _forms = TimeSpan.FromSeconds(60);
-
     private NodeLan? _lan;
-    private TestNetwork? _network;
     private Guest? _guest;
     private TestVm? _web;
 
@@ -44,25 +41,25 @@ public sealed class VmNodes : IAsyncLifetime
     /// <summary>Path of the tiny guest's disk image.</summary>
     public string Image { get; private set; } = "";
 
+    /// <summary>Path of an image with a boot sector, for tests that need a running VM but no operating system.</summary>
+    public string Sector => Path.Combine(Lan.Directory, "sector.raw");
+
     public static DaemonSettings UsualSettings { get; } = new();
 
     public static DaemonSettings BiosSettings { get; } = new() { Absent = [Firmware] };
 
-    public Task InitializeAsync() => Task.CompletedTask;
-
-    /// <summary>Creates everything at first use. Later calls start the daemons that a failed test left stopped.</summary>
+    /// <summary>Must be the first call of every test. Starts the daemons that the previous one has stopped.</summary>
     public async Task ReadyAsync()
     {
         Image = await RequiresVms.TinyAsync();
-        _lan ??= await NodeLan.CreateAsync(3);
-        foreach (LanNode node in _lan.Nodes.Where(n => !n.IsRunning))
+        await RenewAsync();
+        foreach (LanNode node in Nodes.Where(n => !n.IsRunning))
         {
             node.Start(node == A ? UsualSettings : BiosSettings);
         }
 
-        await NodeLan.OneClusterAsync(_lan.Nodes, _forms);
-        _network ??= await TestNetwork.CreateAsync(_lan, _lan.Nodes, Network, "10.99.0");
-        _guest ??= await _network.AttachAsync(B, "visitor");
+        await NodeLan.OneClusterAsync(Nodes, Until.Patience);
+        _guest ??= await (await TestNetwork.CreateAsync(Lan, Nodes, Network, "10.99.0")).AttachAsync(B, "visitor");
     }
 
     /// <summary>Returns a VM on the first node that has booted. Tests must leave it running.</summary>
@@ -73,25 +70,25 @@ public sealed class VmNodes : IAsyncLifetime
         return _web;
     }
 
-    public async Task DisposeAsync()
+    public override async Task DisposeAsync()
     {
-        if (_lan is not null)
-        {
-            await _lan.DisposeAsync();
-        }
+        await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);
+        (_lan, _guest, _web) = (null, null, null);
+    }
+
+    protected override async Task CreateAsync()
+    {
+        _lan = await NodeLan.CreateAsync(3);
+        BootSector.WriteImage(Sector);
     }
 }
 
-/// <summary>VMs fill the processors of a small machine while they boot, so the tests with several VMs run one after the other, also those that boot hosts.</summary>
 [CollectionDefinition(VmNodes.Name)]
 public sealed class VmNodesDefinition : ICollectionFixture<VmNodes>;
 
-/// <summary>Time limits and loads that a busy machine without KVM can meet.</summary>
+/// <summary>Time limits that a busy machine without KVM can meet.</summary>
 internal static class VmTimes
 {
     /// <summary>A boot takes 9 s on an idle machine.</summary>
-    public static readonly TimeSpan Boot = TimeSpan.FromSeconds(90);
-
-    /// <summary>VMs that are created at once. Each needs 5 s of processor time; the usual number keeps the suite short.</summary>
-    public static readonly int Crowd = int.Parse(Environment.GetEnvironmentVariable("KCORE_TEST_VMS") ?? "4", CultureInfo.InvariantCulture);
+    public static readonly TimeSpan Boot = TimeSpan.FromMinutes(3);
 }

@@ -89,7 +89,7 @@ public sealed class MoveCourse : IDisposable
     {
         LanNode from = await HostAsync(), to = _lan.Nodes.Take(2).Single(n => n != from);
         string? leader = (await Third.ClusterAsync()).Leader;
-        GuestState before = await _watch.AskAsync();
+        GuestAnswer before = await _watch.AskAsync();
         long begun = Stopwatch.GetTimestamp();
         Task<KctlResult> move = Third.KctlAsync(["move", "vm", _vm.Name, "--to", to.Name], _recovers);
         if (!await IsReachedAsync(phase, from, to, move))
@@ -101,7 +101,7 @@ public sealed class MoveCourse : IDisposable
         KctlResult moved = await move;
 
         long flushed = _watch.Record;
-        GuestState? after = null;
+        GuestAnswer? after = null;
         await Until.SeenAsync(_recovers, "exactly one node runs the guest, and the other has nothing of it", async () =>
         {
             string? wrong = await LeftoverAsync();

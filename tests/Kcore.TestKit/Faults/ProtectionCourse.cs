@@ -104,7 +104,7 @@ public sealed class ProtectionCourse : IDisposable
     /// <exception cref="InvalidOperationException">A guarantee was violated.</exception>
     public async Task<TimeSpan> WithoutNetworkAsync(TimeSpan duration)
     {
-        GuestState before = await Watch.AskAsync();
+        GuestAnswer before = await Watch.AskAsync();
         int ended = Watch.EndedConnections;
         long begun = Stopwatch.GetTimestamp();
         await _lan.FailAsync();
@@ -129,7 +129,7 @@ public sealed class ProtectionCourse : IDisposable
         string? copy = (await Observer.VmAsync(_vm.Name)).Copy?.Node;
         LanNode to = _lan.Nodes.Single(n => n.Name == copy);
         bool ledLog = (await Observer.ClusterAsync()).Leader == from.Name;
-        GuestState before = await Watch.AskAsync();
+        GuestAnswer before = await Watch.AskAsync();
 
         // Nobody hears a host without power, so the cable comes first.
         long begun = Stopwatch.GetTimestamp();
@@ -144,7 +144,7 @@ public sealed class ProtectionCourse : IDisposable
         await Until.SeenAsync(_recovers, $"{to.Name} has started the VM", async () =>
             (await to.HypervisorsAsync(_vm.Name)).Count == 1 && (await HostAsync()) == to ? null : $"it is on {(await HostAsync()).Name}");
         TimeSpan started = Stopwatch.GetElapsedTime(begun);
-        GuestState? after = null;
+        GuestAnswer? after = null;
         await Until.SeenAsync(_boots, "the guest answers", async () =>
         {
             try

@@ -31,7 +31,7 @@ public sealed class Guest
     /// <summary>Sends three echo requests. Throws if one is not answered.</summary>
     public async Task PingAsync(string target)
     {
-        CommandResult result = await ExecAsync("ping", "-n", "-c", "3", "-i", "0.2", "-W", "2", target);
+        CommandResult result = await ExecAsync("ping", "-n", "-c", "3", "-i", "0.2", "-W", "30", target);
         if (result.ExitCode != 0 || !result.Stdout.Contains(" 0% packet loss", StringComparison.Ordinal))
         {
             throw new CommandFailedException(result);

@@ -38,7 +38,7 @@ public static partial class HostDump
     /// <summary>Waits until no IPv6 address is tentative. Addresses and their multicast groups appear some seconds after a new device.</summary>
     /// <inheritdoc cref="TakeAsync" path="/param"/>
     public static Task SettledAsync(Func<string[], Task<CommandResult>> run) => Until.SeenAsync(
-        TimeSpan.FromSeconds(20), "no address is tentative", async () => (await run(["ip", "-6", "addr", "show", "tentative"])).Stdout is { Length: > 0 } tentative ? tentative : null);
+        "no address is tentative", async () => (await run(["ip", "-6", "addr", "show", "tentative"])).Stdout is { Length: > 0 } tentative ? tentative : null);
 
     /// <summary>Returns null if the texts are equal, otherwise the lines that only one of them has.</summary>
     public static string? Difference(string before, string now)

@@ -40,7 +40,7 @@ public sealed record DaemonSettings
 /// <summary>One host of the lab: a network namespace, a state directory and a daemon.</summary>
 public sealed class LanNode : IAsyncDisposable
 {
-    private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(30);
 
     private readonly string _sharedKey;
     private BackgroundProcess? _daemon;
@@ -144,7 +144,7 @@ public sealed class LanNode : IAsyncDisposable
 
     /// <summary>Waits until the daemon answers as a member of a cluster.</summary>
     public Task<TimeSpan> AnswersAsync(TimeSpan? within = null) => Until.SeenAsync(
-        within ?? TimeSpan.FromSeconds(15),
+        within ?? Until.Patience,
         $"{Name} answers kctl status as a member",
         async () =>
         {

@@ -6,7 +6,7 @@ namespace Kcore.TestKit.Processes;
 /// <summary>A program that runs in the background of a test. Its output is written to a file, line by line.</summary>
 public sealed partial class BackgroundProcess : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     private readonly Process _process;
     private readonly Task _output;

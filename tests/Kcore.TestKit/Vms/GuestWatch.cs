@@ -11,7 +11,7 @@ namespace Kcore.TestKit.Vms;
 /// <param name="BootId">Random for each boot.</param>
 /// <param name="Record">The last record on the disk when the probe was started.</param>
 /// <param name="IsWhole">Whether the disk had all records before <paramref name="Record"/>, as far as they were not overwritten.</param>
-public sealed record GuestState(string BootId, TimeSpan Uptime, long Record, bool IsWhole);
+public sealed record GuestAnswer(string BootId, TimeSpan Uptime, long Record, bool IsWhole);
 
 /// <summary>
 /// Observes a tiny guest from a network namespace (<c>tests/guests/tiny/probe.c</c>). The guest sends a datagram every 10 ms, and holds a TCP connection
@@ -79,14 +79,15 @@ public sealed class GuestWatch : IDisposable
     }
 
     /// <summary>Asks the guest for its state. If the probe does not run, for example after a boot, this starts it.</summary>
-    public async Task<GuestState> AskAsync()
+    public async Task<GuestAnswer> AskAsync()
     {
         CommandResult answer = (await Netns.ExecAsync(_netns, "curl", "--silent", "--show-error", "--fail", "--noproxy", "*", "--max-time", "20", $"http://{_address}/cgi-bin/observe"))
             .OrThrow();
 
         // If an earlier request was interrupted, the probe that it started still reads the disk, and the record is missing.
         return answer.Stdout.Split((char[])[' ', '\n'], StringSplitOptions.RemoveEmptyEntries) is [var bootId, var uptime, var record, var disk]
-            ? new GuestState(bootId, TimeSpan.FromSeconds(double.Parse(uptime, CultureInfo.InvariantCulture)), long.Parse(record, CultureInfo.InvariantCulture), disk == "whole")
+            ? new GuestAnswer(bootId, TimeSpan.FromSeconds(double.Parse(uptime, CultureInfo.InvariantCulture)),
+                long.Parse(record, CultureInfo.InvariantCulture), disk == "whole")
             : throw new CommandFailedException(answer);
     }
 

@@ -13,6 +13,9 @@ public sealed record TestVm(LanNode Node, VmReceipt Created)
     /// <summary>Last line that the guest writes to its serial console during the boot.</summary>
     public const string ReadyLine = "guest: ready";
 
+    /// <summary>The line that the guest writes before it obeys the power button.</summary>
+    public const string ButtonLine = "guest: power button pressed";
+
     /// <summary>The smallest size for a tiny guest. UEFI firmware cannot load its kernel with 128 MiB.</summary>
     private static readonly (string Option, string Value)[] _size = [("--cpus", "1"), ("--memory", "192M"), ("--disk", "1G")];
 
@@ -39,6 +42,10 @@ public sealed record TestVm(LanNode Node, VmReceipt Created)
 
     /// <summary>Returns everything that the guest has written to its serial console.</summary>
     public async Task<string> ConsoleAsync() => (await Node.KctlAsync("console", "vm", Name, "--log")).OrThrow().Stdout;
+
+    /// <summary>Waits until the console has <see cref="ReadyLine"/>.</summary>
+    public Task BootedAsync() => Until.SeenAsync($"VM {Name} has booted", async () =>
+        await ConsoleAsync() is var log && log.Contains(ReadyLine, StringComparison.Ordinal) ? null : log);
 
     /// <summary>Waits until the guest serves its host name by HTTP.</summary>
     public Task<TimeSpan> ServesAsync(Guest from, TimeSpan within) => Until.SeenAsync(

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Kcore.Daemon.Tests.Architecture;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Api.Metrics;
 

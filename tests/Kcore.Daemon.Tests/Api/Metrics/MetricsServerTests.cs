@@ -19,14 +19,14 @@ public sealed class MetricsServerTests
         int made = 0;
         MetricsServer metrics = new(listen, () => $"kcore_pages {++made}\n", time, words);
         Task server = metrics.RunAsync(stop.Token);
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the server logs that it cannot listen", () =>
+        await Until.SeenAsync("the server logs that it cannot listen", () =>
             Task.FromResult(words.Lines.Any(w => w.StartsWith($"No metrics at {listen}", StringComparison.Ordinal)) ? null : "nothing"));
 
         Assert.Contains($"no metrics are served at {listen}", Assert.Single(metrics.Findings).Text, StringComparison.Ordinal);
         other.Stop();
         using HttpClient client = new() { BaseAddress = new Uri($"http://{listen}") };
         string page = "";
-        await Until.SeenAsync(TimeSpan.FromSeconds(10), "the metrics are there", async () =>
+        await Until.SeenAsync("the metrics are there", async () =>
         {
             time.Advance(TimeSpan.FromSeconds(10));
             try
@@ -84,7 +84,7 @@ public sealed class MetricsServerTests
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => server);
 
-        Task<TimeSpan> ServedAsync() => Until.SeenAsync(TimeSpan.FromSeconds(20), "the metrics are there", async () =>
+        Task<TimeSpan> ServedAsync() => Until.SeenAsync("the metrics are there", async () =>
         {
             try
             {

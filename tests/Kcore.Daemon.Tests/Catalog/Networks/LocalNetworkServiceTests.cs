@@ -3,6 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Catalog.Networks;
 
@@ -177,7 +178,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
     {
         using CancellationTokenSource stop = new();
         Task keeping = _service.RunAsync(stop.Token);
-        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.Length == 1, default).WaitAsync(TimeSpan.FromSeconds(20));
+        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.Length == 1, default).WaitAsync(Until.Patience);
         Network first = View.LocalNetworks[0];
         Assert.Equal(("default", NetworkType.Nat, 24), (first.Name, first.Spec.Type, first.Spec.PrefixLength));
         Assert.Contains(first.Spec.Gateway, NetworkService.DefaultGateways());
@@ -188,7 +189,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
         using CancellationTokenSource again = new();
         using NetworkService without = _node.Networks(vxlanDisabled: false, hasDefault: false);
         keeping = without.RunAsync(again.Token);
-        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.IsEmpty, default).WaitAsync(TimeSpan.FromSeconds(20));
+        await _node.Catalog.Current.WhenAsync(s => s.View.LocalNetworks.IsEmpty, default).WaitAsync(Until.Patience);
         await again.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => keeping);
     }

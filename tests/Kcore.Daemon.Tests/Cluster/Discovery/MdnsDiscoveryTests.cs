@@ -7,6 +7,7 @@ using System.Runtime.InteropServices;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Netlink;
+using Kcore.TestKit;
 using Makaretu.Dns;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Win32.SafeHandles;
@@ -16,11 +17,6 @@ namespace Kcore.Daemon.Tests.Cluster.Discovery;
 /// <summary>Uses real sockets in network namespaces of the test. The only card in each of them is one end of a veth pair.</summary>
 public sealed class MdnsDiscoveryTests
 {
-    /// <summary>
-    /// This limit is generous, because other programs also use the processors. The tests of the engine check exact times with a simulated clock.
-    /// </summary>
-    private static readonly TimeSpan Soon = TimeSpan.FromSeconds(5);
-
     private static readonly Announcement NodeA = DnsCodecTests.Node;
     private static readonly Announcement NodeB = NodeA with { NodeUid = 0xCD, ClusterId = null, GossipPort = 8946, RaftPort = 8947 };
 
@@ -67,17 +63,17 @@ public sealed class MdnsDiscoveryTests
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
 
-        DiscoveredPeer seenByA = await a.NextAsync(peer => peer.Node == NodeB, Soon);
-        DiscoveredPeer seenByB = await b.NextAsync(peer => peer.Node == NodeA, Soon);
+        DiscoveredPeer seenByA = await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
+        DiscoveredPeer seenByB = await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
         Assert.Equal([IPAddress.Parse("10.77.0.2")], seenByA.Addresses.ToArray());
         Assert.Equal([IPAddress.Parse("10.77.0.1")], seenByB.Addresses.ToArray());
         Assert.Equal("eth0", seenByA.Interface);
 
         Announcement founded = NodeB with { ClusterId = 5, ClusterEpoch = 1 };
         b.Discovery.Announce(founded);
-        await a.NextAsync(peer => peer.Node == founded, Soon);
+        await a.NextAsync(peer => peer.Node == founded, Until.Patience);
         await b.StopAsync();
-        await a.NextAsync(peer => peer.IsGoodbye && peer.Node == founded, Soon);
+        await a.NextAsync(peer => peer.IsGoodbye && peer.Node == founded, Until.Patience);
     }
 
     [SkippableFact]
@@ -88,8 +84,8 @@ public sealed class MdnsDiscoveryTests
         await Task.Delay(TimeSpan.FromSeconds(3));
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
 
-        await a.NextAsync(peer => peer.Node == NodeB, Soon);
-        await b.NextAsync(peer => peer.Node == NodeA, Soon);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
+        await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
     }
 
     [SkippableFact]
@@ -99,8 +95,8 @@ public sealed class MdnsDiscoveryTests
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.A), NodeB);
 
-        await a.NextAsync(peer => peer.Node == NodeB, Soon);
-        await b.NextAsync(peer => peer.Node == NodeA, Soon);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
+        await b.NextAsync(peer => peer.Node == NodeA, Until.Patience);
     }
 
     [SkippableFact]
@@ -109,13 +105,13 @@ public sealed class MdnsDiscoveryTests
         using Namespaces hosts = Namespaces.MakeOrSkip();
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
-        await a.NextAsync(peer => peer.Node == NodeB, Soon);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
 
         Namespaces.Ip($"-n {hosts.B} addr flush dev eth0");
         Namespaces.Ip($"-n {hosts.B} addr add 10.88.0.9/24 dev eth0");
         await a.NextAsync(
             peer => peer.Node == NodeB && peer.Addresses.SequenceEqual([IPAddress.Parse("10.88.0.9")]),
-            MdnsDiscovery.ScanInterval + Soon);
+            MdnsDiscovery.ScanInterval + Until.Patience);
     }
 
     [SkippableFact]
@@ -137,9 +133,9 @@ public sealed class MdnsDiscoveryTests
         });
         await using var a = new Running(hosts.NetworkOf(hosts.A), NodeA);
         await using var b = new Running(hosts.NetworkOf(hosts.B), NodeB);
-        await a.NextAsync(peer => peer.Node == NodeB, Soon);
+        await a.NextAsync(peer => peer.Node == NodeB, Until.Patience);
 
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5));
+        using var limit = new CancellationTokenSource(Until.Patience);
         var heard = new HashSet<UInt128>();
         byte[] buffer = new byte[9_000];
         while (heard.Count < 2)
@@ -185,9 +181,9 @@ public sealed class MdnsDiscoveryTests
         await using var node = new Running(hosts.NetworkOf(hosts.A), NodeA);
         discovery.QueryServiceInstances("_kcore._udp");
 
-        DiscoveredPeer peer = await node.NextAsync(peer => peer.Node == NodeB, Soon);
+        DiscoveredPeer peer = await node.NextAsync(peer => peer.Node == NodeB, Until.Patience);
         Assert.Equal([IPAddress.Parse("10.77.0.2")], peer.Addresses.ToArray());
-        Message answer = await found.Task.WaitAsync(Soon);
+        Message answer = await found.Task.WaitAsync(Until.Patience);
         ResourceRecord[] records = [.. answer.Answers, .. answer.AdditionalRecords];
         SRVRecord place = Assert.Single(records.OfType<SRVRecord>());
         Assert.Equal(NodeA.GossipPort, place.Port);
@@ -293,7 +289,7 @@ public sealed class MdnsDiscoveryTests
                 // The kernel can report a link as running up to one second after its other end is up (linkwatch). Discovery ignores the link until then.
                 foreach (string host in (string[])[made.A, made.B])
                 {
-                    Assert.True(SpinWait.SpinUntil(() => made.NetworkOf(host).Scan().Any(), TimeSpan.FromSeconds(10)), $"the card of {host} has no link");
+                    Assert.True(SpinWait.SpinUntil(() => made.NetworkOf(host).Scan().Any(), Until.Patience), $"the card of {host} has no link");
                 }
 
                 return made;

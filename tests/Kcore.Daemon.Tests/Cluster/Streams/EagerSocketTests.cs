@@ -1,13 +1,14 @@
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Cluster.Streams;
 
 /// <summary>Uses loopback connections with the buffers of the kernel.</summary>
 public sealed class EagerSocketTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [Fact]
     public async Task What_the_kernel_does_not_take_at_once_follows_in_order_and_no_writer_waits()

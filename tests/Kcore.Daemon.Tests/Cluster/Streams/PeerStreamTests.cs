@@ -15,7 +15,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
 {
     private static readonly NodeId Server = new(0xA);
     private static readonly NodeId Client = new(0xB);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     private readonly SteppedTime _time = new();
     private readonly CancellationTokenSource _stop = new();

@@ -218,7 +218,7 @@ public sealed class TlsTests
             return "client";
         }
 
-        Exception? refused = await Record.ExceptionAsync(() => server.WaitAsync(TimeSpan.FromSeconds(10)));
+        Exception? refused = await Record.ExceptionAsync(() => server.WaitAsync(Until.Patience));
         Assert.True(refused is null or AuthenticationException or IOException, refused?.ToString());
         return refused is null ? null : "server";
     }

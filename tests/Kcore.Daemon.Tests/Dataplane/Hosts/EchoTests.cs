@@ -1,6 +1,7 @@
 using System.Net;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Netlink.Namespaces;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Dataplane.Hosts;
 
@@ -61,7 +62,7 @@ public sealed class EchoTests
         Skip.If(socket is null, $"no ICMP socket here: {refusal}");
 
         // Listens before it sends, like the prober.
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
+        using var limit = new CancellationTokenSource(Until.Patience);
         Task<IPAddress?> listening = socket.ReceiveAsync(limit.Token);
         Assert.True(socket.TrySend(IPAddress.Loopback));
         IPAddress? answer = await listening;

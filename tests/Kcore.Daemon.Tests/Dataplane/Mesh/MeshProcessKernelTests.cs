@@ -9,6 +9,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Netlink.Namespaces;
+using Kcore.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Win32.SafeHandles;
 
@@ -35,7 +36,7 @@ public sealed class MeshProcessKernelTests
         Task loop = mesh.RunAsync(stop.Token);
         try
         {
-            await status.WhenAsync(s => s.IsUp, stop.Token).WaitAsync(TimeSpan.FromSeconds(20));
+            await status.WhenAsync(s => s.IsUp, stop.Token).WaitAsync(Until.Patience);
             Skip.If(TunnelProcess.FindAll(ns).Count == 0, "this kernel has WireGuard of its own");
             TunnelProcess first = TunnelProcess.FindAll(ns)[0];
 
@@ -101,7 +102,7 @@ public sealed class MeshProcessKernelTests
             Task loop = mesh.RunAsync(stop.Token);
             try
             {
-                await status.WhenAsync(expected, stop.Token).WaitAsync(TimeSpan.FromSeconds(20));
+                await status.WhenAsync(expected, stop.Token).WaitAsync(Until.Patience);
                 await Task.Delay(longer);
                 Assert.False(status.Current.IsUp);
             }

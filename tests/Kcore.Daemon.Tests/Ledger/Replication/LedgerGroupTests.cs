@@ -83,7 +83,7 @@ public sealed class LedgerGroupTests(ITestOutputHelper output)
         await using var group = new LedgerGroup();
         await group.ThreeVotersAsync();
         ConsensusMember old = group.Leader;
-        Task<MemberId> handing = old.Loop.HandOverAsync(MemberId.None, TimeSpan.FromSeconds(10), default);
+        Task<MemberId> handing = old.Loop.HandOverAsync(MemberId.None, TimeSpan.FromMinutes(1), default);
         await group.SeenAsync("the leadership is transferred", () => handing.IsCompleted);
         MemberId next = await handing;
         Assert.NotEqual(old.Id, next);

@@ -1,10 +1,11 @@
 using Kcore.Daemon.Ledger.Replication;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Ledger.Replication;
 
 public sealed class LedgerInboxTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     [Fact]
     public void Before_the_loop_has_started_no_caller_processes_messages()

@@ -9,11 +9,10 @@ using Kcore.Raft;
 using Kcore.TestKit;
 using Kcore.TestKit.Disks;
 using Microsoft.Extensions.Logging.Abstractions;
-using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Ledger.Replication;
 
-public sealed class LedgerLoopTests(ITestOutputHelper output)
+public sealed class LedgerLoopTests
 {
     private static readonly StoreIdentity Identity = new(Commands.Id(1), Commands.Id(2), Commands.Cluster, 1, "machine");
 
@@ -165,7 +164,7 @@ public sealed class LedgerLoopTests(ITestOutputHelper output)
             member.Loop.Propose(CommandCodec.Encode(Commands.Allocate(i)), i, answers);
         }
 
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "all are answered", () => Task.FromResult(answers.Sent.Count == 300 ? null : $"{answers.Sent.Count} answers"));
+        await Until.SeenAsync("all are answered", () => Task.FromResult(answers.Sent.Count == 300 ? null : $"{answers.Sent.Count} answers"));
         Assert.Equal(Enumerable.Range(1, 300).Select(i => (ulong)i), answers.Sent.Select(a => a.Number).Order());
         Assert.Equal(300, answers.Sent.Select(a => Assert.IsType<LedgerResult.Granted>(a.Result).Address).Distinct().Count());
         await member.DisposeAsync();
@@ -225,10 +224,10 @@ public sealed class LedgerLoopTests(ITestOutputHelper output)
             Term = 2,
         };
         Assert.True(member.Loop.TryReceive(heartbeat));
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the member follows the leader", () => Task.FromResult(member.Loop.Status.Leader == leader ? null : "no leader"));
+        await Until.SeenAsync("the member follows the leader", () => Task.FromResult(member.Loop.Status.Leader == leader ? null : "no leader"));
 
         Assert.True(member.Loop.TryReceive(heartbeat with { Commit = 5 }));
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the member reports the corrupt log", () => Task.FromResult(
+        await Until.SeenAsync("the member reports the corrupt log", () => Task.FromResult(
             member.Loop.Status.Fault == LedgerFault.StoreCorrupt ? null : $"fault {member.Loop.Status.Fault}, leader {member.Loop.Status.Leader}"));
     }
 
@@ -258,7 +257,7 @@ public sealed class LedgerLoopTests(ITestOutputHelper output)
         Assert.Equal(ProposeFailure.Unavailable, (await Assert.ThrowsAsync<ProposeException>(() => member.DoAsync(Commands.Allocate(attachment)))).Failure);
 
         files.CapacityBytes = long.MaxValue;
-        await Until.SeenAsync(TimeSpan.FromSeconds(20), "the log takes entries again", async () =>
+        await Until.SeenAsync("the log takes entries again", async () =>
         {
             member.Time.Advance(TimeSpan.FromMilliseconds(100));
             try
@@ -293,23 +292,11 @@ public sealed class LedgerLoopTests(ITestOutputHelper output)
         {
             var files = new PosixFileLayer(directory);
             RaftStore.Found(files, Identity, CommandCodec.Encode(new LedgerCommand.Found(Commands.Cluster, 1)));
-            long start = TimeProvider.System.GetTimestamp();
-            await using var member = new RunningMember(files, TimeProvider.System);
-            await member.DoAsync(Commands.Pool(subnet: "10.250.0.0/16"));
-            TimeSpan first = TimeProvider.System.GetElapsedTime(start);
-            var each = new List<double>();
-            for (uint i = 1; i <= 200; i++)
-            {
-                long before = TimeProvider.System.GetTimestamp();
-                await member.DoAsync(Commands.Allocate(i));
-                each.Add(TimeProvider.System.GetElapsedTime(before).TotalMicroseconds);
-            }
 
-            each.Sort();
-            output.WriteLine($"first answer after {first.TotalMilliseconds:F1} ms; then median {each[100]:F0} µs, p99 {each[198]:F0} µs; last sync {member.Loop.Status.LastSync.TotalMicroseconds:F0} µs");
-
-            // An election would take at least ten ticks.
-            Assert.True(first < TimeSpan.FromSeconds(1), $"first answer after {first}");
+            // The clock stands still, so no election time-out can end.
+            await using var member = new RunningMember(files, new SteppedTime());
+            await member.DoAsync(Commands.Pool(subnet: "10.250.0.0/16")).WaitAsync(Until.Patience);
+            Assert.IsType<LedgerResult.Granted>(await member.DoAsync(Commands.Allocate(1)).WaitAsync(Until.Patience));
         }
         finally
         {

@@ -59,7 +59,8 @@ public sealed class LedgerUpgradeTests
                 await newer.DoAsync(Commands.Allocate(i));
             }
 
-            await Until.SeenAsync(TimeSpan.FromSeconds(20), "a snapshot is stored", () => Task.FromResult(files.List().Any(f => f.StartsWith("snapshot-", StringComparison.Ordinal)) ? null : "none"));
+            await Until.SeenAsync("a snapshot is stored", () =>
+                Task.FromResult(files.List().Any(f => f.StartsWith("snapshot-", StringComparison.Ordinal)) ? null : "none"));
         }
 
         for (int start = 0; start < 2; start++)

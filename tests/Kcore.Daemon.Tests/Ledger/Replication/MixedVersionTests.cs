@@ -71,7 +71,7 @@ public sealed class MixedVersionTests
 
                 if (leader is not null)
                 {
-                    await leader.Loop.HandOverAsync(group.Members[0].Id, TimeSpan.FromSeconds(5), limit.Token);
+                    await leader.Loop.HandOverAsync(group.Members[0].Id, TimeSpan.FromMinutes(1), limit.Token);
                 }
             }
             catch (ProposeException)

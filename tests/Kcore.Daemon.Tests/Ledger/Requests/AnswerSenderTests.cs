@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Tests.Ledger.Requests;
 /// <summary>The side that answers proposals, and the threads that read them, over loopback with the real TLS.</summary>
 public sealed class AnswerSenderTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     private readonly List<IDisposable> _owned = [];
     private readonly CancellationTokenSource _stop = new();
@@ -139,7 +139,7 @@ public sealed class AnswerSenderTests : IAsyncLifetime
 
     private async Task<PeerStream> OpenAsync()
     {
-        PeerStream stream = await new PeerConnector(Tls(0xB), TimeProvider.System).OpenAsync(_endpoint, new NodeId(0xA), TimeSpan.FromSeconds(2), default);
+        PeerStream stream = await new PeerConnector(Tls(0xB), TimeProvider.System).OpenAsync(_endpoint, new NodeId(0xA), Until.Patience, default);
         await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Propose, false, new byte[] { 0 }), default);
         return stream;
     }

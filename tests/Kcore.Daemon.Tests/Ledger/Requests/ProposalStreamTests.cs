@@ -5,6 +5,7 @@ using Kcore.Daemon.Ledger.Replication;
 using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Tests.Ledger.State;
 using Kcore.Gossip;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Ledger.Requests;
 
@@ -12,7 +13,7 @@ namespace Kcore.Daemon.Tests.Ledger.Requests;
 public sealed class ProposalStreamTests : IAsyncLifetime
 {
     private static readonly ClusterRef Cluster = new(Commands.Cluster, 1);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     private NetworkStream _server = null!;
     private ProposalStream _lane = null!;

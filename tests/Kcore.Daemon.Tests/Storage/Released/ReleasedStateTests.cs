@@ -11,7 +11,6 @@ using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.RaftLog;
-using Kcore.Daemon.Tests.Architecture;
 using Kcore.Daemon.Tests.Ledger.State;
 using Kcore.Daemon.Tests.Vms.Seed;
 using Kcore.Daemon.Vms;
@@ -22,8 +21,10 @@ using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Daemon.Vms.Starting;
 using Kcore.Gossip;
 using Kcore.Raft;
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Microsoft.Extensions.Logging.Abstractions;
+
 using SnapshotFiles = Kcore.Daemon.Vms.Snapshots.SnapshotFiles;
 
 namespace Kcore.Daemon.Tests.Storage.Released;

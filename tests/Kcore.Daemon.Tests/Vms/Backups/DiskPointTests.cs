@@ -10,6 +10,7 @@ using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Backups;
 

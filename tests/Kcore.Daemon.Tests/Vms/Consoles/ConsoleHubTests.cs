@@ -11,7 +11,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
 {
     private const string Vm = "web-01";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-console-").FullName;
     private readonly ConsoleHub _hub = new(TimeProvider.System, NullLogger.Instance);

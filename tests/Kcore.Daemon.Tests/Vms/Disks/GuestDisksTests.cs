@@ -4,6 +4,7 @@ using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.TestKit.Vms;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Disks;

@@ -2,6 +2,7 @@ using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 

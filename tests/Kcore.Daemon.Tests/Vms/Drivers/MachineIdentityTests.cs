@@ -4,6 +4,7 @@ using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 

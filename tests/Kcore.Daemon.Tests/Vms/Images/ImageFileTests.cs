@@ -1,7 +1,7 @@
 using System.Text;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Tests.Architecture;
 using Kcore.Daemon.Vms.Images;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Vms.Images;
 

@@ -3,6 +3,7 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.TestKit;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Monitors;
 

@@ -5,6 +5,7 @@ using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.TestKit;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Moves;
 

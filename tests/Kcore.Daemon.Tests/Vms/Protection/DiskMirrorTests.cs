@@ -10,6 +10,7 @@ using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.TestKit;
+using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;

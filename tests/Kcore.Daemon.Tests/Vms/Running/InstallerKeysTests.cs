@@ -4,6 +4,7 @@ using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Running;
 

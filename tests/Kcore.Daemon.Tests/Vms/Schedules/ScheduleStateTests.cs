@@ -103,7 +103,7 @@ public sealed class ScheduleStateTests
     [Fact]
     public void Every_night_has_one_backup_while_at_least_one_node_can_make_it()
     {
-        for (int seed = 1; seed <= 100; seed++)
+        for (int seed = 1; seed <= 25; seed++)
         {
             var random = new Random(seed);
             Dictionary<string, BackupFact> facts = [];

@@ -19,7 +19,7 @@ public sealed class RaftTransportTests : IAsyncLifetime
     private static readonly ClusterRef Cluster = new(new UInt128((ulong)7 << 32, 0), 1);
     private static readonly MemberId Server = Member(0xA, 1);
     private static readonly MemberId Client = Member(0xB, 1);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Patience = Until.Patience;
 
     private readonly List<IDisposable> _owned = [];
     private readonly ConcurrentQueue<RaftMessage> _received = new();
@@ -113,7 +113,7 @@ public sealed class RaftTransportTests : IAsyncLifetime
     public async Task Garbage_on_the_stream_ends_it_and_nothing_else()
     {
         PeerConnector connector = Connector(0xB);
-        await using (System.Net.Security.SslStream stream = await connector.OpenAsync(_endpoint, new NodeId(0xA), TimeSpan.FromSeconds(2), default))
+        await using (System.Net.Security.SslStream stream = await connector.OpenAsync(_endpoint, new NodeId(0xA), Until.Patience, default))
         {
             await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Raft, false, new RaftGreeting(Cluster, Client, Server).Encode()), default);
             await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Raft, false, new byte[] { 1, 2, 3 }), default);

@@ -1,22 +1,44 @@
-namespace Kcore.Daemon.Tests.Vms.Monitors;
+namespace Kcore.TestKit.Vms;
 
 /// <summary>
 /// Boot sectors that are complete guests for the BIOS. The ports are those of the q35 machine as SeaBIOS configures it: power management at 0x600, pvpanic at
 /// 0x505.
 /// </summary>
-internal static class BootSector
+public static class BootSector
 {
-    /// <summary>Enables the power button, waits for it and switches the machine off.</summary>
+    /// <summary>
+    /// Switches the machine off when the power button is pressed, or when a key is typed on the console. It writes the same lines to the console as
+    /// the tiny guest, and needs no processor time while it waits.
+    /// </summary>
     public static byte[] ObeysPowerButton { get; } = Make(
     [
+        0x31, 0xc0,             //       xor  ax, ax
+        0x8e, 0xd8,             //       mov  ds, ax
         0xba, 0x02, 0x06,       //       mov  dx, 0x602      ; events that count
         0xb8, 0x00, 0x01,       //       mov  ax, 0x100      ; the power button
         0xef,                   //       out  dx, ax
+        0xbe, 0x3c, 0x7c,       //       mov  si, ready
+        0xe8, 0x21, 0x00,       //       call say
+        0xfb,                   // poll: sti
+        0xf4,                   //       hlt                 ; until the next tick of the timer
+        0xb4, 0x01,             //       mov  ah, 1          ; is there a key? The BIOS also reads them from the serial line
+        0xcd, 0x16,             //       int  0x16
+        0x75, 0x0f,             //       jnz  off
         0xba, 0x00, 0x06,       //       mov  dx, 0x600      ; events that were seen
-        0xed,                   // poll: in   ax, dx
+        0xed,                   //       in   ax, dx
         0xf6, 0xc4, 0x01,       //       test ah, 1
-        0x74, 0xfa,             //       jz   poll
-        .. PowerOff,
+        0x74, 0xef,             //       jz   poll
+        0xbe, 0x49, 0x7c,       //       mov  si, pressed
+        0xe8, 0x0a, 0x00,       //       call say
+        .. PowerOff,            // off:
+        0xba, 0xf8, 0x03,       // say:  mov  dx, 0x3f8
+        0xac,                   // next: lodsb
+        0xee,                   //       out  dx, al
+        0x3c, 0x0a,             //       cmp  al, 10
+        0x75, 0xfa,             //       jne  next
+        0xc3,                   //       ret
+        .. "guest: ready\n"u8,
+        .. "guest: power button pressed\n"u8,
     ]);
 
     /// <summary>Suspends the machine to RAM. It names no place to resume, so the BIOS boots it again when it wakes.</summary>
@@ -74,6 +96,17 @@ internal static class BootSector
         0x81, 0xc3, 0x00, 0x10, //       add  bx, 0x1000
         0xeb, 0xf7,             //       jmp  next
     ]);
+
+    /// <summary>Writes a disk image of 1 MiB, from which a VM boots in a fraction of a second.</summary>
+    /// <param name="sector">Null for <see cref="ObeysPowerButton"/>.</param>
+    /// <returns>The path.</returns>
+    public static string WriteImage(string path, byte[]? sector = null)
+    {
+        using FileStream file = File.Create(path);
+        file.Write(sector ?? ObeysPowerButton);
+        file.SetLength(1 << 20);
+        return path;
+    }
 
     private static byte[] PowerOff =>
     [

@@ -1,0 +1,80 @@
+using System.Text.Json;
+using Kcore.Contracts;
+
+namespace Kcore.Daemon.Tests.Vms.Commands;
+
+/// <summary>The commands that read all disks of a VM, and that create a VM from them.</summary>
+public sealed class BackupCommandTests
+{
+    [SkippableTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_latest_backup_returns_all_disks_and_the_identity_of_a_deleted_VM(bool isRunning)
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string folder = Directory.CreateDirectory(bench.PathOf("backups")).FullName;
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        foreach (string word in (string[])["first", "second"])
+        {
+            await bench.RunAsync("stop vm db --force");
+            await bench.WriteAsync("db", word);
+            await (isRunning ? bench.RunAsync("start vm db") : Task.CompletedTask);
+            await bench.RunAsync($"backup vm db --to {folder} --new");
+        }
+
+        VmDetail before = await bench.DescribeAsync("db");
+        await bench.CreateAsync("taken", "--stopped");
+        Assert.NotEqual(0, (await bench.TryAsync($"restore vm db --from {folder} --as taken")).ExitCode);
+        Assert.Equal([""], await bench.TextsAsync("taken"));
+        await bench.RunAsync("delete vm db --force");
+
+        await bench.RunAsync($"restore vm db --from {folder}");
+
+        Assert.Equal(["data second", "disk0 second"], await bench.TextsAsync("db"));
+        VmDetail after = await bench.DescribeAsync("db");
+        Assert.Equal((before.Uuid, before.Summary.Address), (after.Uuid, after.Summary.Address));
+        Assert.NotEqual(before.GenerationId, after.GenerationId);
+    }
+
+    [SkippableFact]
+    public async Task Further_backups_of_a_running_VM_read_only_changes_also_after_a_restart_of_the_daemon()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db");
+
+        // A backup deletes only its own unfinished files.
+        string download = Path.Combine(Directory.CreateDirectory(bench.PathOf("backups/db")).FullName, "old.qcow2.part");
+        await File.WriteAllTextAsync(download, "of a user");
+
+        Assert.NotEqual(0, await ReadBytesAsync());
+        Assert.Equal(0, await ReadBytesAsync());
+        await bench.RestartAsync();
+        await bench.IsAsync("db", "Running");
+        Assert.Equal(0, await ReadBytesAsync());
+        Assert.True(File.Exists(download));
+
+        async Task<long> ReadBytesAsync()
+        {
+            using JsonDocument made = JsonDocument.Parse((await bench.RunAsync($"backup vm db --to {bench.PathOf("backups")} --new -o json")).Stdout);
+            return made.RootElement[0].GetProperty("readBytes").GetInt64();
+        }
+    }
+
+    [SkippableFact]
+    public async Task An_export_has_a_file_for_each_disk()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.WriteAsync("db", "exported");
+
+        await bench.RunAsync($"export vm db {bench.PathOf("copy.raw")}");
+
+        foreach ((DiskInfo disk, string file) in (await bench.DisksAsync("db")).Zip(["copy-data.raw", "copy.raw"]))
+        {
+            byte[] original = await File.ReadAllBytesAsync(disk.Path), exported = await File.ReadAllBytesAsync(bench.PathOf(file));
+            Assert.True(original.AsSpan().SequenceEqual(exported), file);
+        }
+    }
+}

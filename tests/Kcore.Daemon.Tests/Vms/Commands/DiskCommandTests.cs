@@ -1,0 +1,88 @@
+using System.Net.Sockets;
+using System.Text;
+using Kcore.Contracts;
+using Kcore.TestKit;
+
+namespace Kcore.Daemon.Tests.Vms.Commands;
+
+/// <summary>The commands that attach, enlarge, detach and delete disks.</summary>
+public sealed class DiskCommandTests
+{
+    [SkippableTheory]
+    [InlineData("")]
+    [InlineData("--stopped")]
+    public async Task Disks_are_attached_and_enlarged_but_never_shrunk(string state)
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db", state);
+
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.RunAsync("set disk db data --size 12M");
+        await bench.RunAsync("set vm db --disk 24M");
+
+        Assert.NotEqual(0, (await bench.TryAsync("set disk db data --size 8M")).ExitCode);
+        Assert.NotEqual(0, (await bench.TryAsync("set vm db --disk 16M")).ExitCode);
+        Assert.Equal((12 << 20, 24 << 20), await SizesAsync(bench));
+    }
+
+    [SkippableFact]
+    public async Task A_further_disk_outlives_its_VM_and_serves_another_one_until_it_is_deleted_by_name()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.WriteAsync("db", "precious");
+        await bench.RunAsync("start vm db");
+
+        Assert.Contains("db-data", (await bench.RunAsync("delete vm db --force")).Stdout, StringComparison.Ordinal);
+        Assert.Equal(["data precious"], await bench.TextsAsync(null));
+
+        await bench.CreateAsync("heir", "--stopped");
+        await bench.RunAsync("attach disk heir --from db-data --name data");
+        Assert.Equal(["data precious", ""], await bench.TextsAsync("heir"));
+        Assert.Empty(await bench.DisksAsync(null));
+
+        await bench.RunAsync("detach disk heir data");
+        DiskInfo kept = Assert.Single(await bench.DisksAsync(null));
+        Assert.Equal(("heir-data", "data precious"), (kept.Name, DiskText.In(kept.Path)));
+        await bench.RunAsync("delete disk heir-data");
+        Assert.False(File.Exists(kept.Path));
+    }
+
+    [SkippableFact]
+    public async Task No_disk_is_enlarged_while_a_backup_reads_it()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        string[] resizes = ["set vm db --disk 32M", "set disk db data --size 32M"];
+
+        // The open connection holds the moment of the disks, as a slow backup does.
+        using (Socket backup = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified))
+        {
+            await backup.ConnectAsync(new UnixDomainSocketEndPoint(bench.Socket));
+            await backup.SendAsync(
+                "GET /v1/vms/db/disk?moment=0123abcd&disks=data HTTP/1.1\r\nHost: kcored\r\nConnection: Upgrade\r\nUpgrade: nbd\r\n\r\n"u8.ToArray());
+            byte[] answer = new byte[4096];
+            Assert.StartsWith("HTTP/1.1 101", Encoding.ASCII.GetString(answer, 0, await backup.ReceiveAsync(answer)), StringComparison.Ordinal);
+
+            Assert.All(
+                await Task.WhenAll(resizes.Select(bench.TryAsync)),
+                refused => Assert.Contains("cannot be enlarged while they are read", refused.Stderr, StringComparison.Ordinal));
+            Assert.Equal((8 << 20, VmBench.DiskBytes), await SizesAsync(bench));
+        }
+
+        foreach (string resize in resizes)
+        {
+            await Until.SeenAsync(resize, async () => await bench.TryAsync(resize) is { ExitCode: not 0 } refused ? refused.ToString() : null);
+        }
+
+        Assert.Equal((32 << 20, 32 << 20), await SizesAsync(bench));
+    }
+
+    private static async Task<(long Data, long Boot)> SizesAsync(VmBench bench)
+    {
+        long[] sizes = [.. (await bench.DisksAsync("db")).Select(d => new FileInfo(d.Path).Length)];
+        return (sizes[0], sizes[1]);
+    }
+}

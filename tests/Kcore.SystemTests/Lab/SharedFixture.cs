@@ -1,0 +1,26 @@
+namespace Kcore.SystemTests.Lab;
+
+/// <summary>Hosts that several tests use one after the other. They are created at the first use, and again after any test has failed.</summary>
+public abstract class SharedFixture : IAsyncLifetime
+{
+    private int? _failures;
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    /// <summary>Removes the hosts. Idempotent.</summary>
+    public abstract Task DisposeAsync();
+
+    /// <summary>Must be called before each test.</summary>
+    protected async Task RenewAsync()
+    {
+        int failures = FailureCounter.Count;
+        if (_failures != failures)
+        {
+            await DisposeAsync();
+            await CreateAsync();
+            _failures = failures;
+        }
+    }
+
+    protected abstract Task CreateAsync();
+}
