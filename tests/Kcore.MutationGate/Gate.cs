@@ -14,18 +14,22 @@ internal sealed class Gate(GateOptions options, string repository, CancellationT
     /// Finds mutations whose text is no longer in the sources. It checks all mutations, because a stale one would
     /// otherwise be noticed only when it is tried.
     /// </summary>
-    public async Task<ImmutableArray<string>> FindStaleAsync(IEnumerable<Mutation> mutations)
+    public ImmutableArray<string> FindStale(IEnumerable<Mutation> mutations)
     {
         List<string> stale = [];
-        foreach (Mutation mutation in mutations)
+        foreach (IGrouping<string, Mutation> project in mutations.GroupBy(mutation => mutation.Project))
         {
-            try
+            ProjectSources sources = new(Path.Combine(repository, project.Key));
+            foreach (Mutation mutation in project)
             {
-                (await CompilerAsync(mutation.Project)).Check(mutation.Edits);
-            }
-            catch (MutationException impossible)
-            {
-                stale.Add($"{mutation.FullName} does not apply: {impossible.Message}");
+                try
+                {
+                    sources.Change(mutation.Edits);
+                }
+                catch (MutationException impossible)
+                {
+                    stale.Add($"{mutation.FullName} does not apply: {impossible.Message}");
+                }
             }
         }
 

@@ -5,7 +5,24 @@ namespace Kcore.MutationGate;
 /// <summary>One textual change of a source file.</summary>
 /// <param name="Find">Text that occurs exactly once in the sources of the project.</param>
 /// <param name="Replace">The new text. If it is empty, the old text is removed.</param>
-internal sealed record Edit(string Find, string Replace);
+internal sealed record Edit(string Find, string Replace)
+{
+    /// <summary>Returns the path and the new text of the one file that the edit changes.</summary>
+    /// <exception cref="MutationException">The text does not occur exactly once.</exception>
+    public (string Path, string Text) ApplyTo(IReadOnlyDictionary<string, string> sources)
+    {
+        KeyValuePair<string, string>[] places = [.. sources.Where(source => source.Value.Contains(Find, StringComparison.Ordinal))];
+        string shown = Find.Split('\n')[0].Trim();
+        if (places is not [var (path, text)])
+        {
+            throw new MutationException(places.Length == 0 ? $"No file of the project has: {shown}" : $"{places.Length} files have: {shown}");
+        }
+
+        return text.IndexOf(Find, StringComparison.Ordinal) == text.LastIndexOf(Find, StringComparison.Ordinal)
+            ? (path, text.Replace(Find, Replace, StringComparison.Ordinal))
+            : throw new MutationException($"{Path.GetFileName(path)} has this more than once: {shown}");
+    }
+}
 
 /// <summary>
 /// A planted bug, read from a file:

@@ -52,8 +52,7 @@ internal static class Program
         string outFolder = Path.Combine(repository, options.Out);
         Directory.CreateDirectory(outFolder);
         var gate = new Gate(options, repository, token);
-        IEnumerable<Mutation> written = options.Filter.Length == 0 ? all.SelectMany(folder => folder.Mutations) : [];
-        ImmutableArray<string> wrong = await gate.FindStaleAsync(written);
+        ImmutableArray<string> wrong = gate.FindStale(all.SelectMany(folder => folder.Mutations));
         ImmutableArray<Trial> trials = wrong.IsEmpty ? await gate.TryAllAsync(folders) : [];
         wrong = wrong.AddRange(await gate.CheckUnchangedAsync(folders, trials));
         string table = Report.Table(trials, options.IsEverySuite);

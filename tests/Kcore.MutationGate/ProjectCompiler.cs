@@ -20,11 +20,11 @@ internal sealed class ProjectCompiler
     private readonly CSharpCommandLineArguments _arguments;
     private readonly CSharpCompilation _unchanged;
     private readonly GeneratorDriver _generators;
-    private readonly string _directory;
+    private readonly ProjectSources _sources;
 
     private ProjectCompiler(string directory, CSharpCommandLineArguments arguments, CancellationToken token)
     {
-        _directory = directory;
+        _sources = new ProjectSources(directory);
         _arguments = arguments;
         Assembly = arguments.OutputFileName!;
         _unchanged = CSharpCompilation.Create(
@@ -69,15 +69,16 @@ internal sealed class ProjectCompiler
             : new ProjectCompiler(directory, arguments, token);
     }
 
-    /// <summary>Checks that the edits apply, without compiling.</summary>
-    /// <exception cref="MutationException">An edit does not apply.</exception>
-    public void Check(ImmutableArray<Edit> edits) => edits.Aggregate(_unchanged, Apply);
-
     /// <summary>Compiles into <paramref name="folder"/>, with the edits applied.</summary>
     /// <exception cref="MutationException">An edit does not apply, or the result does not compile.</exception>
     public void Compile(ImmutableArray<Edit> edits, string folder, CancellationToken token)
     {
-        CSharpCompilation changed = edits.Aggregate(_unchanged, Apply);
+        CSharpCompilation changed = _unchanged;
+        foreach ((string file, string text) in _sources.Change(edits))
+        {
+            changed = changed.ReplaceSyntaxTree(changed.SyntaxTrees.Single(tree => tree.FilePath == file), Parse(file, text));
+        }
+
         _generators.RunGeneratorsAndUpdateCompilation(changed, out Compilation whole, out _, token);
         Directory.CreateDirectory(folder);
         string path = Path.Combine(folder, Assembly);
@@ -93,26 +94,6 @@ internal sealed class ProjectCompiler
         {
             throw new MutationException($"It does not compile: {error.GetMessage()} ({error.Location.GetLineSpan()})");
         }
-    }
-
-    private CSharpCompilation Apply(CSharpCompilation compilation, Edit edit)
-    {
-        (SyntaxTree Tree, string Text)[] places =
-        [
-            .. compilation.SyntaxTrees
-                .Where(tree => !Path.GetRelativePath(_directory, tree.FilePath).StartsWith("obj/", StringComparison.Ordinal))
-                .Select(tree => (tree, tree.ToString()))
-                .Where(source => source.Item2.Contains(edit.Find, StringComparison.Ordinal)),
-        ];
-        string shown = edit.Find.Split('\n')[0].Trim();
-        if (places is not [var (tree, text)])
-        {
-            throw new MutationException(places.Length == 0 ? $"Nowhere in the project stands: {shown}" : $"In {places.Length} files stands: {shown}");
-        }
-
-        return text.IndexOf(edit.Find, StringComparison.Ordinal) == text.LastIndexOf(edit.Find, StringComparison.Ordinal)
-            ? compilation.ReplaceSyntaxTree(tree, Parse(tree.FilePath, text.Replace(edit.Find, edit.Replace, StringComparison.Ordinal)))
-            : throw new MutationException($"More than once in {Path.GetFileName(tree.FilePath)} stands: {shown}");
     }
 
     // Warnings are not needed here, and the analysis of nullable values is half of the compiler's work.
