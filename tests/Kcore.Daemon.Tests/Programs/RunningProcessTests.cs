@@ -51,7 +51,7 @@ public sealed class RunningProcessTests
     [Fact]
     public void A_stopped_process_is_replaced_when_it_was_not_continued_within_the_limit()
     {
-        StopLimit limit = new(Until.Patience);
+        StopLimit limit = new(TimeSpan.FromSeconds(5));
 
         Assert.Equal(
             [false, false, false, false, true],

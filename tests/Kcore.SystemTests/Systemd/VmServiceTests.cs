@@ -133,7 +133,8 @@ public sealed class VmServiceTests(VmHosts cluster) : HostsTest(cluster), IClass
     {
         File.Copy(image ?? BootSector.WriteImage(host.PathOf("/root/sector.raw")), host.PathOf("/root/guest.raw"));
         CommandResult created = await host.TryAsync(
-            ["kctl", "create", "vm", NameOf(host), "--network", "private", "--image", "/root/guest.raw", "--cpus", "1", "--memory", "192", "--disk", "1", "-o", "json"],
+            ["kctl", "create", "vm", NameOf(host), "--network", "private", "--image", "/root/guest.raw", "--cpus", "1", "--memory", "192", "--disk", "1",
+                "-o", "json"],
             Boots);
         return JsonSerializer.Deserialize(created.OrThrow().Stdout, ApiJson.Default.VmReceipt)!.Vm;
     }

@@ -39,6 +39,8 @@ public class WatchedCluster : InstalledCluster
             await host.RunAsync(command.Split(' '));
         }
 
+        // This service of Debian 13 starts with the host, and would end by itself during the test.
+        await host.TryAsync("systemctl", "stop", "netavark-dhcp-proxy.service");
         await HostDump.SettledAsync(command => host.TryAsync(command));
         Before = await LookAsync(host);
     }

@@ -56,7 +56,8 @@ internal sealed class Browser : IAsyncDisposable
         {
             ChromeOptions options = new() { BinaryLocation = Program };
             options.AddArguments(
-                "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900", isDark ? "--force-dark-mode" : "--lang=en");
+                "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900",
+                isDark ? "--force-dark-mode" : "--lang=en");
             var service = ChromeDriverService.CreateDefaultService(Path.GetDirectoryName(DriverProgram), Path.GetFileName(DriverProgram));
             service.SuppressInitialDiagnosticInformation = true;
             ChromeDriver driver = new(service, options, 2 * Patience);
