@@ -102,6 +102,25 @@ public sealed class CommitNewsTests
     }
 
     [Fact]
+    public void A_read_at_a_follower_is_answered_as_soon_as_its_late_acknowledgement_arrives()
+    {
+        var room = new Room(3);
+        room.Elect(1);
+        room.Tick(1);
+        room.IsLost = message => message is RaftMessage.AppendReply && message.From == Members.Id(2);
+        room.Propose(1);
+        RaftMessage late = room.Sent.Last(room.IsLost);
+        Assert.True(room[2].ReadIndex(7));
+        room.Settle();
+        Assert.Empty(room.Reads);
+
+        room[1].Step(late);
+        room.Settle();
+
+        Assert.Equal([(Members.Id(2), 7UL)], room.Reads);
+    }
+
+    [Fact]
     public void What_is_proposed_in_one_go_leaves_in_one_message()
     {
         var room = new Room(3);
