@@ -8,6 +8,7 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Vms;
 
 /// <summary>An ordinary distribution with the real cloud-init. The tiny guest of the other tests has its own code to read the seed.</summary>
+[Collection(AloneOnVmNodes.Name)]
 public sealed class CloudInitTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
     /// <summary>A boot takes 17 s on an idle machine.</summary>
