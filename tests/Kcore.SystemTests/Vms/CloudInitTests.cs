@@ -11,8 +11,8 @@ namespace Kcore.SystemTests.Vms;
 [Collection(AloneOnVmNodes.Name)]
 public sealed class CloudInitTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
-    /// <summary>A boot takes 17 s on an idle machine.</summary>
-    private static readonly TimeSpan _boots = TimeSpan.FromMinutes(4);
+    /// <summary>Without KVM, the guest answers after a minute on an idle machine.</summary>
+    private static readonly TimeSpan _boots = TimeSpan.FromMinutes(8);
 
     [SkippableFact]
     public async Task Debian_gets_the_addresses_that_the_cluster_allocated_and_its_agent_completes_the_files_in_a_backup()
