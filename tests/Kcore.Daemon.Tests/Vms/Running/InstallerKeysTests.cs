@@ -29,6 +29,11 @@ public sealed class InstallerKeysTests : IDisposable
         Assert.False(await PressAsync(vm, empty, minutes: 2));
         Assert.False(await PressAsync(vm with { Isos = [] }, empty));
         Assert.False(await PressAsync(vm with { Os = GuestSystem.Linux }, empty));
+
+        // A key can disturb the BIOS while it resets the keyboard. It reads the disk only afterwards.
+        await Until.SeenAsync("the BIOS reads the disk", async () =>
+            (await monitor.ExecuteAsync("query-blockstats", null, CancellationToken.None)).EnumerateArray()
+                .Any(drive => drive.GetProperty("stats").GetProperty("rd_bytes").GetInt64() > 0) ? null : "not yet");
         await Until.SeenAsync(TimeSpan.FromSeconds(60), "the guest reads a key and switches itself off", async () =>
         {
             await PressAsync(vm, empty);
