@@ -7,7 +7,7 @@ namespace Kcore.Contracts;
 /// <param name="UsedBytes">Space that the files occupy on the host. On XFS and btrfs, this includes blocks that the disks and other snapshots use too.</param>
 public sealed record SnapshotInfo(string Vm, string Name, string Node, DateTimeOffset CreatedAt, long DiskBytes, long UsedBytes)
 {
-    /// <summary>The further disks in the snapshot. Null if there are none.</summary>
+    /// <summary>The data disks in the snapshot. Null if there are none.</summary>
     public ImmutableArray<VmDiskRequest>? Disks { get; init; }
 }
 

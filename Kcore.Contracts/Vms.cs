@@ -26,7 +26,7 @@ public sealed record CreateVmRequest
     public ImmutableArray<VmNicRequest>? Nics { get; init; }
 
     /// <summary>
-    /// The first disk has an image, from which the VM boots. Further ones are empty at first. Without an image, the VM boots from an empty disk, for which
+    /// The first disk has an image, from which the VM boots. Data disks are empty at first. Without an image, the VM boots from an empty disk, for which
     /// <see cref="Isos"/> or <see cref="Os"/> is required.
     /// </summary>
     public ImmutableArray<VmDiskRequest>? Disks { get; init; }
@@ -93,7 +93,7 @@ public sealed record VmNicRequest
 
 public sealed record VmDiskRequest
 {
-    /// <summary>Name of an image in the node's cache, alias from the image catalogue, https URL, or absolute path on the VM's node. Null for a further disk.</summary>
+    /// <summary>Name of an image in the node's cache, alias from the image catalogue, https URL, or absolute path on the VM's node. Null for a data disk.</summary>
     public string? Image { get; init; }
 
     /// <summary>SHA-256 digest of the image, 64 hexadecimal digits. Required for a URL.</summary>
@@ -105,7 +105,7 @@ public sealed record VmDiskRequest
     /// <inheritdoc cref="AttachDiskRequest.Name"/>
     public string? Name { get; init; }
 
-    /// <summary>Size of a further disk in bytes.</summary>
+    /// <summary>Size of a data disk in bytes.</summary>
     [JsonConverter(typeof(ByteSizeConverter))]
     public long? SizeBytes { get; init; }
 
@@ -270,7 +270,7 @@ public sealed record VmNicInfo(string Network, string Mac, string? Address, stri
 }
 
 /// <param name="UsedBytes">Space that the disk file occupies on the host.</param>
-/// <param name="Image">The image as requested: a name, a URL or a path. Empty for a further disk, as are the following two.</param>
+/// <param name="Image">The image as requested: a name, a URL or a path. Empty for a data disk, as are the following two.</param>
 /// <param name="Source">The URL or path that the image was read from.</param>
 public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, string Image, string Sha256, string Source)
 {
@@ -333,7 +333,7 @@ public sealed record VmReceipt(string Verb, VmSummary Vm, ImmutableArray<string>
     /// <summary>Path of the disk if the VM was deleted but its disk was kept. Null otherwise.</summary>
     public string? KeptDisk { get; init; }
 
-    /// <summary>Names of the further disks that a deletion has kept. Null if there were none.</summary>
+    /// <summary>Names of the data disks that a deletion has kept. Null if there were none.</summary>
     public ImmutableArray<string>? KeptDisks { get; init; }
 
     /// <summary>Number of snapshots that a deletion has deleted, or kept with the disk. Null if there were none.</summary>

@@ -10,7 +10,7 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger.Recovery;
 using Kcore.Daemon.Rooms;
 using Kcore.Daemon.Storage;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

@@ -49,10 +49,10 @@ internal sealed class BackupChain : IDisposable
     /// <summary>The size of all disks together.</summary>
     public long Bytes => Folders.SelectMany(Disks).Sum(d => new FileInfo(d).Length);
 
-    /// <summary>The directory of the VM, and those of its further disks.</summary>
+    /// <summary>The directory of the VM, and those of its data disks.</summary>
     private string[] Folders => [_own, .. BackupFolder.FurtherIn(_own)];
 
-    /// <summary>Creates the directory of a further disk.</summary>
+    /// <summary>Creates the directory of a data disk.</summary>
     /// <param name="path">The file of the disk in a new backup.</param>
     /// <returns>Its file in the latest backup that has a disk of this name. Null if there is none.</returns>
     public static string? Begin(string path) =>
@@ -109,7 +109,7 @@ internal sealed class BackupChain : IDisposable
     }
 
     /// <summary>
-    /// Returns a disk whose backup has no manifest, and the only one that is based on it. There may be none on which a further disk is based, because the VM has lost this disk.
+    /// Returns a disk whose backup has no manifest, and the only one that is based on it. There may be none on which another disk is based, because the VM has lost this disk.
     /// </summary>
     private (DiskLayer Layer, DiskLayer? Successor)? Mergeable(string folder)
     {

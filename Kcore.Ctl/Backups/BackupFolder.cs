@@ -6,7 +6,7 @@ namespace Kcore.Ctl.Backups;
 
 /// <summary>
 /// The files of backups. Each VM has a directory with two files for each backup: the disk as qcow2, which is based on the backup before it, and a manifest for
-/// <c>kctl apply</c>. The disk gets its name when the backup is complete. A disk without a manifest is only the base of others (<see cref="BackupChain"/>). Each further disk of
+/// <c>kctl apply</c>. The disk gets its name when the backup is complete. A disk without a manifest is only the base of others (<see cref="BackupChain"/>). Each data disk of
 /// the VM has a directory in that of the VM, with a file for each backup.
 /// </summary>
 internal static class BackupFolder
@@ -38,7 +38,7 @@ internal static class BackupFolder
     /// <summary>The ending of a disk that is not complete.</summary>
     public const string Unfinished = ".part";
 
-    /// <summary>Precedes the name of a further disk in the name of its directory.</summary>
+    /// <summary>Precedes the name of a data disk in the name of its directory.</summary>
     private const string Further = "disk-";
 
     private const string Mark = "kcore-backups";
@@ -78,7 +78,7 @@ internal static class BackupFolder
     {
         string own = PrivateFiles.CreateDirectory(Path.Combine(directory, vm));
 
-        // A command that was killed may have left only the files of further disks.
+        // A command that was killed may have left only the files of data disks.
         IEnumerable<string> disks = FurtherIn(own).Append(own).SelectMany(folder => Directory.GetFiles(folder, "*.qcow2"));
         DateTimeOffset earliest = disks.Select(disk => TimeOf(disk) + TimeSpan.FromSeconds(1)).Max() ?? now;
         return Path.Combine(own, NameOf(now > earliest ? now : earliest));
@@ -110,7 +110,7 @@ internal static class BackupFolder
     public static string DiskOf(string backup, string disk) =>
         disk == NbdClient.BootDisk ? backup : Path.Combine(Path.GetDirectoryName(backup)!, Further + disk, Path.GetFileName(backup));
 
-    /// <summary>Returns the directories of the further disks.</summary>
+    /// <summary>Returns the directories of the data disks.</summary>
     /// <param name="vm">The directory of a VM.</param>
     public static string[] FurtherIn(string vm) => Directory.GetDirectories(vm, Further + "*");
 

@@ -39,7 +39,7 @@ internal static class RemoteDisk
 
     /// <summary>Reads all disks, one after the other, as they are at one moment. The VM boots from the first one.</summary>
     /// <param name="path">The path of the disks in the API.</param>
-    /// <param name="further">The names of the further disks.</param>
+    /// <param name="further">The names of the data disks.</param>
     /// <param name="use">Receives the name of each disk.</param>
     /// <param name="since">Returns for each disk the moment since which changes are read. Null if everything is read.</param>
     /// <inheritdoc cref="Use" path="/exception"/>
@@ -67,7 +67,7 @@ internal static class RemoteDisk
         });
     }
 
-    /// <summary>Returns the further disks of a VM, or of a snapshot that is written as VM/SNAPSHOT.</summary>
+    /// <summary>Returns the data disks of a VM, or of a snapshot that is written as VM/SNAPSHOT.</summary>
     public static ImmutableArray<VmDiskRequest> FurtherOf(Session session, string source)
     {
         if (source.Split('/', 2) is not [var vm, var snapshot])
@@ -79,6 +79,6 @@ internal static class RemoteDisk
         return report.Snapshots.OrEmpty().FirstOrDefault(s => s.Name == snapshot)?.Disks ?? [];
     }
 
-    /// <summary>Returns the further disks in the request for a VM. Only these have names.</summary>
+    /// <summary>Returns the data disks in the request for a VM. Only these have names.</summary>
     public static ImmutableArray<VmDiskRequest> Further(CreateVmRequest? request) => [.. (request?.Disks ?? []).Where(d => d.Name is not null)];
 }

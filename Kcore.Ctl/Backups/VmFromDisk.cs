@@ -68,7 +68,7 @@ internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[]
         }
     }
 
-    /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, the further disks are placed in its usual directory.</summary>
+    /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, the data disks are placed in its usual directory.</summary>
     /// <exception cref="CommandFailure">The node refuses.</exception>
     private static CreateVmRequest Placed(Session session, CreateVmRequest request)
     {
@@ -81,7 +81,7 @@ internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[]
         {
             CreateVmRequest usual = request with { Disks = [.. request.Disks!.Value.Select(d => d with { StorageName = null })] };
             Check(session, usual);
-            session.Surroundings.Error.WriteLine(Printable.Of($"Warning: the further disks of VM '{request.Name}' are placed in the usual directory: {failure.Problem.Message}"));
+            session.Surroundings.Error.WriteLine(Printable.Of($"Warning: the data disks of VM '{request.Name}' are placed in the usual directory: {failure.Problem.Message}"));
             return usual;
         }
     }

@@ -222,7 +222,7 @@ internal static class BackupVm
 
     private static void Delete(string file)
     {
-        // The directory of a further disk may not exist yet.
+        // The directory of a data disk may not exist yet.
         if (File.Exists(file))
         {
             File.Delete(file);

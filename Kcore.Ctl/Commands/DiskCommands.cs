@@ -5,7 +5,7 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>Commands for further disks of VMs, and for disks that were kept.</summary>
+/// <summary>Commands for data disks of VMs, and for disks that were kept.</summary>
 internal static class DiskCommands
 {
     public static Command BuildAttach(Func<ParseResult, Session> open)
@@ -55,7 +55,7 @@ internal static class DiskCommands
     {
         Argument<string?> vm = Vm(), disk = Disk();
         var size = new Option<string?>("--size") { Description = "200G, at once; a bare number is GiB. A disk can only grow", HelpName = "SIZE" };
-        var command = new CommandWithExamples("disk", "Enlarge a further disk of a VM, also while it runs.", "kctl set disk db-01 data --size 200G") { vm, disk, size };
+        var command = new CommandWithExamples("disk", "Enlarge a data disk of a VM, also while it runs.", "kctl set disk db-01 data --size 200G") { vm, disk, size };
         return command.Does(open, (parsed, session) =>
         {
             var request = new SetDiskRequest { SizeBytes = Sizes.Parse("--size", parsed.Required(size), ByteSize.GiB) };

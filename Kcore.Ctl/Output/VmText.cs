@@ -173,7 +173,7 @@ internal static class VmText
         yield return $"{disk.Path}: {ByteSize.Text(disk.SizeBytes)}, {ByteSize.Text(disk.UsedBytes)} used";
         if (string.IsNullOrEmpty(disk.Image))
         {
-            // The disk was created empty. Only further disks have names.
+            // The disk was created empty. Only data disks have names.
             if (disk.Name is not null)
             {
                 yield return $"  disk {disk.Name}{(disk.Reason is null ? "" : $": {disk.Reason}")}";

@@ -6,8 +6,9 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -28,7 +29,7 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
     /// <summary>Starts a hypervisor that waits for a running guest.</summary>
     public const string Guest = "/guest";
 
-    /// <summary>Connects to a socket of this hypervisor (<see cref="GuestLine"/>).</summary>
+    /// <summary>Connects to a socket of this hypervisor (<see cref="PeerConnection"/>).</summary>
     public const string Lines = "/lines";
 
     private const string Root = "/v1/arrivals";
@@ -77,7 +78,7 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
         return context.Request.Body;
     }
 
-    /// <summary>Reads the description of a snapshot. Older nodes send no list of further disks.</summary>
+    /// <summary>Reads the description of a snapshot. Older nodes send no list of data disks.</summary>
     private static MovingSnapshot SnapshotOf(HttpContext context) => new(
         ObjectName.Check(ApiMessage.Value(context, "snapshot"), "snapshot"),
         NumberOf(context, "bytes"),
@@ -96,8 +97,8 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
     private async Task ConnectAsync(HttpContext context, UInt128 id)
     {
         string line = ApiMessage.Value(context, "line");
-        await using Stream? hypervisor = line == GuestLine.End ? null : await arrivals.OpenLineAsync(id, line, context.RequestAborted);
-        await using Stream sender = await ApiMessage.UpgradeAsync(context, GuestLine.Protocol);
+        await using Stream? hypervisor = line == PeerConnection.End ? null : await arrivals.ConnectAsync(id, line, context.RequestAborted);
+        await using Stream sender = await ApiMessage.UpgradeAsync(context, PeerConnection.Protocol);
 
         // The request counts as aborted as soon as the sender has closed the connection, when the end of the guest may still be in a buffer here.
         await (hypervisor is null ? arrivals.EndGuestAsync(id, sender, CancellationToken.None) : Splice.RunAsync(sender, hypervisor, CancellationToken.None));

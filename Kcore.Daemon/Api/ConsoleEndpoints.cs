@@ -1,10 +1,9 @@
-using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Consoles;
-using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Hosting;
@@ -31,7 +30,7 @@ internal sealed class ConsoleEndpoints(ConsoleHub consoles, VmDirectories direct
             throw new RefusedException(ErrorCode.InvalidArgument, $"the console needs a connection that changes to '{Routes.ConsoleProtocol}'", next: $"kctl console vm {vm}");
         }
 
-        ConsoleLine line = consoles.Find(vm)
+        ConsoleConnection line = consoles.Find(vm)
             ?? throw new RefusedException(
                 ErrorCode.FailedPrecondition, $"VM '{vm}' does not run, so it has no console", [$"what it wrote before: kctl console vm {vm} --log"], $"kctl start vm {vm}");
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
@@ -51,7 +50,7 @@ internal sealed class ConsoleEndpoints(ConsoleHub consoles, VmDirectories direct
         }
 
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
-        await using NetworkStream screen = await OpenScreenAsync(vm, ended.Token);
+        await using Stream screen = await OpenScreenAsync(vm, ended.Token);
         await using Stream user = await ApiMessage.UpgradeAsync(context, Routes.ScreenProtocol, $"kctl console vm {vm.Name} --graphical");
         await Splice.RunAsync(user, screen, ended.Token);
     }
@@ -68,7 +67,7 @@ internal sealed class ConsoleEndpoints(ConsoleHub consoles, VmDirectories direct
         CancellationToken token = ended.Token;
         try
         {
-            await using (FileStream? old = log.OpenOld())
+            await using (Stream? old = log.OpenOld())
             {
                 await SendAsync(old, 0, context.Response, token);
             }
@@ -76,7 +75,7 @@ internal sealed class ConsoleEndpoints(ConsoleHub consoles, VmDirectories direct
             long sent = 0;
             while (true)
             {
-                await using (FileStream? current = log.OpenCurrent())
+                await using (Stream? current = log.OpenCurrent())
                 {
                     // Start again at 0 if the file is shorter than before: it was rotated, or the VM was created again.
                     sent = await SendAsync(current, current is not null && current.Length < sent ? 0 : sent, context.Response, token);
@@ -97,11 +96,11 @@ internal sealed class ConsoleEndpoints(ConsoleHub consoles, VmDirectories direct
         }
     }
 
-    private async Task<NetworkStream> OpenScreenAsync(VmRecord vm, CancellationToken token)
+    private async Task<Stream> OpenScreenAsync(VmRecord vm, CancellationToken token)
     {
         try
         {
-            return await VmMonitors.OpenAsync(directories.Of(vm.Name).Screen, token);
+            return await Platform.Host.Current.ConnectAsync(directories.Of(vm.Name).Screen, token);
         }
         catch (IOException)
         {
@@ -112,7 +111,7 @@ internal sealed class ConsoleEndpoints(ConsoleHub consoles, VmDirectories direct
     }
 
     /// <returns>The position in the file after the last byte sent.</returns>
-    private static async Task<long> SendAsync(FileStream? file, long from, HttpResponse response, CancellationToken token)
+    private static async Task<long> SendAsync(Stream? file, long from, HttpResponse response, CancellationToken token)
     {
         if (file is null)
         {

@@ -2,8 +2,9 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -15,14 +16,14 @@ namespace Kcore.Daemon.Api;
 /// Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>), and the route of <c>kctl failover vm</c>.
 /// </summary>
 internal sealed class CopyEndpoints(
-    LocalNode self, CopyIntake intake, CopyStore store, VmOwnership ownership, VmFailover failover, VmService vms, VmRoutes vmRoutes) : IApiEndpoints
+    LocalNode self, CopyIntake intake, CopyStore store, VmOwnership ownership, VmFailover failover, LocalVms locals, VmRoutes vmRoutes) : IApiEndpoints
 {
     public const string Announcement = "/announcement";
     public const string Report = "/report";
 
     private const string Root = "/v1/copies";
     private const string Copy = "/{copy}";
-    private const string Further = "/disks/";
+    private const string DataDisks = "/disks/";
 
     /// <summary>Limit in bytes for the record and the packed UEFI variables.</summary>
     private const long MaxRecord = 3 * ArrivalEndpoints.MaxRecord;
@@ -33,7 +34,7 @@ internal sealed class CopyEndpoints(
     public static string PathOf(VmRecord vm) => string.Create(CultureInfo.InvariantCulture, $"{PathOf(vm.Id)}/{vm.Protection?.Copy:x32}");
 
     /// <summary>Returns where a disk is copied.</summary>
-    public static string PathOf(VmRecord vm, string disk) => PathOf(vm) + (disk == VmDisk.Boot ? "" : Further + disk);
+    public static string PathOf(VmRecord vm, string disk) => PathOf(vm) + (disk == VmDisk.Boot ? "" : DataDisks + disk);
 
     /// <summary>Whether other nodes send this request every few seconds, so that it does not belong into the log.</summary>
     public static bool IsRoutine(PathString path) =>
@@ -43,11 +44,11 @@ internal sealed class CopyEndpoints(
     {
         vmRoutes.Map(routes.MapPost, Routes.Failover, async (context, name) =>
             await ApiMessage.Reply(
-                context, await failover.RunAsync(vms.FindReady(name), context.Request.Query["force"] == "true"), ApiJson.Default.VmReceipt));
+                context, await failover.RunAsync(locals.FindReady(name), context.Request.Query["force"] == "true"), ApiJson.Default.VmReceipt));
         NodeRoutes.Map(routes.MapGet, Root, "", 0, (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), CopyJson.Default.VmHolding));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapGet, Root, Copy, 0, (context, id) => ServeAsync(context, id, VmDisk.Boot));
-        NodeRoutes.Map(routes.MapGet, Root, Copy + Further + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
+        NodeRoutes.Map(routes.MapGet, Root, Copy + DataDisks + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Report, MaxReport, async (context, id) =>
         {
             CopyReport report = await ApiMessage.Body(context, CopyJson.Default.CopyReport);

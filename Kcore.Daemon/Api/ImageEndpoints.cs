@@ -1,8 +1,9 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;

@@ -4,7 +4,8 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -13,7 +14,7 @@ using Microsoft.AspNetCore.Routing;
 namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of snapshots.</summary>
-internal sealed class SnapshotEndpoints(VmRoutes vmRoutes, VmSnapshots snapshots, VmService vms, VmReports reports, DiskReader reader, CatalogHub catalog, NodeSurvey survey, LocalNode self) : IApiEndpoints
+internal sealed class SnapshotEndpoints(VmRoutes vmRoutes, VmSnapshots snapshots, LocalVms locals, VmReports reports, DiskReader reader, CatalogHub catalog, NodeSurvey survey, LocalNode self) : IApiEndpoints
 {
     private const string One = Routes.VmSnapshots + "/{snapshot}";
 
@@ -42,13 +43,13 @@ internal sealed class SnapshotEndpoints(VmRoutes vmRoutes, VmSnapshots snapshots
             await ApiMessage.Reply(context, new ChangeReceipt("deleted", "Snapshot", $"{vm}/{NameIn(context)}", self.Name), ApiJson.Default.ChangeReceipt);
         });
         vmRoutes.Map(routes.MapGet, One + Routes.Disk, (context, vm) => reader.ServeAsync(
-            vms.Find(vm),
-            snapshots.Find(vms.Find(vm), NameIn(context)),
+            locals.Find(vm),
+            snapshots.Find(locals.Find(vm), NameIn(context)),
             DiskQuery.Of(parameter => context.Request.Query[parameter]),
             () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol, $"kctl export vm {vm}/{NameIn(context)} {vm}.qcow2"),
             context.RequestAborted));
         vmRoutes.Map(routes.MapGet, One + Routes.UefiVariables, (context, vm) =>
-            context.Response.Body.WriteAsync(UefiVariables.Pack(snapshots.Find(vms.Find(vm), NameIn(context)).FirmwareVariables), context.RequestAborted).AsTask());
+            context.Response.Body.WriteAsync(UefiVariables.Pack(snapshots.Find(locals.Find(vm), NameIn(context)).FirmwareVariables), context.RequestAborted).AsTask());
     }
 
     private static string NameIn(HttpContext context) => ApiMessage.Value(context, "snapshot");

@@ -6,6 +6,7 @@ using Kcore.Daemon.Nics;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api;

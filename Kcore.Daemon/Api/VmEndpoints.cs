@@ -5,9 +5,10 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
-using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Networking;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -17,7 +18,7 @@ namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of VMs. Forwards requests for VMs of other nodes.</summary>
 internal sealed class VmEndpoints(
-    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, VmMoves moves, VmDirectories directories, VmPrechecks prechecks, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader, DiskWriter writer, NodeProxy proxy) : IApiEndpoints
+    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, LocalVms locals, VmMoves moves, VmDirectories directories, VmPrechecks prechecks, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader, DiskWriter writer, NodeProxy proxy) : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -39,27 +40,27 @@ internal sealed class VmEndpoints(
             writer.Forget(ApiMessage.Value(context, "name"), Query(context, "id"));
             return ApiMessage.Reply(context, new ChangeReceipt("deleted", "Disk", ApiMessage.Value(context, "name"), self.Name), ApiJson.Default.ChangeReceipt);
         });
-        vmRoutes.Map(routes.MapGet, "", (context, name) => ApiMessage.Reply(context, reports.Describe(vms.Find(name)), ApiJson.Default.VmDetail));
+        vmRoutes.Map(routes.MapGet, "", (context, name) => ApiMessage.Reply(context, reports.Describe(locals.Find(name)), ApiJson.Default.VmDetail));
         vmRoutes.Map(routes.MapPatch, "", async (context, name) =>
         {
             SetVmRequest request = await ApiMessage.Body(context, ApiJson.Default.SetVmRequest);
             await ReplyAsync(context, await vms.SetAsync(name, request, ApiCaller.Of(context)?.ForPaths, context.RequestAborted));
         });
-        vmRoutes.Map(routes.MapGet, Routes.Ping, async (context, name) => await ApiMessage.Reply(context, await reports.PingAsync(vms.Find(name), context.RequestAborted), ApiJson.Default.VmPing));
+        vmRoutes.Map(routes.MapGet, Routes.Ping, async (context, name) => await ApiMessage.Reply(context, await reports.PingAsync(locals.Find(name), context.RequestAborted), ApiJson.Default.VmPing));
         vmRoutes.Map(routes.MapPost, Routes.Start, async (context, name) => await ReplyAsync(context, await vms.StartAsync(name, context.RequestAborted)));
         vmRoutes.Map(routes.MapPost, Routes.Stop, async (context, name) => await ReplyAsync(context, await vms.StopAsync(name, await StopOf(context), context.RequestAborted)));
         vmRoutes.Map(routes.MapPost, Routes.Restart, async (context, name) => await ReplyAsync(context, await vms.RestartAsync(name, await StopOf(context), context.RequestAborted)));
         routes.MapPost(Routes.Vms + "/{name}" + Routes.Move, MoveAsync);
-        vmRoutes.Map(routes.MapGet, Routes.Console, (context, name) => consoles.AttachAsync(context, vms.Find(name).Name));
-        vmRoutes.Map(routes.MapGet, Routes.Screen, (context, name) => consoles.ScreenAsync(context, vms.Find(name)));
+        vmRoutes.Map(routes.MapGet, Routes.Console, (context, name) => consoles.AttachAsync(context, locals.Find(name).Name));
+        vmRoutes.Map(routes.MapGet, Routes.Screen, (context, name) => consoles.ScreenAsync(context, locals.Find(name)));
         vmRoutes.Map(routes.MapGet, Routes.Disk, (context, name) => reader.ServeAsync(
-            vms.Find(name),
+            locals.Find(name),
             snapshot: null,
             DiskQuery.Of(parameter => context.Request.Query[parameter]),
             () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol, $"kctl export vm {name} {name}.qcow2"),
             context.RequestAborted));
-        vmRoutes.Map(routes.MapGet, Routes.UefiVariables, (context, name) => context.Response.Body.WriteAsync(UefiVariables.Pack(directories.Of(vms.Find(name).Name).FirmwareVariables), context.RequestAborted).AsTask());
-        vmRoutes.Map(routes.MapGet, Routes.Log, (context, name) => consoles.LogAsync(context, vms.Find(name).Name));
+        vmRoutes.Map(routes.MapGet, Routes.UefiVariables, (context, name) => context.Response.Body.WriteAsync(UefiVariables.Pack(directories.Of(locals.Find(name).Name).FirmwareVariables), context.RequestAborted).AsTask());
+        vmRoutes.Map(routes.MapGet, Routes.Log, (context, name) => consoles.LogAsync(context, locals.Find(name).Name));
         vmRoutes.Map(routes.MapDelete, "", async (context, name) => await ReplyAsync(
             context, await vms.DeleteAsync(name, IsSet(context, "force"), IsSet(context, "keepDisk"), context.RequestAborted)));
     }
@@ -79,8 +80,8 @@ internal sealed class VmEndpoints(
             return;
         }
 
-        NodeId to = await choice.ChooseAsync(vms.Find(name), request, ApiCaller.Of(context), context.RequestAborted);
-        await ProgressLines.ServeAsync(context, lines => moves.MoveAsync(vms.Find(name), request with { To = to.ToString() }, lines.WriteAsync, context.RequestAborted));
+        NodeId to = await choice.ChooseAsync(locals.Find(name), request, ApiCaller.Of(context), context.RequestAborted);
+        await ProgressLines.ServeAsync(context, lines => moves.MoveAsync(locals.Find(name), request with { To = to.ToString() }, lines.WriteAsync, context.RequestAborted));
     }
 
     private Task ReceiveDiskAsync(HttpContext context)
@@ -89,7 +90,7 @@ internal sealed class VmEndpoints(
         long bytes = NumberIn(Query(context, "bytes"));
         Task<Stream> Accept() => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol);
         return context.Request.Query["disk"] is [{ } disk]
-            ? writer.ServeFurtherAsync(vm, id, disk, context.Request.Query["storage"], bytes, Accept, context.RequestAborted)
+            ? writer.ServeDataDiskAsync(vm, id, disk, context.Request.Query["storage"], bytes, Accept, context.RequestAborted)
             : writer.ServeAsync(vm, id, bytes, Accept, context.RequestAborted);
     }
 
@@ -124,7 +125,8 @@ internal sealed class VmEndpoints(
         {
             if (dryRun && !isMoving)
             {
-                await prechecks.CheckChangeAsync(vms.Find(request.Name), request, body.Nics is { IsDefaultOrEmpty: false } ? checkable : [], context.RequestAborted);
+                await prechecks.CheckChangeAsync(
+                    locals.Find(request.Name), request, body.Nics is { IsDefaultOrEmpty: false } ? checkable : [], context.RequestAborted);
             }
 
             VmReceipt receipt = await disks.AddMissingAsync(request, compared, dryRun || isMoving, context.RequestAborted);
@@ -155,7 +157,7 @@ internal sealed class VmEndpoints(
     private async Task<VmReceipt> MoveAsync(CreateVmRequest body, NodeId to, VmReceipt changes, bool dryRun, ProgressLines lines, ApiCaller? caller, CancellationToken token)
     {
         VmReceipt? moved = null;
-        VmRecord vm = vms.Find(body.Name);
+        VmRecord vm = locals.Find(body.Name);
         if (dryRun)
         {
             await choice.CheckAsync(vm, to, token);

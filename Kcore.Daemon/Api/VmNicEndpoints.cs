@@ -1,5 +1,5 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Vms.Networking;
+using Kcore.Daemon.Vms;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 

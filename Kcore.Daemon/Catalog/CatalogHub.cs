@@ -31,7 +31,7 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
 }
 
 /// <summary>Computes a view from every new state of gossip and publishes both together.</summary>
-internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time, ILogger logger)
+internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time, ILogger logger) : ICatalog
 {
     private static readonly Throttle _respite = new(PerFact: TimeSpan.FromMicroseconds(5), Most: TimeSpan.FromMilliseconds(250));
 

@@ -13,9 +13,9 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>4</term><description>Handing over several NICs with one log entry, for moves of running VMs; backup schedules; protected VMs.</description></item>
 /// <item><term>5</term><description>Groups of guests; IPv6 addresses of guests.</description></item>
 /// <item><term>6</term><description>Published ports of vxlan networks; outgoing rules of groups.</description></item>
-/// <item><term>7</term><description>IPv6 addresses in routed networks; published ports at IPv6 addresses; moves of VMs with further disks.</description></item>
-/// <item><term>8</term><description>Changes of single settings and published ports of networks; copies of VMs with further disks.</description></item>
-/// <item><term>9</term><description>Moves of snapshots with further disks.</description></item>
+/// <item><term>7</term><description>IPv6 addresses in routed networks; published ports at IPv6 addresses; moves of VMs with data disks.</description></item>
+/// <item><term>8</term><description>Changes of single settings and published ports of networks; copies of VMs with data disks.</description></item>
+/// <item><term>9</term><description>Moves of snapshots with data disks.</description></item>
 /// <item><term>10</term><description>Rows of protected VMs that outlast the protection and the VM; copies with labels.</description></item>
 /// <item><term>11</term><description>VMs with a UUID, a generation id and a balloon device; routers in VLANs.</description></item>
 /// </list>

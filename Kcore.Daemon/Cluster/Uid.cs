@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using System.Security.Cryptography;
+using Kcore.Daemon.Platform;
 
 namespace Kcore.Daemon.Cluster;
 
@@ -10,7 +10,7 @@ internal static class Uid
     public static UInt128 NewRandom()
     {
         Span<byte> bytes = stackalloc byte[16];
-        RandomNumberGenerator.Fill(bytes);
+        Host.Current.FillRandom(bytes);
         return BinaryPrimitives.ReadUInt128BigEndian(bytes);
     }
 

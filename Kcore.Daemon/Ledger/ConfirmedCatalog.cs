@@ -25,6 +25,7 @@ internal sealed record ConfirmedView(CatalogSnapshot Snapshot, string? Doubt)
 /// gets the known state together with the reason why it may be outdated.
 /// </summary>
 internal sealed class ConfirmedCatalog(ClusterLedger ledger, ClusterLoop cluster, LeaderRoute route, CatalogHub catalog, QuorumMonitor sight, TimeProvider time)
+    : IConfirmedCatalog
 {
     /// <summary>An election after the loss of a leader takes one to two seconds. A reader does not wait for a second election.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);

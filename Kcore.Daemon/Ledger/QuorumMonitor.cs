@@ -26,7 +26,7 @@ internal sealed record QuorumView(bool HasQuorum, NodeId? Leader, ImmutableArray
 /// Determines whether there is a quorum, from the log, the cluster members and the results of this node's own requests. Also creates the error for a missing
 /// quorum.
 /// </summary>
-internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, LeaderRoute route, TimeProvider time)
+internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, LeaderRoute route, TimeProvider time) : IQuorum
 {
     /// <summary>The voters elect a new leader within this time. After it the quorum is probably missing.</summary>
     public static readonly TimeSpan ElectionMax = TimeSpan.FromSeconds(3);

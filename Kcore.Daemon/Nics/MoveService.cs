@@ -19,7 +19,7 @@ namespace Kcore.Daemon.Nics;
 /// the log themselves, so the move does not depend on this call.
 /// </summary>
 internal sealed class MoveService(
-    LocalNode self, CatalogHub catalog, AttachmentTable table, ProposalClient proposals, QuorumMonitor quorum, NicService nics, ClusterLedger ledger, EventLog events, TimeProvider time)
+    LocalNode self, ICatalog catalog, AttachmentTable table, IProposals proposals, IQuorum quorum, INics nics, EventLog events, TimeProvider time)
 {
     private static readonly TimeSpan LogPatience = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan DevicePatience = TimeSpan.FromSeconds(10);
@@ -153,7 +153,7 @@ internal sealed class MoveService(
             place.Ifname);
 
         // If the log does not answer, the outcome is unknown. A move that was recorded is resumed by the next request, or aborted by the leader.
-        await ProposeAsync(new LedgerCommand.BeginMove(move, moving, ledger.KnownIndex + LedgerState.RequestLifetime), nic.Name, token);
+        await ProposeAsync(new LedgerCommand.BeginMove(move, moving, proposals.KnownIndex + LedgerState.RequestLifetime), nic.Name, token);
         return move;
     }
 

@@ -19,7 +19,7 @@ namespace Kcore.Daemon.Nics;
 /// <see cref="LeaseLoop"/> gets and releases the addresses.
 /// </summary>
 internal sealed partial class NicLoop(
-    LocalNode self, NodeIdentity identity, AttachmentTable table, CatalogHub catalog, DataplaneReports kernel, ProposalClient proposals, EventLog events,
+    LocalNode self, NodeIdentity identity, AttachmentTable table, ICatalog catalog, DataplaneReports kernel, IProposals proposals, EventLog events,
     TimeProvider time, ILogger logger)
     : Upkeep<NicStep>("the NICs of this node", time, logger)
 {

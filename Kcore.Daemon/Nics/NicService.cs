@@ -23,6 +23,7 @@ namespace Kcore.Daemon.Nics;
 /// <summary>Attaches and detaches NICs of this node. Attaching is idempotent: a repeated call returns the existing NIC.</summary>
 internal sealed partial class NicService(
     LocalNode self, CatalogHub catalog, AttachmentTable table, NicFaults faults, QuorumMonitor quorum, DataplaneReports kernel, Published<ServiceStatus> services, NodeIdentity identity, EventLog events, TimeProvider time)
+    : INics
 {
     private const int MaxNicsPerNode = 4096;
 

@@ -24,10 +24,10 @@ internal record RunningProcess(int Pid, ulong StartTime)
 
     private const int WatcherStackBytes = 128 * 1024;
 
-    public bool IsAlive => StartTimeOf(Pid) == StartTime;
+    public virtual bool IsAlive => StartTimeOf(Pid) == StartTime;
 
     /// <summary>The process was stopped by a signal (SIGSTOP) and does nothing until it is continued.</summary>
-    public bool IsStopped => StatOf(Pid) is ["T", ..] fields && StartTimeIn(fields) == StartTime;
+    public virtual bool IsStopped => StatOf(Pid) is ["T", ..] fields && StartTimeIn(fields) == StartTime;
 
     /// <summary>Returns the wall-clock time of the start, or null if the process has ended.</summary>
     public DateTimeOffset? StartedAt()
@@ -47,10 +47,10 @@ internal record RunningProcess(int Pid, ulong StartTime)
     public TimeSpan? CpuTime() => FieldsOf() is { } fields ? TimeSpan.FromMilliseconds(MillisecondsPerTick * (long.Parse(fields[11], CultureInfo.InvariantCulture) + long.Parse(fields[12], CultureInfo.InvariantCulture))) : null;
 
     /// <summary>Returns the memory of the host that the process occupies, or null if it has ended.</summary>
-    public long? MemoryBytes() => FieldsOf() is { } fields ? long.Parse(fields[21], CultureInfo.InvariantCulture) * Environment.SystemPageSize : null;
+    public virtual long? MemoryBytes() => FieldsOf() is { } fields ? long.Parse(fields[21], CultureInfo.InvariantCulture) * Environment.SystemPageSize : null;
 
     /// <summary>Returns all arguments, beginning with the program, or null if the process has ended.</summary>
-    public string[]? CommandLine()
+    public virtual string[]? CommandLine()
     {
         try
         {
@@ -106,7 +106,7 @@ internal record RunningProcess(int Pid, ulong StartTime)
     /// for the end (pidfd_open(2)), so call this only once for each process. If no descriptor can be opened, the task never completes and the caller
     /// must poll <see cref="IsAlive"/>.
     /// </summary>
-    public Task EndedAsync()
+    public virtual Task EndedAsync()
     {
         SafeFileHandle handle = new(OpenProcess(Pid, 0), ownsHandle: true);
         TaskCompletionSource ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -140,12 +140,12 @@ internal record RunningProcess(int Pid, ulong StartTime)
 
     public void End() => Send(Terminate);
 
-    public void EndAtOnce() => Send(Kill);
+    public virtual void EndAtOnce() => Send(Kill);
 
     /// <summary>Stops the process until <see cref="Continue"/> is called (SIGSTOP).</summary>
-    public void Freeze() => Send(Halt);
+    public virtual void Freeze() => Send(Halt);
 
-    public void Continue() => Send(Proceed);
+    public virtual void Continue() => Send(Proceed);
 
     private string[]? FieldsOf() => StatOf(Pid) is { } fields && StartTimeIn(fields) == StartTime ? fields : null;
 

@@ -14,6 +14,9 @@ internal static class FirstOf
     public static async Task WaitAsync(Func<CancellationToken, IEnumerable<Task>> begin, TimeSpan limit, TimeProvider time, CancellationToken token)
     {
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(token);
+
+        // Task.Delay ends at once for less than a millisecond, so the loop would spin until its moment.
+        limit = limit is { Ticks: > 0 and < TimeSpan.TicksPerMillisecond } ? TimeSpan.FromMilliseconds(1) : limit;
         await Task.WhenAny([.. begin(over.Token), Task.Delay(limit, time, over.Token)]);
         await over.CancelAsync();
         token.ThrowIfCancellationRequested();

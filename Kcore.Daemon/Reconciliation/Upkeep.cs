@@ -30,7 +30,11 @@ internal abstract partial class Upkeep<TStep>(string subject, TimeProvider time,
     private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(200);
 
     private readonly Dictionary<object, Task<StepFailure?>> _running = [];
-    private readonly FailedAttempts<object> _attempts = new(TimeSpan.FromSeconds(1), longestPause ?? TimeSpan.FromMinutes(1));
+
+    // The clock is the seed, so that nodes differ and a simulation can be repeated.
+    private readonly FailedAttempts<object> _attempts =
+        new(TimeSpan.FromSeconds(1), longestPause ?? TimeSpan.FromMinutes(1), new Random(time.GetTimestamp().GetHashCode()));
+
     private readonly Dictionary<string, Exception> _unexpected = new(StringComparer.Ordinal);
     private readonly long _started = time.GetTimestamp();
     private ImmutableDictionary<string, TimeSpan> _causes = ImmutableDictionary<string, TimeSpan>.Empty;

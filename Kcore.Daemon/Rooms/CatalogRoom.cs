@@ -25,6 +25,7 @@ internal static class CatalogRoom
         .AddSingleton<CatalogFindings>()
         .AddSingleton<GroupService>()
         .AddSingleton<IFindingSource>(p => p.GetRequiredService<CatalogFindings>())
+        .AddSingleton<ICatalog>(p => p.GetRequiredService<CatalogHub>())
         .AddLoop<CatalogHub>((catalog, token) => catalog.RunAsync(token))
         .AddUpkeep<NetworkService>();
 

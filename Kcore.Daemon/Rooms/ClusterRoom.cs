@@ -46,6 +46,7 @@ internal static class ClusterRoom
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<OwnKeys>())
             .AddSingleton<KeyRequests>()
             .AddUpkeep<AddressProber>()
+            .AddSingleton<IOwnFacts>(p => p.GetRequiredService<ClusterLoop>())
             .AddLoop<ClusterLoop>((cluster, token) => cluster.RunAsync(token))
             .AddUpkeep<KeyLoop>()
             .AddLoop((p, token) => Members(p).RunAsync(token))

@@ -22,6 +22,7 @@ internal static class HostRoom
 
     /// <summary>Registers what all rooms use: settings, log, clock and random numbers. Also registers the reports to systemd.</summary>
     public static IServiceCollection AddHost(this IServiceCollection services, DaemonOptions options, DaemonLog log) => services
+        .AddSingleton<UnitCommands>()
         .AddSingleton(options)
         .AddSingleton(options.Node)
         .AddSingleton(options.Cluster)

@@ -15,6 +15,7 @@ internal static class NicRoom
     public static IServiceCollection AddNics(this IServiceCollection services) => services
         .AddSingleton<AttachmentTable>()
         .AddSingleton<ReserveStore>()
+        .AddSingleton<INics>(p => p.GetRequiredService<NicService>())
         .AddSingleton<NicService>()
         .AddSingleton<MoveService>()
         .AddSingleton<NicFaults>()

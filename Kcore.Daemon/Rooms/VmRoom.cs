@@ -1,17 +1,17 @@
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Hosting;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Networking;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Daemon.Vms.Snapshots;
@@ -31,9 +31,12 @@ internal static class VmRoom
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<ImageCatalogue>())
             .AddSingleton(p => ActivatorUtilities.CreateInstance<ImageStore>(p, directories.Images, p.GetRequiredService<LocalNode>().Name))
             .AddSingleton<ConsoleHub>()
+            .AddSingleton<ICapabilityProbe>(p => p.GetRequiredService<CapabilityProbe>())
             .AddSingleton<CapabilityProbe>()
             .AddSingleton<HypervisorHost>()
             .AddSingleton<VmTable>()
+            .AddSingleton<VmJobs>()
+            .AddSingleton<LocalVms>()
             .AddSingleton<VmNics>()
             .AddSingleton<VmDisks>()
             .AddSingleton<DiskDisposal>()
@@ -41,18 +44,21 @@ internal static class VmRoom
             .AddSingleton<IsoDrives>()
             .AddSingleton<VmBuilder>()
             .AddSingleton(VmUnits.For(Environment.ProcessPath ?? "/usr/sbin/kcored", directories, options.Vms))
-            .AddSingleton<UnitCommands>()
+            .AddSingleton<IDiskPrograms, DiskPrograms>()
             .AddSingleton<VmRunner>()
             .AddSingleton<IVmDestination, VmDestination>()
             .AddSingleton<GuestReceiver>()
             .AddSingleton<VmArrivals>()
             .AddSingleton<VmRollback>()
             .AddSingleton<ProtectedVms>()
+            .AddSingleton<IRunPermit>(p => p.GetRequiredService<ProtectedVms>())
             .AddSingleton<ICopyHost, CopyHost>()
             .AddSingleton<VmOwnership>()
+            .AddSingleton<IOwnerRows>(p => p.GetRequiredService<VmOwnership>())
             .AddSingleton<VmGuard>()
             .AddSingleton<CopySource>()
             .AddSingleton<CopyStore>()
+            .AddSingleton<ICopyConnections>(p => p.GetRequiredService<CopyStore>())
             .AddSingleton<CopyIntake>()
             .AddSingleton<HeldCopy>()
             .AddSingleton<VmStandby>()

@@ -7,7 +7,7 @@ internal static class DurableFile
 {
     public const string NewExtension = ".new";
 
-    private const UnixFileMode ForAllToRead = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
+    public const UnixFileMode ForAllToRead = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
     /// <exception cref="IOException">The directory does not exist or is read-only, or the disk is full.</exception>
     public static void Write(string path, ReadOnlySpan<byte> content, UnixFileMode mode = ForAllToRead)

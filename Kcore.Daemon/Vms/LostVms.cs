@@ -1,4 +1,7 @@
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms;
@@ -18,14 +21,14 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
             {
                 return
                 [
-                    .. from directory in new DirectoryInfo(directories.OfVms) is { Exists: true } vms ? vms.EnumerateDirectories() : []
-                       let files = directories.Of(directory.Name)
+                    .. from directory in Host.Files.DirectoriesIn(directories.OfVms)
+                       let files = directories.Of(Path.GetFileName(directory))
 
                        // A disk that is alone in its directory was kept by a user of an older version.
-                       where known.Find(directory.Name.Split('.')[0]) is null && File.Exists(files.Disk)
-                           && (File.Exists(files.Label) || File.Exists(files.Start))
-                       orderby directory.Name
-                       select Describe(directory.Name, files),
+                       where known.Find(files.Name.Split('.')[0]) is null && Host.Files.Exists(files.Disk)
+                           && (Host.Files.Exists(files.Label) || Host.Files.Exists(files.Start))
+                       orderby files.Name
+                       select Describe(files.Name, files),
                 ];
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -37,7 +40,7 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
     }
 
     /// <param name="files">The hypervisor removes its control socket when it ends.</param>
-    private static Finding Describe(string vm, VmFiles files) => File.Exists(files.Control)
+    private static Finding Describe(string vm, VmFiles files) => Host.Files.Exists(files.Control)
         ? new Finding(
             "vms",
             Severity.Failure,

@@ -5,11 +5,14 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Refuses requests that cannot succeed on this node, and changes to NICs that belong to a VM.</summary>
-internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, CatalogHub catalog, QuorumMonitor quorum, VmNics nics, VmTable table)
+internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalog catalog, IQuorum quorum, VmNics nics, VmTable table)
 {
     /// <summary>Checks everything that can be known in advance, so that a refused request creates nothing.</summary>
     /// <exception cref="RefusedException">The request cannot succeed. The error has the cause and a remedy.</exception>

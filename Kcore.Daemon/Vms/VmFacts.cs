@@ -1,31 +1,29 @@
 using System.Collections.Immutable;
-using System.Text;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Publishes the VMs of this node to the other nodes.</summary>
-internal sealed class VmFacts(LocalNode self, ClusterLoop cluster, CatalogHub catalog, VmTable table, VmLoop loop, VmNics nics, TimeProvider time, ILogger logger)
+internal sealed class VmFacts(LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, TimeProvider time, ILogger logger)
     : Upkeep<ImmutableArray<LocalWrite>>("the published state of the virtual machines", time, logger)
 {
     /// <summary>The NICs of the VMs send no notification.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(5);
 
-    /// <summary>Maximum length of a reason in bytes of UTF-8. Other nodes reject a fact if its reason has more than 512.</summary>
-    private const int ReasonBytes = 240;
-
     /// <summary>Returns the writes that update the published facts to <paramref name="wanted"/>. Empty if nothing has changed.</summary>
     /// <param name="wanted">All VMs of this node. Each id occurs once.</param>
     public static ImmutableArray<LocalWrite> Difference(NodeId self, CatalogView view, IEnumerable<VmFact> wanted)
     {
-        LocalWrite[] current = [.. wanted.Select(vm => FactCodec.Publish(vm with { Reason = Shortened(vm.Reason) }))];
+        LocalWrite[] current = [.. wanted.Select(vm => FactCodec.Publish(vm with { Reason = FactText.Shortened(vm.Reason) }))];
         var published = (view.Origins.GetValueOrDefault(self)?.Entries ?? []).Where(e => (FactKind)e.Kind == FactKind.Vm).ToDictionary(e => e.Key, StringComparer.Ordinal);
         return
         [
@@ -45,7 +43,7 @@ internal sealed class VmFacts(LocalNode self, ClusterLoop cluster, CatalogHub ca
         }
 
         read.Within(Look);
-        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere).Select(v => FactOf(v, read.Read(loop.Of(v).Status)));
+        IEnumerable<VmFact> wanted = read.Read(table.Current).Records.Values.Where(v => v.IsHere).Select(v => FactOf(v, read.Read(locals.Of(v).Status)));
         ImmutableArray<LocalWrite> writes = Difference(self.Id, read.Read(catalog.Current, s => s.View.Vms).View, wanted);
         return writes.IsEmpty ? [] : [writes];
     }
@@ -65,22 +63,4 @@ internal sealed class VmFacts(LocalNode self, ClusterLoop cluster, CatalogHub ca
         DrainedFrom = vm.DrainedFrom,
         UntilRestart = status.SizeUntilRestart(vm),
     };
-
-    /// <summary>Cuts a reason to the length that other nodes accept.</summary>
-    public static string? Shortened(string? reason)
-    {
-        if (reason is null || Encoding.UTF8.GetByteCount(reason) <= ReasonBytes)
-        {
-            return reason;
-        }
-
-        // Cut no character in half. The last one needs three bytes.
-        int length = Math.Min(reason.Length, ReasonBytes);
-        while (Encoding.UTF8.GetByteCount(reason.AsSpan(0, length)) > ReasonBytes - 3 || char.IsHighSurrogate(reason[length - 1]))
-        {
-            length--;
-        }
-
-        return reason[..length] + "…";
-    }
 }

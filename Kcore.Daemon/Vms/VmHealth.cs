@@ -1,18 +1,20 @@
 using System.Globalization;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Finds VMs of this node that do not run as wanted, and resources of the host that are not sufficient for its VMs.</summary>
-internal sealed class VmHealth(VmTable table, VmLoop loop, VmDirectories directories, TimeProvider time) : IFindingSource
+internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories directories, TimeProvider time) : IFindingSource
 {
     private const int FullPercent = 90;
 
-    private readonly DiskFiles _disks = new(directories);
+    private readonly DiskStore _disks = new(directories);
 
     /// <summary>The longest time that a start usually takes. The hypervisor and the networks of the VM must be ready by then.</summary>
     private static readonly TimeSpan _usualStart = TimeSpan.FromMinutes(1);
@@ -21,7 +23,7 @@ internal sealed class VmHealth(VmTable table, VmLoop loop, VmDirectories directo
     {
         get
         {
-            (VmRecord Vm, VmStatus Status)[] vms = [.. table.Current.Current.Records.Values.Select(v => (v, loop.Of(v).Status.Current))];
+            (VmRecord Vm, VmStatus Status)[] vms = [.. table.Current.Current.Records.Values.Select(v => (v, locals.Of(v).Status.Current))];
             DateTimeOffset now = time.GetUtcNow();
             return
             [
@@ -38,8 +40,8 @@ internal sealed class VmHealth(VmTable table, VmLoop loop, VmDirectories directo
     {
         VmRecord[] others = [.. table.Current.Current.Records.Values.Where(v => v.IsWanted && v.Id != created?.Id)];
         VmRecord[] vms = created is { IsWanted: true } ? [.. others, created] : others;
-        long growth = vms.Sum(v => v.MemoryBytes) - others.Sum(v => Math.Min(v.MemoryBytes, loop.Of(v).Status.Current.Process?.MemoryBytes() ?? 0));
-        return Memory(vms.Length, vms.Sum(v => v.MemoryBytes), growth, HostMemory.Available());
+        long growth = vms.Sum(v => v.MemoryBytes) - others.Sum(v => Math.Min(v.MemoryBytes, locals.Of(v).Status.Current.Process?.MemoryBytes() ?? 0));
+        return Memory(vms.Length, vms.Sum(v => v.MemoryBytes), growth, Host.Current.AvailableMemory);
     }
 
     /// <param name="memory">The memory of all VMs that should run, in bytes.</param>
@@ -74,11 +76,7 @@ internal sealed class VmHealth(VmTable table, VmLoop loop, VmDirectories directo
     /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
     private string? Space(string? storage, (VmRecord Vm, VmStatus Status)[] vms)
     {
-        (string Path, long Bytes)[] disks =
-        [
-            .. storage is null ? vms.Select(v => (directories.Of(v.Vm.Name).Disk, v.Vm.DiskBytes ?? 0)) : [],
-            .. from vm in vms from disk in vm.Vm.Disks where disk.Storage == storage select (_disks.PathOf(vm.Vm.Name, disk), disk.Bytes),
-        ];
+        Disk[] disks = [.. vms.SelectMany(v => _disks.Of(v.Vm)).Where(d => d.Spec.Storage == storage)];
         if (disks.Length == 0)
         {
             return null;
@@ -87,8 +85,8 @@ internal sealed class VmHealth(VmTable table, VmLoop loop, VmDirectories directo
         string directory = _disks.RootOf(storage);
         try
         {
-            var drive = new DriveInfo(directory);
-            return Space(directory, drive.TotalSize, drive.AvailableFreeSpace, disks.Sum(d => Math.Max(0, d.Bytes - SparseFile.UsedBytes(d.Path))));
+            var drive = Host.Files.SpaceOf(directory);
+            return Space(directory, drive.Total, drive.Free, disks.Sum(d => Math.Max(0, d.Spec.Bytes - Host.Files.UsedBytes(d.Path))));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -1,10 +1,8 @@
-using System.Collections.Immutable;
-using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
-using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Snapshots;
 using Microsoft.Extensions.Logging;
@@ -26,35 +24,15 @@ namespace Kcore.Daemon.Vms;
 /// </summary>
 internal sealed class VmLoop(
     VmTable table, VmBuilder builder, Func<LocalVm, VmSupervision> supervise, VmDeparture departure, VmArrivals arrivals, VmRollback rollback,
-    VmStandby standby, VmOwnership ownership, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
+    VmStandby standby, VmOwnership ownership, LocalVms locals,
+    VmJobs jobs, TimeProvider time, ILogger logger)
     : Upkeep<LocalVm>("the virtual machines", time, logger)
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
 
-    private readonly Lock _turn = new();
-    private ImmutableDictionary<UInt128, LocalVm> _vms = ImmutableDictionary<UInt128, LocalVm>.Empty;
-
     protected override int AtOnce => int.MaxValue;
 
-    /// <summary>Returns the state of a VM. It is not kept for a VM that is not in the table, for example that of a dry run, because nothing would remove it.</summary>
-    public LocalVm Of(VmRecord record)
-    {
-        lock (_turn)
-        {
-            if (!_vms.TryGetValue(record.Id, out LocalVm? vm))
-            {
-                vm = new LocalVm(record, table, self, events, Time, Logger);
-                if (table.Current.Current.Find(record.Name)?.Id == record.Id)
-                {
-                    _vms = _vms.Add(record.Id, vm);
-                }
-            }
-
-            return vm;
-        }
-    }
-
-    protected override IEnumerable<LocalVm> Due(Watch read) => read.Read(table.Current).Records.Values.Select(Of);
+    protected override IEnumerable<LocalVm> Due(Watch read) => read.Read(table.Current).Records.Values.Select(locals.Of);
 
     /// <summary>Runs from the creation of the VM, or the start of the daemon, to its deletion.</summary>
     protected override async Task<StepFailure?> DoAsync(LocalVm step, CancellationToken token)
@@ -63,6 +41,9 @@ internal sealed class VmLoop(
         await step.RunAsync(
             record => record.Phase switch
             {
+                // The hypervisor of a protected VM may be frozen or guarded, and only the phase Ready would look for it after a start of the daemon.
+                VmPhase.Leaving or VmPhase.RollingBack when record.Protection is not null && !supervision.HasLooked => supervision.FindAsync(record, token),
+
                 // The disk is about to change without its copy, so first the log must know that the copy does not count any more. Storing this ends the wait.
                 VmPhase.Leaving or VmPhase.RollingBack or VmPhase.Deleting when record.Protection is { IsAlone: false } => Task.FromResult(Recheck),
 
@@ -73,7 +54,7 @@ internal sealed class VmLoop(
                 VmPhase.Ready => supervision.TurnAsync(record, token),
 
                 // Copies the disk, and the memory if the guest runs, to another node. Then hands over the NICs and the VM. If this fails, the VM is ready again.
-                VmPhase.Leaving => departure.TurnAsync(record, step, token),
+                VmPhase.Leaving => LeaveAsync(record),
 
                 // Ends the hypervisor and replaces the disk by that of a snapshot.
                 VmPhase.RollingBack => rollback.TurnAsync(record, step, token),
@@ -90,12 +71,16 @@ internal sealed class VmLoop(
             },
             token);
 
-        lock (_turn)
-        {
-            _vms = _vms.Remove(step.First.Id);
-        }
+        locals.Forget(step);
 
         return null;
+
+        async Task<TimeSpan> LeaveAsync(VmRecord record)
+        {
+            // The new phase cancels a backup, which must remove its filters from QEMU before the disks are mirrored.
+            await (record.Move is { Stage: MoveStage.Copying, IsLive: true } ? jobs.SettleAsync(record.Name, Job.Read, token) : Task.CompletedTask);
+            return await departure.TurnAsync(record, step, token);
+        }
 
         async Task<TimeSpan> DeleteAsync(VmRecord record)
         {

@@ -4,14 +4,18 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Finds in advance what only the steps of a creation or a change would refuse. A dry run performs no such steps, and must give the same answer.</summary>
-internal sealed class VmPrechecks(LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, ImageStore images, VmAdmission admission)
+internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, ImageStore images, VmAdmission admission)
 {
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
 
     /// <summary>Checks a new VM. A real run needs this only if an earlier VM has left a disk, which a mistyped image must not set aside.</summary>
     /// <param name="isDiskPlanned">Whether the caller copies the disks. It then needs no image, and takes other addresses if these are in use.</param>
@@ -25,7 +29,7 @@ internal sealed class VmPrechecks(LocalNode self, CatalogHub catalog, VmTable ta
 
         await CheckIsosAsync(request.Name, request.Isos, token);
         if (!isDiskPlanned && !request.Image.IsNone && !disks.Continues(request.Name, request.Image, request.DiskBytes)
-            && await images.CheckAsync(request.Image.ToRequest(), request.DiskBytes, token) is true)
+            && await images.CheckAsync(ImageRequest.Of(request.Image), request.DiskBytes, token) is true)
         {
             throw IsoDrives.NoDisk(request.Image, body);
         }
@@ -51,7 +55,7 @@ internal sealed class VmPrechecks(LocalNode self, CatalogHub catalog, VmTable ta
             else
             {
                 VmDisk.CheckPossible(vm);
-                _further.CheckStorage(disk.Storage, table.Current.Current);
+                _store.CheckStorage(disk.Storage, table.Current.Current);
             }
         }
 
@@ -68,7 +72,7 @@ internal sealed class VmPrechecks(LocalNode self, CatalogHub catalog, VmTable ta
     {
         foreach (VmImage iso in isos)
         {
-            if (await images.CheckAsync(iso.ToRequest(), diskBytes: null, token) is false)
+            if (await images.CheckAsync(ImageRequest.Of(iso), diskBytes: null, token) is false)
             {
                 throw IsoDrives.NoIso(iso, vm);
             }

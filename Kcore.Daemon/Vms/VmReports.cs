@@ -6,23 +6,24 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Hosts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Networking;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Reports VMs for users: the current state of this node's VMs, and the last published state of all others.</summary>
-internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable table, VmLoop loop, VmNics nics, VmDirectories directories, ProtectionService protection, TimeProvider time)
+internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, VmDirectories directories, ProtectionService protection, TimeProvider time)
 {
-    private static readonly TimeSpan EchoPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan EchoTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly DiskFiles _disks = new(directories);
+    private readonly DiskStore _disks = new(directories);
     private readonly SnapshotDisks _snapshots = new(directories);
 
     /// <summary>Returns all VMs of the cluster, ordered by name and node.</summary>
@@ -56,7 +57,7 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
 
     public VmSummary Summarise(VmRecord vm)
     {
-        VmStatus status = loop.Of(vm).Status.Current;
+        VmStatus status = locals.Of(vm).Status.Current;
         NicInfo? first = nics.Of(vm).FirstOrDefault();
         return new VmSummary(vm.ShortId, vm.Name, vm.Cpus, vm.MemoryBytes, vm.DiskBytes ?? 0, status.State.ToString(), status.Reason, self.Name, first?.Address?.Split('/')[0])
         {
@@ -70,8 +71,8 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
 
     public VmDetail Describe(VmRecord vm)
     {
-        VmStatus status = loop.Of(vm).Status.Current;
-        var disk = new FileInfo(directories.Of(vm.Name).Disk);
+        VmStatus status = locals.Of(vm).Status.Current;
+        string disk = Path.GetFullPath(directories.Of(vm.Name).Disk);
         return new VmDetail
         {
             Summary = Summarise(vm),
@@ -90,7 +91,7 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
             Disks =
             [
                 new VmDiskInfo(
-                    disk.FullName, vm.DiskBytes ?? 0, disk.Exists ? SparseFile.UsedBytes(disk.FullName) : 0, vm.Image.Asked, vm.Image.Sha256 ?? "", vm.Image.Source ?? "")
+                    disk, vm.DiskBytes ?? 0, Host.Files.UsedBytes(disk), vm.Image.Asked, vm.Image.Sha256 ?? "", vm.Image.Source ?? "")
                 {
                     Name = VmDisk.Boot,
                 },
@@ -110,7 +111,7 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
     /// <summary>Returns the NICs in the order of the record, with null for each NIC that is not attached. The state says whether the guest has the NIC.</summary>
     public ImmutableArray<NicInfo?> NicsOf(VmRecord vm)
     {
-        NicReadings? guest = loop.Of(vm).Status.Current.Nics;
+        NicReadings? guest = locals.Of(vm).Status.Current.Nics;
         return [.. vm.Nics.Zip(nics.Of(vm), (nic, info) => (nic.Stage, guest?.Waiting.GetValueOrDefault(nic.Network)) switch
         {
             (VmNicStage.Leaving, var reason) => info is null ? null : info with { State = "Detaching", Reason = reason },
@@ -122,16 +123,16 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
     /// <summary>Returns the disks of a VM of this node. It boots from the first one.</summary>
     public ImmutableArray<DiskInfo> DisksOf(VmRecord vm)
     {
-        DiskReadings? guest = loop.Of(vm).Status.Current.Disks;
+        DiskReadings? guest = locals.Of(vm).Status.Current.Disks;
         string boot = directories.Of(vm.Name).Disk;
         return
         [
-            new DiskInfo(VmDisk.Boot, vm.Name, self.Name, "Attached", vm.DiskBytes ?? 0, SparseFile.UsedBytes(boot), boot),
+            new DiskInfo(VmDisk.Boot, vm.Name, self.Name, "Attached", vm.DiskBytes ?? 0, Host.Files.UsedBytes(boot), boot),
             .. vm.Disks.Select(d =>
             {
                 string? reason = guest?.Waiting.GetValueOrDefault(d.Name);
                 string path = _disks.Of(vm.Name).FirstOrDefault(f => (f.Name, f.Storage) == (d.Name, d.Storage))?.Path ?? "";
-                return new DiskInfo(d.Name, vm.Name, self.Name, d.IsLeaving ? "Detaching" : reason is null ? "Attached" : "Waiting", d.Bytes, SparseFile.UsedBytes(path), path)
+                return new DiskInfo(d.Name, vm.Name, self.Name, d.IsLeaving ? "Detaching" : reason is null ? "Attached" : "Waiting", d.Bytes, Host.Files.UsedBytes(path), path)
                 {
                     StorageName = d.Storage,
                     Reason = reason,
@@ -169,7 +170,7 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
                     // Another host has answered, or reports an error.
                 }
             },
-            EchoPatience,
+            EchoTimeout,
             time,
             token);
     }
@@ -254,7 +255,7 @@ internal sealed class VmReports(LocalNode self, CatalogHub catalog, VmTable tabl
 
     private static HypervisorKind RunningKind(VmRecord vm, VmStatus status) =>
         vm.Hypervisor != HypervisorKind.CloudHypervisor && status.Process?.CommandLine() is [_, _, ..] arguments
-            ? Moves.LiveGuest.KindOf(arguments) : vm.Hypervisor;
+            ? LiveGuest.KindOf(arguments) : vm.Hypervisor;
 
     private static string NameOf(HypervisorKind kind) => kind switch
     {

@@ -4,29 +4,28 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Networking;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Seed;
-using Kcore.Daemon.Vms.Snapshots;
 
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Creates, changes, starts, stops and deletes the VMs of this node at the request of users.</summary>
 internal sealed class VmService(
-    LocalNode self, CatalogHub catalog, VmAdmission admission, VmTable table, VmLoop loop, VmReports reports, VmBuilder builder, VmDisks disks,
+    LocalNode self, ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmReports reports, DiskService diskService, VmDisks disks,
     IsoDrives drives, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health,
-    DiskReader reader, TimeProvider time)
+    VmJobs jobs, TimeProvider time)
 {
     /// <summary>Time to wait in addition to the limit of a stop, so that the caller receives the result.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
 
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
 
     /// <summary>Creates a VM and reports the progress. The last report has the result. The creation continues if the caller disconnects.</summary>
     public async Task CreateAsync(VmRequest request, bool dryRun, Func<VmProgress, Task> report, CancellationToken token)
@@ -47,7 +46,7 @@ internal sealed class VmService(
         if (!asked.Disks.IsEmpty)
         {
             VmDisk.CheckPossible(asked);
-            Array.ForEach([.. asked.Disks], d => _further.CheckStorage(d.Storage, table.Current.Current));
+            Array.ForEach([.. asked.Disks], d => _store.CheckStorage(d.Storage, table.Current.Current));
         }
 
         await runner.CheckUnusedAsync(asked, directories.Of(asked.Name), token);
@@ -59,13 +58,13 @@ internal sealed class VmService(
             return;
         }
 
-        VmRecord vm = table.Change(now =>
+        VmRecord vm = locals.TryAdd(request.Name, () =>
         {
-            (VmRecord settled, kept) = now.Find(request.Name) is null ? disks.Settle(asked) : throw VmAdmission.Exists(request.Name, self.Name);
+            (VmRecord settled, kept) = disks.Settle(asked);
             return VmNicRules.WithPorts(settled);
-        })!;
+        }) ?? throw VmAdmission.Exists(request.Name, self.Name);
         ImmutableArray<string> warnings = [.. kept, .. WarningsOf(vm, choice)];
-        LocalVm local = loop.Of(vm);
+        LocalVm local = locals.Of(vm);
         VmStatus status = await local.FollowAsync(IsSettled, report, token);
         if (status.Refusal is { } refusal)
         {
@@ -73,7 +72,7 @@ internal sealed class VmService(
             throw new RefusedException(refusal.Code, refusal.Message, [.. refusal.Details, .. disks.Continues(vm.Name, vm.Image, vm.DiskBytes) ? [] : kept], refusal.Next);
         }
 
-        VmRecord made = table.Current.Current.Find(vm.Name) ?? throw Gone(vm.Name);
+        VmRecord made = locals.Find(vm.Name);
         await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(made), [], warnings) });
     }
 
@@ -88,7 +87,7 @@ internal sealed class VmService(
 
         if (vm.Phase == VmPhase.Unreadable)
         {
-            CheckReady(vm);
+            locals.CheckReady(vm);
         }
 
         VmComparison difference = VmComparison.Of(vm, asked, request);
@@ -110,13 +109,13 @@ internal sealed class VmService(
         ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun, token);
         return difference.Changed.IsEmpty || dryRun
             ? Receipt(difference.Changed.IsEmpty && protect.IsEmpty ? "unchanged" : "updated", vm, [.. protect, .. difference.Changed])
-            : WithFields(protect, await ChangeAsync(Find(vm.Name), difference, token));
+            : WithFields(protect, await ChangeAsync(locals.Find(vm.Name), difference, token));
     }
 
     /// <param name="caller">The user whose permissions apply when a path is opened. Null if the caller may not use paths.</param>
     public async Task<VmReceipt> SetAsync(string name, SetVmRequest request, PathCaller? caller, CancellationToken token)
     {
-        VmRecord vm = Find(name);
+        VmRecord vm = locals.Find(name);
         int? cpus = VmRequest.CheckCpus(request.Cpu);
         long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: $"kctl set vm {name} --memory 2G"), disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: $"kctl describe vm {name}");
         VmRestart? restart = VmRequest.CheckRestart(request.Restart);
@@ -138,56 +137,56 @@ internal sealed class VmService(
         ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun: false, token);
         VmReceipt receipt = difference.Changed.IsEmpty
             ? Receipt(protect.IsEmpty ? "unchanged" : "updated", vm, protect)
-            : WithFields(protect, await ChangeAsync(Find(name), difference, token));
+            : WithFields(protect, await ChangeAsync(locals.Find(name), difference, token));
         return asksNewest ? receipt with { Warnings = [.. receipt.Warnings, .. OlderHardware(vm)] } : receipt;
     }
 
     public async Task<VmReceipt> StartAsync(string name, CancellationToken token)
     {
-        VmRecord vm = CheckReady(Find(name));
-        LocalVm local = loop.Of(vm);
+        VmRecord vm = locals.FindReady(name);
+        LocalVm local = locals.Of(vm);
         if (vm.IsWanted && local.Status.Current.State is VmState.Running or VmState.Paused)
         {
             return Receipt(await TryWakeAsync(local, token) ? "started" : "unchanged", vm, []);
         }
 
         VmStatus before = local.Status.Current;
-        table.Change(vm, v => CheckStays(v).Started());
+        locals.Edit(vm, v => v.Started());
         return await StartedAsync(vm, local, before, "started", token);
     }
 
     public async Task<VmReceipt> StopAsync(string name, StopVmRequest request, CancellationToken token)
     {
-        VmRecord vm = CheckReady(Find(name));
-        TimeSpan patience = Patience(request);
-        LocalVm local = loop.Of(vm);
+        VmRecord vm = locals.FindReady(name);
+        TimeSpan timeout = TimeoutOf(request);
+        LocalVm local = locals.Of(vm);
         bool isOff = !vm.IsWanted && local.Status.Current.State == VmState.Stopped;
         if (isOff)
         {
             return Receipt("unchanged", vm, []);
         }
 
-        table.Change(vm, v => v with { IsWanted = false, IsRestarting = false, StopSeconds = (int)patience.TotalSeconds });
-        await WithinAsync(local, t => local.Status.WhenAsync(s => s.State == VmState.Stopped, t), patience + Grace, token);
-        return Receipt("stopped", Find(name), []);
+        locals.Edit(vm, v => v with { IsWanted = false, IsRestarting = false, StopSeconds = (int)timeout.TotalSeconds });
+        await WithinAsync(local, t => local.Status.WhenAsync(s => s.State == VmState.Stopped, t), timeout + Grace, token);
+        return Receipt("stopped", locals.Find(name), []);
     }
 
     /// <summary>Restarts a VM, and starts one that is off. The restart continues if the caller disconnects or the daemon restarts.</summary>
     public async Task<VmReceipt> RestartAsync(string name, StopVmRequest request, CancellationToken token)
     {
-        VmRecord vm = CheckReady(Find(name));
-        TimeSpan patience = Patience(request);
-        LocalVm local = loop.Of(vm);
+        VmRecord vm = locals.FindReady(name);
+        TimeSpan timeout = TimeoutOf(request);
+        LocalVm local = locals.Of(vm);
         VmStatus before = local.Status.Current;
-        table.Change(vm, v => CheckStays(v) with { IsWanted = true, IsRestarting = true, StopSeconds = (int)patience.TotalSeconds });
-        await WithinAsync(local, t => table.Current.WhenAsync(s => s.Find(name) is not { IsRestarting: true }, t), patience + Grace, token);
+        locals.Edit(vm, v => v with { IsWanted = true, IsRestarting = true, StopSeconds = (int)timeout.TotalSeconds });
+        await WithinAsync(local, t => table.Current.WhenAsync(s => s.Find(name) is not { IsRestarting: true }, t), timeout + Grace, token);
         return await StartedAsync(vm, local, before, "restarted", token);
     }
 
     public async Task<VmReceipt> DeleteAsync(string name, bool force, bool keepDisk, CancellationToken token)
     {
-        VmRecord vm = Find(name);
-        LocalVm local = loop.Of(vm);
+        VmRecord vm = locals.Find(name);
+        LocalVm local = locals.Of(vm);
         bool isUnreadable = vm.Phase == VmPhase.Unreadable;
         bool runs = isUnreadable
             ? (await runner.LookAsync(vm, directories.Of(name), token)).Process is not null
@@ -198,9 +197,9 @@ internal sealed class VmService(
         }
 
         int snapshots = SnapshotFiles.Of(directories.Of(name)).Length;
-        ImmutableArray<string> further = disks.Owns(vm) ? [.. _further.Of(name).Select(f => _further.KeptNameOf(name, f.Name))] : [];
-        VmReceipt receipt = Receipt("deleted", vm, []) with { KeptDisk = keepDisk ? disks.KeptPathOf(vm) : null, Snapshots = snapshots == 0 ? null : snapshots, KeptDisks = further.IsEmpty ? null : further };
-        table.Change(vm, v => CheckStays(v) with { Phase = VmPhase.Deleting, IsWanted = false, KeepDisk = keepDisk });
+        ImmutableArray<string> dataDisks = disks.Owns(vm) ? [.. _store.Of(name).Select(f => _store.Kept.NameFor(name, f.Name))] : [];
+        VmReceipt receipt = Receipt("deleted", vm, []) with { KeptDisk = keepDisk ? disks.KeptPathOf(vm) : null, Snapshots = snapshots == 0 ? null : snapshots, KeptDisks = dataDisks.IsEmpty ? null : dataDisks };
+        locals.EditUnlessLeaving(vm, v => v with { Phase = VmPhase.Deleting, IsWanted = false, KeepDisk = keepDisk });
         if (!await GoneAsync(vm, token))
         {
             throw new RefusedException(ErrorCode.Unavailable, $"VM '{name}' is not removed yet; its deletion goes on by itself", [local.Status.Current.Reason ?? "it takes longer than usual"], "kctl get vms");
@@ -212,15 +211,9 @@ internal sealed class VmService(
     /// <summary>Waits for the end of a roll back, and for the start of the VM if it is supposed to run.</summary>
     public async Task<VmReceipt> RolledBackAsync(VmRecord vm, CancellationToken token)
     {
-        await WithinAsync(loop.Of(vm), t => table.Current.WhenAsync(s => s.Find(vm.Name) is not { Phase: VmPhase.RollingBack }, t), VmRecord.UsualStop + Grace, token);
-        return vm.IsWanted ? await StartAsync(vm.Name, token) : Receipt("stopped", Find(vm.Name), []);
+        await WithinAsync(locals.Of(vm), t => table.Current.WhenAsync(s => s.Find(vm.Name) is not { Phase: VmPhase.RollingBack }, t), VmRecord.UsualStop + Grace, token);
+        return vm.IsWanted ? await StartAsync(vm.Name, token) : Receipt("stopped", locals.Find(vm.Name), []);
     }
-
-    /// <summary>Returns a VM that can be changed.</summary>
-    /// <exception cref="RefusedException">It does not exist, or is being created, moved, rolled back or deleted.</exception>
-    public VmRecord FindReady(string name) => CheckReady(Find(name));
-
-    public VmRecord Find(string name) => table.Current.Current.Find(name) ?? throw Gone(name);
 
     /// <summary>Waits until a VM and its NICs are removed, so that the caller can use the name again at once.</summary>
     /// <returns>False if it takes unusually long.</returns>
@@ -267,9 +260,7 @@ internal sealed class VmService(
                 + $"after its upgrade: kctl set vm {vm.Name} --machine {HardwareChoice.Newest}"]
             : [];
 
-    private static RefusedException Gone(string name) => new(ErrorCode.NotFound, $"VM '{name}' does not exist", next: "kctl get vms");
-
-    private static TimeSpan Patience(StopVmRequest request) => request.TimeoutSeconds switch
+    private static TimeSpan TimeoutOf(StopVmRequest request) => request.TimeoutSeconds switch
     {
         _ when request.Force == true => TimeSpan.Zero,
         null => VmRecord.UsualStop,
@@ -287,21 +278,6 @@ internal sealed class VmService(
         ];
 
     private VmReceipt Receipt(string verb, VmRecord vm, ImmutableArray<string> fields) => new(verb, reports.Summarise(vm), fields, []);
-
-    /// <summary>Refuses to change a VM that is moving to another node, because the change would be lost.</summary>
-    private VmRecord CheckStays(VmRecord vm) => vm is { Phase: VmPhase.Leaving, Move: { } move }
-        ? throw new RefusedException(
-            ErrorCode.FailedPrecondition,
-            $"VM '{vm.Name}' is being moved to node {catalog.Current.Current.NameOf(move.Peer)}",
-            ["the command can be repeated after the move", $"kctl move vm {vm.Name} --to {self.Name} cancels it"],
-            $"kctl describe vm {vm.Name}")
-        : vm;
-
-    /// <inheritdoc cref="FindReady"/>
-    public VmRecord CheckReady(VmRecord vm) => CheckStays(vm).Phase == VmPhase.Ready
-        ? vm
-        : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {loop.Of(vm).Status.Current.State}", ["the command can be repeated when it is"], $"kctl describe vm {vm.Name}");
 
     private VmRecord NewRecord(VmRequest request, HypervisorKind hypervisor, ImmutableArray<string> keys) => new()
     {
@@ -337,8 +313,7 @@ internal sealed class VmService(
             CheckProtected(vm with { Protection = new VmProtection(null, 0) }, await hypervisors.CapabilitiesAsync(token));
         }
 
-        // The target of a move has the record from the beginning of the move, so a later change would be lost.
-        return await protection.ChangeAsync(vm, protect, copyOn, CheckStays, dryRun, token);
+        return await protection.ChangeAsync(vm, protect, copyOn, dryRun, token);
     }
 
     private static void CheckProtected(VmRecord vm, HostCapabilities host)
@@ -358,15 +333,17 @@ internal sealed class VmService(
 
     private async Task<VmReceipt> ChangeAsync(VmRecord vm, VmComparison difference, CancellationToken token)
     {
-        VmRecord changed = difference.Apply(CheckReady(vm));
-        LocalVm local = loop.Of(vm);
+        VmRecord changed = difference.Apply(locals.CheckReady(vm));
+        LocalVm local = locals.Of(vm);
         string? warning = null;
         if (changed.DiskBytes is { } bytes && bytes != vm.DiskBytes)
         {
-            await protection.WithoutCopyAsync(vm, async () => warning = await GrowAsync(vm, local, bytes, token), token);
+            VmBuilder.CheckGrowth(vm, bytes);
+            warning = await diskService.GrowAsync(vm, vm.AllDisks[0], bytes, token) is not { } cause ? null
+                : $"the running guest cannot be told of its larger disk ({cause}); it sees it after: kctl restart vm {vm.Name}";
         }
 
-        VmRecord stored = table.Change(vm, v => difference.Apply(CheckReady(v))) ?? throw Gone(vm.Name);
+        VmRecord stored = locals.Edit(vm, difference.Apply);
         if (difference.Changed.Contains("isos") && local.Monitor is QmpMonitor guest)
         {
             warning ??= await InsertAsync(stored, vm.Isos, guest, token);
@@ -391,7 +368,7 @@ internal sealed class VmService(
     /// <exception cref="RefusedException">A file cannot be used, or the VM cannot have CD drives.</exception>
     private async Task<ImmutableArray<VmImage>> FetchAsync(VmRecord vm, ImmutableArray<VmImage> isos, CancellationToken token)
     {
-        GuestHardware.CheckDevices(CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: $"kctl describe vm {vm.Name}");
+        GuestHardware.CheckDevices(locals.CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: $"kctl describe vm {vm.Name}");
         var fetched = ImmutableArray.CreateBuilder<VmImage>(isos.Length);
         foreach (VmImage iso in isos)
         {
@@ -418,28 +395,7 @@ internal sealed class VmService(
 
     /// <returns>Null if the size of the disk stays the same.</returns>
     private async Task<IDisposable?> ReserveForResizeAsync(VmRecord vm, VmComparison difference, CancellationToken token) =>
-        difference.Changed.Contains("storageSizeBytes") ? await reader.ReserveForResizeAsync(CheckReady(vm), token) : null;
-
-    /// <summary>Enlarges the disk, and tells a running guest.</summary>
-    /// <returns>A warning if the guest does not notice.</returns>
-    private async Task<string?> GrowAsync(VmRecord vm, LocalVm local, long bytes, CancellationToken token)
-    {
-        // Check the phase and enlarge the file in one change, because a move may have begun meanwhile.
-        table.Change(vm, v =>
-        {
-            builder.GrowDisk(CheckReady(v), bytes);
-            return v with { DiskBytes = bytes };
-        });
-        try
-        {
-            await (local.Monitor?.ResizeDiskAsync(bytes, token) ?? Task.CompletedTask);
-            return null;
-        }
-        catch (IOException e)
-        {
-            return $"the running guest cannot be told of its larger disk ({e.Message}); it sees it after: kctl restart vm {vm.Name}";
-        }
-    }
+        difference.Changed.Contains("storageSizeBytes") ? await jobs.BeginAsync(locals.CheckReady(vm).Name, Job.Resize, token) : null;
 
     private async Task<VmReceipt> StartedAsync(VmRecord vm, LocalVm local, VmStatus before, string verb, CancellationToken token)
     {
@@ -453,15 +409,15 @@ internal sealed class VmService(
             VmState.Failed => throw Failed(vm, status),
             VmState.Stopped => throw new RefusedException(
                 ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was stopped again, by another command or by its guest", next: $"kctl start vm {vm.Name}"),
-            _ => Receipt(verb, Find(vm.Name), []),
+            _ => Receipt(verb, locals.Find(vm.Name), []),
         };
 
         bool IsOffAgain(VmStatus s) => s.State == VmState.Stopped && table.Current.Current.Find(vm.Name) is { IsWanted: false };
     }
 
-    private async Task<T> WithinAsync<T>(LocalVm local, Func<CancellationToken, Task<T>> wait, TimeSpan patience, CancellationToken token)
+    private async Task<T> WithinAsync<T>(LocalVm local, Func<CancellationToken, Task<T>> wait, TimeSpan timeout, CancellationToken token)
     {
-        using var limit = new TimeLimit(patience, time, token);
+        using var limit = new TimeLimit(timeout, time, token);
         try
         {
             return await wait(limit.Token);
@@ -470,7 +426,7 @@ internal sealed class VmService(
         {
             throw new RefusedException(
                 ErrorCode.Unavailable,
-                $"VM '{local.First.Name}' is still {local.Status.Current.State} after {patience.TotalSeconds:0} s; it goes on by itself",
+                $"VM '{local.First.Name}' is still {local.Status.Current.State} after {timeout.TotalSeconds:0} s; it goes on by itself",
                 local.Status.Current.Reason is { } reason ? [reason] : [],
                 $"kctl describe vm {local.First.Name}");
         }

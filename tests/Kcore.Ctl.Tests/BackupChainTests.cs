@@ -98,7 +98,7 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [SkippableFact]
-    public void Further_disks_are_merged_with_their_backups_and_go_with_the_last_one_that_has_them()
+    public void Data_disks_are_merged_with_their_backups_and_go_with_the_last_one_that_has_them()
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
         var random = new Random(1);
@@ -152,7 +152,7 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [Fact]
-    public void A_new_backup_does_not_get_the_name_of_a_further_disk_that_a_killed_command_has_left()
+    public void A_new_backup_does_not_get_the_name_of_a_data_disk_that_a_killed_command_has_left()
     {
         DateTimeOffset now = new(2026, 12, 1, 1, 0, 0, TimeSpan.Zero);
         string killed = BackupFolder.New(_directory.FullName, Vm, now), left = BackupFolder.DiskOf(killed + ".qcow2", "data");

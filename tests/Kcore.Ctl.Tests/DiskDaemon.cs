@@ -8,7 +8,7 @@ using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
 
-/// <summary>A daemon with one VM that has a further disk. qemu-nbd serves its disks, and receives those of a restored VM.</summary>
+/// <summary>A daemon with one VM that has a data disk. qemu-nbd serves its disks, and receives those of a restored VM.</summary>
 internal sealed class DiskDaemon : IDisposable
 {
     public static readonly string[] Disks = [NbdClient.BootDisk, "data"];

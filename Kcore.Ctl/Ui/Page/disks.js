@@ -10,17 +10,17 @@ const newDisk = (id = "") => [sizeField("Size in GiB", `diskSize${id}`), field("
 
 const diskIn = (form, id = "") => ({ name: form[`diskName${id}`] || undefined, sizeBytes: bytesOf(form[`diskSize${id}`]), storageName: form[`diskStorage${id}`] || undefined });
 
-/** Fields for any number of further disks of a new VM. */
+/** Fields for any number of data disks of a new VM. */
 export function furtherDisks() {
   let last = 0;
   return h("button", {
     type: "button", onclick: ({ target }) => {
-      const id = ++last, row = h("fieldset", { class: "pair" }, h("legend", null, `Further disk ${id}`),
-        nameField(id), newDisk(id), h("button", { type: "button", "aria-label": `Remove further disk ${id}`, onclick: () => { row.remove(); target.focus(); } }, "Remove"));
+      const id = ++last, row = h("fieldset", { class: "pair" }, h("legend", null, `Data disk ${id}`),
+        nameField(id), newDisk(id), h("button", { type: "button", "aria-label": `Remove data disk ${id}`, onclick: () => { row.remove(); target.focus(); } }, "Remove"));
       target.before(row);
       row.querySelector("input").focus();
     },
-  }, "Add a further disk");
+  }, "Add a data disk");
 }
 
 /** The disks in these fields. */
@@ -58,9 +58,9 @@ const incomplete = missing => missing.map(text => h("p", { class: "warn" }, `The
 export function disksOf(vm, name, path, redraw) {
   const report = read(`/v1/disks?vm=${escape(name)}`, redraw).value, found = report?.disks.filter(d => d.name !== "disk0");
   return report && h("section", { class: "card", id: "disks" },
-    h("div", { class: "head" }, h("h2", null, "Further disks"), button("Attach a disk", () => attachTo(vm, path))),
+    h("div", { class: "head" }, h("h2", null, "Data disks"), button("Attach a disk", () => attachTo(vm, path))),
     incomplete(report.missing),
-    found.length === 0 && report.missing.length === 0 && h("p", null, "There are no further disks."),
+    found.length === 0 && report.missing.length === 0 && h("p", null, "There are no data disks."),
     found.map(d => {
       const own = `${path}/disks/${escape(d.name)}`, remark = remarks[d.state];
       return h("div", { class: "entry" },

@@ -1,8 +1,8 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Forwarding;
@@ -14,10 +14,10 @@ internal sealed class CopyHost(LocalNode self, NodeProxy proxy) : ICopyHost
         node, HttpMethod.Post, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Announcement}?from={self.Id}", announcement, CopyJson.Default.CopyAnnouncement,
         CopyJson.Default.CopyBases, null, token);
 
-    public async Task<GuestLine> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token)
+    public async Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token)
     {
         NodeAnswer answer = await proxy.UpgradeAsync(node, CopyEndpoints.PathOf(vm, disk), Routes.DiskProtocol, token);
-        return new GuestLine(answer.Body, answer);
+        return new PeerConnection(answer.Body, answer);
     }
 
     public Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token) =>

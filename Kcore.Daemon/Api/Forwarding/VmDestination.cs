@@ -4,9 +4,9 @@ using System.Net.Http.Headers;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Forwarding;
@@ -35,10 +35,11 @@ internal sealed class VmDestination(LocalNode self, NodeProxy proxy) : IVmDestin
     public Task StartGuestAsync(NodeId node, UInt128 vm, CancellationToken token) =>
         proxy.SendAsync(node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Guest, null, ApiJson.Default.ChangeReceipt, null, token);
 
-    public async Task<GuestLine> ConnectAsync(NodeId node, UInt128 vm, string line, CancellationToken token)
+    public async Task<PeerConnection> ConnectAsync(NodeId node, UInt128 vm, string connection, CancellationToken token)
     {
-        NodeAnswer answer = await proxy.UpgradeAsync(node, $"{ArrivalEndpoints.PathOf(vm)}{ArrivalEndpoints.Lines}/{line}", GuestLine.Protocol, token);
-        return new GuestLine(answer.Body, answer);
+        NodeAnswer answer =
+            await proxy.UpgradeAsync(node, $"{ArrivalEndpoints.PathOf(vm)}{ArrivalEndpoints.Lines}/{connection}", PeerConnection.Protocol, token);
+        return new PeerConnection(answer.Body, answer);
     }
 
     public Task<VmReceipt> TakeOverAsync(NodeId node, UInt128 vm, UInt128 attempt, CancellationToken token) =>

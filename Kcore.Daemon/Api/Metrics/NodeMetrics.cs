@@ -9,6 +9,7 @@ using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Paths;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 

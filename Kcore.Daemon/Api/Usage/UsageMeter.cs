@@ -3,14 +3,16 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Api.Usage;
 
 /// <summary>Measures what this host and its guests use. Reads the kernel only when somebody asks.</summary>
-internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, VmTable vms, VmLoop loop, VmDirectories directories, DataplaneReports kernel, TimeProvider time) : IDisposable
+internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, VmTable vms, LocalVms locals, VmDirectories directories, DataplaneReports kernel, TimeProvider time) : IDisposable
 {
     /// <summary>Shortest time for a rate. Processor time is counted in steps of 10 ms.</summary>
     private static readonly TimeSpan Shortest = TimeSpan.FromSeconds(1);
@@ -54,7 +56,7 @@ internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, Vm
         ImmutableDictionary<string, GuestCounters>.Builder guests = ImmutableDictionary.CreateBuilder<string, GuestCounters>(StringComparer.Ordinal);
         foreach (VmRecord vm in vms.Current.Current.Records.Values)
         {
-            VmStatus status = loop.Of(vm).Status.Current;
+            VmStatus status = locals.Of(vm).Status.Current;
             guests[vm.Name] = new GuestCounters(status.Process?.CpuTime(), status.Process?.MemoryBytes(), 0, 0, 0) { Processors = status.Size?.Cpu };
         }
 

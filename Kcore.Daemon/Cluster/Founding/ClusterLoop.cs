@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Cluster.Founding;
 /// Discovery only gives hints; the cluster key establishes trust. Safety never depends on a timeout. If two clusters are founded at the same time,
 /// they find each other later, and one that has never allocated anything dissolves.
 /// </summary>
-internal sealed partial class ClusterLoop(ClusterLoopParts parts)
+internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 {
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan MemberPace = TimeSpan.FromSeconds(1);

@@ -9,7 +9,7 @@ using Kcore.Raft;
 namespace Kcore.Daemon.Ledger.Requests;
 
 /// <summary>Sends a command to the leader and retries until it is answered or the time is up. Retries are safe because every command is idempotent.</summary>
-internal sealed class ProposalClient(ClusterLedger ledger, LeaderRoute route, QuorumMonitor sight, TimeProvider time)
+internal sealed class ProposalClient(ClusterLedger ledger, LeaderRoute route, QuorumMonitor sight, TimeProvider time) : IProposals
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
@@ -53,6 +53,9 @@ internal sealed class ProposalClient(ClusterLedger ledger, LeaderRoute route, Qu
             throw sight.NoQuorum("the cluster's log does not answer, so no new address can be given out", last);
         }
     }
+
+    /// <inheritdoc cref="ClusterLedger.KnownIndex"/>
+    public ulong KnownIndex => ledger.KnownIndex;
 
     private async Task<(LedgerResult? Result, string Failure)> TryOnceAsync(byte[] command, CancellationToken token)
     {

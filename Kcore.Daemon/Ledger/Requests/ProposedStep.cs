@@ -11,6 +11,6 @@ internal static class ProposedStep
 
     /// <returns>Why the log refused the command, or null.</returns>
     /// <exception cref="Catalog.RefusedException">As for <see cref="ProposalClient.ProposeAsync"/>.</exception>
-    public static async Task<StepFailure?> TryAsync(this ProposalClient proposals, LedgerCommand command, CancellationToken token) =>
+    public static async Task<StepFailure?> TryAsync(this IProposals proposals, LedgerCommand command, CancellationToken token) =>
         await proposals.ProposeAsync(command, Patience, token) is LedgerResult.Refused refused ? new StepFailure(refused.Text) : null;
 }

@@ -1,18 +1,17 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Programs;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Snapshots;
 
 namespace Kcore.Daemon.Vms.Backups;
 
@@ -20,18 +19,17 @@ namespace Kcore.Daemon.Vms.Backups;
 /// Serves the disks of a VM as they are at one moment, by the protocol NBD. A running guest goes on and notices nothing. What it overwrites meanwhile is kept in temporary
 /// files.
 /// </summary>
-internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories directories, TimeProvider time)
+internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, IDiskPrograms programs, VmDirectories directories, TimeProvider time)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(10);
-
-    /// <summary>The directories of the VMs whose disks are being read or enlarged, and the sockets on which files are served.</summary>
-    private readonly ConcurrentDictionary<string, DiskUse> _used = new(StringComparer.Ordinal);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The moments that clients hold, by the names that these have chosen.</summary>
     private readonly ConcurrentDictionary<(UInt128 Vm, string Name), DiskMoment> _moments = [];
 
     private readonly SnapshotDisks _snapshots = new(directories);
+
+    private readonly DiskStore _store = new(directories);
 
     /// <summary>Serves one client until it disconnects.</summary>
     /// <param name="snapshot">Read instead of the present disks, unless it is null.</param>
@@ -51,13 +49,13 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
             return;
         }
 
-        string[] further = [.. DisksOf(vm, snapshot).Where(d => !d.IsBoot).Select(d => d.Name)];
-        if (!further.ToHashSet(StringComparer.Ordinal).SetEquals(query.Further))
+        string[] dataDisks = [.. DisksOf(vm, snapshot).Data.Select(d => d.Name)];
+        if (!dataDisks.ToHashSet(StringComparer.Ordinal).SetEquals(query.DataDisks))
         {
             string source = snapshot is null ? $"VM '{vm.Name}'" : $"snapshot '{vm.Name}/{snapshot.Name}'";
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"{source} has other further disks than the command expects: {(further.Length == 0 ? "none" : string.Join(", ", further))}",
+                $"{source} has other data disks than the command expects: {(dataDisks.Length == 0 ? "none" : string.Join(", ", dataDisks))}",
                 ["the disks have just changed, or kctl is older than node " + self.Name],
                 "kctl version");
         }
@@ -72,7 +70,7 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
     /// <exception cref="RefusedException">The disks cannot be read now.</exception>
     public async Task ReadAsync(VmRecord vm, SnapshotFiles? snapshot, PointName? point, Func<DiskMoment, Task> use, CancellationToken token)
     {
-        LocalVm local = loop.Of(vm);
+        LocalVm local = locals.Of(vm);
         if (vm.Phase != VmPhase.Ready)
         {
             throw new RefusedException(
@@ -80,11 +78,11 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
         }
 
         VmFiles files = directories.Of(vm.Name);
-        using IDisposable reserved = await ReserveAsync(vm, DiskUse.Reading, token);
+        using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Read, token);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
         try
         {
-            ImmutableArray<SourceDisk> disks = DisksOf(vm, snapshot);
+            DiskSet disks = DisksOf(vm, snapshot);
             await CheckedAsync(vm, () => snapshot is not null ? use(FilesOf(files, disks, ended.Token))
                 : local.Status.Current.Process is null ? ReadStoppedAsync(vm, local, disks, use, ended.Token)
                 : ReadRunningAsync(vm, local, disks, point, use, ended.Token));
@@ -94,30 +92,6 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
             // Some clients may still read a file.
             await ended.CancelAsync();
         }
-    }
-
-    /// <summary>
-    /// Keeps readers and other resizes away from the disks of a VM until the result is disposed. The size of a disk must not change while it is read.
-    /// </summary>
-    /// <exception cref="RefusedException">FailedPrecondition: the disks are being read or enlarged.</exception>
-    public Task<IDisposable> ReserveForResizeAsync(VmRecord vm, CancellationToken token) => ReserveAsync(vm, DiskUse.Resizing, token);
-
-    private async Task<IDisposable> ReserveAsync(VmRecord vm, DiskUse use, CancellationToken token)
-    {
-        // Wait a moment, because the previous client has perhaps just disconnected.
-        string directory = directories.Of(vm.Name).Directory;
-        if (await TimeLimit.TryAsync(t => EnterAsync(directory, use, t), StartPatience, time, token))
-        {
-            return new Reservation(_used, directory);
-        }
-
-        string cause = (_used.GetValueOrDefault(directory), use) switch
-        {
-            (DiskUse.Resizing, _) => $"a disk of VM '{vm.Name}' is being enlarged",
-            (_, DiskUse.Resizing) => $"the disks of VM '{vm.Name}' cannot be enlarged while they are read for a backup, an export or a snapshot",
-            _ => $"the disk of VM '{vm.Name}' is being read already",
-        };
-        throw new RefusedException(ErrorCode.FailedPrecondition, cause, ["the command can be repeated afterwards"], $"kctl describe vm {vm.Name}");
     }
 
     private async Task CheckedAsync(VmRecord vm, Func<Task> work)
@@ -133,11 +107,9 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
     }
 
     /// <summary>Returns the disks of a VM or of a snapshot. The VM boots from the first one.</summary>
-    private ImmutableArray<SourceDisk> DisksOf(VmRecord vm, SnapshotFiles? snapshot) => snapshot is not null
-        ? [new SourceDisk(VmDisk.Boot, snapshot.Disk), .. SnapshotDisks.Of(snapshot).Select(d => new SourceDisk(d.Name, _snapshots.PathOf(snapshot, d)))]
-        : [new SourceDisk(VmDisk.Boot, directories.Of(vm.Name).Disk), .. SourceDisk.Further(vm.Name, vm.Disks.Where(d => !d.IsLeaving), directories)];
+    private DiskSet DisksOf(VmRecord vm, SnapshotFiles? snapshot) => snapshot is null ? _store.Of(vm).Attached.Reachable : _snapshots.SetOf(snapshot);
 
-    private DiskMoment FilesOf(VmFiles files, ImmutableArray<SourceDisk> disks, CancellationToken token) =>
+    private DiskMoment FilesOf(VmFiles files, DiskSet disks, CancellationToken token) =>
         new(disks, (disk, accept, ended) => ServeFileAsync(files, disk.Path, isWritable: false, accept, ended, disk.Export), token);
 
     /// <summary>Keeps a moment for as long as a client is connected, so that it can read the disks with other connections.</summary>
@@ -163,21 +135,13 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
         }
     }
 
-    private async Task EnterAsync(string path, DiskUse use, CancellationToken token)
-    {
-        while (!_used.TryAdd(path, use))
-        {
-            await Task.Delay(Look, time, token);
-        }
-    }
-
     /// <summary>
     /// Whether disks can still be read. A move needs them for itself. A detached one must be closed, because another VM may get it, and this VM another disk of its name.
     /// </summary>
-    private static bool HasAll(VmRecord vm, ImmutableArray<SourceDisk> disks) =>
-        vm.Phase == VmPhase.Ready && disks.All(d => d.IsBoot || vm.Disks.Any(p => p.Name == d.Name && !p.IsLeaving));
+    private static bool HasAll(VmRecord vm, DiskSet disks) =>
+        vm.Phase == VmPhase.Ready && disks.All(d => vm.AllDisks.Any(p => p.Name == d.Name && !p.IsLeaving));
 
-    private async Task ReadRunningAsync(VmRecord vm, LocalVm local, ImmutableArray<SourceDisk> disks, PointName? name, Func<DiskMoment, Task> use, CancellationToken token)
+    private async Task ReadRunningAsync(VmRecord vm, LocalVm local, DiskSet disks, PointName? name, Func<DiskMoment, Task> use, CancellationToken token)
     {
         if (local.Monitor is not QmpMonitor guest)
         {
@@ -188,14 +152,14 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
         }
 
         VmFiles files = directories.Of(vm.Name);
-        var point = new DiskPoint(guest, files, local.Agent, [.. disks.Skip(1)]);
+        var point = new DiskPoint(guest, files, local.Agent, disks);
 
         // An earlier one may have been interrupted by a restart of the daemon.
         await point.EndAsync(token);
         try
         {
-            ImmutableArray<SourceDisk> exported = await point.BeginAsync(name, token);
-            Task ServeAsync(SourceDisk disk, Func<Task<Stream>> accept, CancellationToken ended) =>
+            ImmutableArray<Disk> exported = await point.BeginAsync(name, token);
+            Task ServeAsync(Disk disk, Func<Task<Stream>> accept, CancellationToken ended) =>
                 exported.Contains(disk) ? SpliceAsync(files.Reading, accept, ended) : ServeFileAsync(files, disk.Path, isWritable: false, accept, ended, disk.Export);
 
             await local.WhileAsync(v => HasAll(v, disks), t => use(new DiskMoment(disks, ServeAsync, t)), token);
@@ -206,7 +170,7 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
         }
     }
 
-    private async Task ReadStoppedAsync(VmRecord vm, LocalVm local, ImmutableArray<SourceDisk> disks, Func<DiskMoment, Task> use, CancellationToken token)
+    private async Task ReadStoppedAsync(VmRecord vm, LocalVm local, DiskSet disks, Func<DiskMoment, Task> use, CancellationToken token)
     {
         VmState present = local.Status.Current.State;
         if (present is not (VmState.Stopped or VmState.Failed))
@@ -227,57 +191,31 @@ internal sealed class DiskReader(LocalNode self, VmLoop loop, VmDirectories dire
     /// <exception cref="RefusedException">qemu-nbd is not installed.</exception>
     public async Task ServeFileAsync(VmFiles files, string disk, bool isWritable, Func<Task<Stream>> accept, CancellationToken token, string export = DiskPoint.Export)
     {
-        string program = ProgramPath.Find("qemu-nbd")
-            ?? throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} cannot serve disks of stopped VMs: qemu-nbd is not installed", next: "apt-get install qemu-utils");
-        string[] command =
-        [
-            program, isWritable ? "--discard=unmap" : "--read-only", "--socket=" + files.ReadingFile, "--export-name=" + export, "--description=" + DiskConsistency.Stopped,
-            "--image-opts", $"driver=raw,file.driver=file,file.locking=off,file.filename={QemuCommand.Escape(disk)}",
-        ];
-        await EnterAsync(files.ReadingFile, DiskUse.Reading, token);
-        try
-        {
-            OwnFiles.Delete(files.ReadingFile);
-            await ImageProgram.RunAsync(
-                SystemUser.Find(VmUnits.User)?.Run("--clear-groups", command) ?? command, Timeout.InfiniteTimeSpan, (_, silence) => SpliceAsync(files.ReadingFile, accept, silence.Token), time, token);
-        }
-        finally
-        {
-            _used.TryRemove(files.ReadingFile, out _);
-        }
+        using RunningJob job = await jobs.BeginAsync(files.Name, Job.ServeFile, token);
+        OwnFiles.Delete(files.ReadingFile);
+        await programs.ServeAsync(disk, files.ReadingFile, export, isWritable, ended => SpliceAsync(files.ReadingFile, accept, ended), token);
     }
 
     private async Task SpliceAsync(string socket, Func<Task<Stream>> accept, CancellationToken token)
     {
-        await using NetworkStream disk = await OpenAsync(socket, token);
+        await using Stream disk = await OpenAsync(socket, token);
         await using Stream client = await accept();
         await Splice.RunAsync(client, disk, token);
     }
 
-    private async Task<NetworkStream> OpenAsync(string socket, CancellationToken token)
+    private async Task<Stream> OpenAsync(string socket, CancellationToken token)
     {
-        using var limit = new TimeLimit(StartPatience, time, token);
+        using var limit = new TimeLimit(StartTimeout, time, token);
         while (true)
         {
             try
             {
-                return await VmMonitors.OpenAsync(socket, token);
+                return await Host.Current.ConnectAsync(socket, token);
             }
             catch (IOException) when (!limit.IsOver)
             {
                 await Task.Delay(Look, time, token);
             }
         }
-    }
-
-    private enum DiskUse
-    {
-        Reading = 0,
-        Resizing = 1,
-    }
-
-    private sealed class Reservation(ConcurrentDictionary<string, DiskUse> used, string directory) : IDisposable
-    {
-        public void Dispose() => used.TryRemove(directory, out _);
     }
 }

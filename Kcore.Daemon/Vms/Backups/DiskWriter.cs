@@ -1,12 +1,12 @@
-using System.Collections.Concurrent;
 using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
-using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Seed;
 
@@ -15,15 +15,13 @@ namespace Kcore.Daemon.Vms.Backups;
 /// <summary>
 /// Receives the disks of a VM that is restored from a backup. The VM is then created with a usual request, and continues with these disks (<see cref="VmDisks.Settle"/>).
 /// </summary>
-internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, DiskReader reader, TimeProvider time)
+internal sealed class DiskWriter(
+    LocalNode self, VmTable table, VmJobs jobs, VmDirectories directories, VmDisks disks, DiskReader reader, TimeProvider time)
 {
     /// <summary>A restore whose files have not changed for this long was killed. While it receives a disk, it writes all the time.</summary>
     private static readonly TimeSpan AbandonedAfter = TimeSpan.FromDays(1);
 
-    /// <summary>The names of the VMs whose disks are being received.</summary>
-    private readonly ConcurrentDictionary<string, bool> _writers = new(StringComparer.Ordinal);
-
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
 
     /// <summary>Serves an empty disk by NBD until the client disconnects.</summary>
     /// <param name="id">Chosen by the client. The other methods accept only the disk that was received with this id.</param>
@@ -42,26 +40,15 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
         VmRequest.CheckDisk(bytes, next: null);
         DeleteAbandoned();
         string label = IdOf(id).ToString("x32", CultureInfo.InvariantCulture);
-        if (!_writers.TryAdd(vm, true))
-        {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm}' is being restored already", ["the command can be repeated afterwards"], $"kctl get vm {vm}");
-        }
-
-        try
-        {
-            await ReceiveAsync(files, new DiskLabel(label, time.GetUtcNow(), IsRestored: false), bytes, accept, token);
-        }
-        finally
-        {
-            _writers.TryRemove(vm, out _);
-        }
+        using RunningJob job = jobs.Begin(vm, Job.Restore, token);
+        await ReceiveAsync(files, new DiskLabel(label, time.GetUtcNow(), IsRestored: false), bytes, accept, token);
     }
 
-    /// <summary>Serves an empty further disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have received the disk from which the VM boots.</summary>
+    /// <summary>Serves an empty data disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have received the disk from which the VM boots.</summary>
     /// <param name="disk">As <see cref="VmDisk.Name"/>.</param>
     /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
     /// <inheritdoc cref="ServeAsync"/>
-    public async Task ServeFurtherAsync(string vm, string id, string disk, string? storage, long bytes, Func<Task<Stream>> accept, CancellationToken token)
+    public async Task ServeDataDiskAsync(string vm, string id, string disk, string? storage, long bytes, Func<Task<Stream>> accept, CancellationToken token)
     {
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
         if (!IsReceived(vm, files, id) || DiskLabel.Read(files.Label) is not { } label)
@@ -70,40 +57,25 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
         }
 
         VmRequest.CheckDisk(bytes, next: null);
-        _further.CheckStorage(storage, table.Current.Current);
-        VmDisk[] present = FurtherIn(label);
+        _store.CheckStorage(storage, table.Current.Current);
+        VmDisk[] present = DataDisksIn(label);
         var added = VmDisk.New(vm, [.. present], disk, bytes, storage);
-        string unfinished = UnfinishedOf(vm, added);
-        VmDisks.MakeDirectory(Path.GetDirectoryName(unfinished)!);
-        OwnFiles.Delete(unfinished);
-        using (var file = new SparseFile(HypervisorFile.OpenNew(unfinished).SafeFileHandle))
-        {
-            file.Skip(bytes);
-            file.Flush();
-        }
+        NewDisks.CreateEmpty(_store.Of(vm, added));
 
         // Later than the file, because the disk of this name is deleted if the VM cannot be created.
-        (label with { Further = [.. present, added] }).Write(files.Label);
-        SystemUser.Find(VmUnits.User)?.Give(unfinished);
-        await reader.ServeFileAsync(files, unfinished, isWritable: true, accept, token);
+        (label with { DataDisks = [.. present, added] }).Write(files.Label);
+        await reader.ServeFileAsync(files, UnfinishedOf(vm, added), isWritable: true, accept, token);
     }
 
     private async Task ReceiveAsync(VmFiles files, DiskLabel label, long bytes, Func<Task<Stream>> accept, CancellationToken token)
     {
-        // Further disks of an earlier VM must not become part of this one.
-        _further.KeepAll(files.Name);
+        // Data disks of an earlier VM must not become part of this one.
+        _store.Kept.KeepAll(files.Name);
         VmDisks.MakeDirectory(files);
         label.Write(files.Label);
-        string unfinished = files.Disk + ".part";
-        using (var disk = new SparseFile(unfinished))
-        {
-            disk.Clear();
-            disk.Skip(bytes);
-            disk.Flush();
-        }
-
-        SystemUser.Find(VmUnits.User)?.Give(unfinished);
-        await reader.ServeFileAsync(files, unfinished, isWritable: true, accept, token);
+        Disk boot = _store.Of(files.Name, VmDisk.ForBoot(bytes));
+        NewDisks.CreateEmpty(boot);
+        await reader.ServeFileAsync(files, boot.Pending, isWritable: true, accept, token);
     }
 
     /// <summary>Makes the received disks usable.</summary>
@@ -115,7 +87,7 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
     public void Complete(string vm, string id, string image, string? instance, byte[] uefiVariables, string? uuid = null)
     {
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
-        if (!IsReceived(vm, files, id) || File.Exists(files.Disk) || DiskLabel.Read(files.Label) is not { } label)
+        if (!IsReceived(vm, files, id) || Host.Files.Exists(files.Disk) || DiskLabel.Read(files.Label) is not { } label)
         {
             throw Missing(vm);
         }
@@ -138,14 +110,7 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
         }
 
         (label with { CreatedAt = time.GetUtcNow(), Image = image, IsRestored = true, Uuid = known }).Write(files.Label);
-        foreach (VmDisk disk in FurtherIn(label))
-        {
-            File.Move(UnfinishedOf(vm, disk), _further.PathOf(vm, disk));
-            DirectorySync.Flush(Path.GetDirectoryName(_further.PathOf(vm, disk))!);
-        }
-
-        File.Move(files.Disk + ".part", files.Disk);
-        DirectorySync.Flush(files.Directory);
+        NewDisks.Commit(DataDisksIn(label).Append(VmDisk.ForBoot(0)).Select(d => _store.Of(vm, d)));
     }
 
     /// <summary>Deletes the received disks, because the VM could not be created. Does nothing if they belong to a VM.</summary>
@@ -154,11 +119,12 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
         if (IsReceived(vm, files, id))
         {
-            foreach (VmDisk disk in FurtherIn(DiskLabel.Read(files.Label)!))
+            foreach (VmDisk disk in DataDisksIn(DiskLabel.Read(files.Label)!))
             {
                 // While the received file has its unfinished name, another one belongs to a user.
                 string unfinished = UnfinishedOf(vm, disk);
-                OwnFiles.Delete(new DiskFile(disk.Name, disk.Storage, File.Exists(unfinished) ? unfinished : _further.PathOf(vm, disk)), DiskWarrant.Unused);
+                OwnFiles.Delete(
+                    new DiskFile(disk.Name, disk.Storage, Host.Files.Exists(unfinished) ? unfinished : _store.PathOf(vm, disk)), DiskWarrant.Unused);
             }
 
             OwnFiles.Delete(files, IdOf(id), DiskWarrant.Unused);
@@ -168,24 +134,16 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
     /// <summary>Deletes what restores have received that were killed long ago. A disk that was received completely stays.</summary>
     public void DeleteAbandoned()
     {
-        foreach (string vm in Directory.Exists(directories.OfVms) ? Directory.GetDirectories(directories.OfVms).Select(d => Path.GetFileName(d)) : [])
+        foreach (string vm in Host.Files.DirectoriesIn(directories.OfVms).Select(d => Path.GetFileName(d)))
         {
-            if (!_writers.TryAdd(vm, true))
-            {
-                continue;
-            }
-
             try
             {
+                using RunningJob job = jobs.Begin(vm, Job.Restore, CancellationToken.None);
                 DeleteAbandoned(vm, directories.Of(vm));
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or RefusedException)
             {
-                // The file system is read-only, or a storage is not there now. The next restore tries it again.
-            }
-            finally
-            {
-                _writers.TryRemove(vm, out _);
+                // The restore still runs, the file system is read-only, or a storage is not there now. The next restore tries it again.
             }
         }
     }
@@ -197,13 +155,13 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
             return;
         }
 
-        string[] further = [.. FurtherIn(label).Select(d => UnfinishedOf(vm, d))];
-        if (time.GetUtcNow().UtcDateTime - further.Concat(Directory.GetFiles(files.Directory)).Select(File.GetLastWriteTimeUtc).Max() < AbandonedAfter)
+        string[] dataDisks = [.. DataDisksIn(label).Select(d => UnfinishedOf(vm, d))];
+        if (time.GetUtcNow().UtcDateTime - dataDisks.Concat(Host.Files.FilesIn(files.Directory)).Select(Host.Files.LastWriteOf).Max() < AbandonedAfter)
         {
             return;
         }
 
-        foreach (string unfinished in further)
+        foreach (string unfinished in dataDisks)
         {
             OwnFiles.Delete(unfinished);
         }
@@ -211,10 +169,10 @@ internal sealed class DiskWriter(LocalNode self, VmTable table, VmDirectories di
         OwnFiles.Delete(files, IdOf(label.Vm), DiskWarrant.Unused);
     }
 
-    /// <summary>Returns the further disks in a label. Their names become parts of paths, and the hypervisor can write to the directory of the label.</summary>
-    private static VmDisk[] FurtherIn(DiskLabel label) => [.. (label.Further ?? []).Where(d => ObjectName.IsValid(d.Name))];
+    /// <summary>Returns the data disks in a label. Their names become parts of paths, and the hypervisor can write to the directory of the label.</summary>
+    private static VmDisk[] DataDisksIn(DiskLabel label) => [.. (label.DataDisks ?? []).Where(d => ObjectName.IsValid(d.Name))];
 
-    private string UnfinishedOf(string vm, VmDisk disk) => _further.PathOf(vm, disk) + ".part";
+    private string UnfinishedOf(string vm, VmDisk disk) => _store.Of(vm, disk).Pending;
 
     private RefusedException Missing(string vm) => new(ErrorCode.NotFound, $"node {self.Name} has received no disk for VM '{vm}' with this id", next: $"kctl get vm {vm}");
 

@@ -3,7 +3,7 @@ using System.Threading.Channels;
 namespace Kcore.Daemon.Vms.Consoles;
 
 /// <summary>One user of a serial console. Buffers output for a slow connection, up to a limit, so that the other users do not have to wait for it.</summary>
-internal sealed class ConsoleClient(ConsoleLine line, TimeProvider time) : IDisposable
+internal sealed class ConsoleClient(ConsoleConnection line, TimeProvider time) : IDisposable
 {
     /// <summary>Limit of the buffered output. A guest can write this much in about a second.</summary>
     public const int WaitingMaxBytes = 1 << 20;

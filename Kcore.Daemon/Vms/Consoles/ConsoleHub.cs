@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Vms.Consoles;
 internal sealed class ConsoleHub(TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private readonly Lock _turn = new();
-    private readonly Dictionary<string, ConsoleLine> _lines = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, ConsoleConnection> _connections = new(StringComparer.Ordinal);
     private readonly HashSet<Task> _running = [];
 
     /// <summary>Connects to the console of a running VM. Idempotent: a repeated call with the same paths changes nothing.</summary>
@@ -19,7 +19,7 @@ internal sealed class ConsoleHub(TimeProvider time, ILogger logger) : IAsyncDisp
         var place = new ConsolePlace(consoleSocket, consoleLog, hubWritesLog);
         lock (_turn)
         {
-            if (_lines.TryGetValue(vmName, out ConsoleLine? known))
+            if (_connections.TryGetValue(vmName, out ConsoleConnection? known))
             {
                 if (known.Place == place)
                 {
@@ -29,10 +29,10 @@ internal sealed class ConsoleHub(TimeProvider time, ILogger logger) : IAsyncDisp
                 known.End();
             }
 
-            var line = new ConsoleLine(vmName, place, time, logger);
-            _lines[vmName] = line;
+            var connection = new ConsoleConnection(vmName, place, time, logger);
+            _connections[vmName] = connection;
             _running.RemoveWhere(r => r.IsCompleted);
-            _running.Add(line.RunAsync());
+            _running.Add(connection.RunAsync());
         }
     }
 
@@ -41,19 +41,19 @@ internal sealed class ConsoleHub(TimeProvider time, ILogger logger) : IAsyncDisp
     {
         lock (_turn)
         {
-            if (_lines.Remove(vmName, out ConsoleLine? line))
+            if (_connections.Remove(vmName, out ConsoleConnection? connection))
             {
-                line.End();
+                connection.End();
             }
         }
     }
 
     /// <summary>Returns null if the VM does not run.</summary>
-    public ConsoleLine? Find(string vmName)
+    public ConsoleConnection? Find(string vmName)
     {
         lock (_turn)
         {
-            return _lines.GetValueOrDefault(vmName);
+            return _connections.GetValueOrDefault(vmName);
         }
     }
 
@@ -62,12 +62,12 @@ internal sealed class ConsoleHub(TimeProvider time, ILogger logger) : IAsyncDisp
         Task[] running;
         lock (_turn)
         {
-            foreach (ConsoleLine line in _lines.Values)
+            foreach (ConsoleConnection connection in _connections.Values)
             {
-                line.Cut();
+                connection.Cut();
             }
 
-            _lines.Clear();
+            _connections.Clear();
             running = [.. _running];
         }
 

@@ -1,3 +1,6 @@
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
+
 namespace Kcore.Daemon.Vms.Consoles;
 
 /// <summary>The file with the serial output of a VM, and the previous file after a rotation.</summary>
@@ -14,22 +17,22 @@ internal sealed class ConsoleLog(string path)
     {
         get
         {
-            using FileStream? file = HypervisorFile.OpenRead(path);
+            using HostFile? file = Host.Files.TryOpen(path, OpenMode.Read);
             return file?.Length ?? 0;
         }
     }
 
     /// <summary>Returns null if the file does not exist.</summary>
     /// <exception cref="IOException">The path is a link, pipe or device, or the file cannot be read.</exception>
-    public FileStream? OpenCurrent() => HypervisorFile.OpenRead(path);
+    public HostFile? OpenCurrent() => Host.Files.TryOpen(path, OpenMode.Read);
 
     /// <inheritdoc cref="OpenCurrent"/>
-    public FileStream? OpenOld() => HypervisorFile.OpenRead(_old);
+    public HostFile? OpenOld() => Host.Files.TryOpen(_old, OpenMode.Read);
 
     /// <summary>Reads from the offset <paramref name="from"/> to the end of the file, but at most the last <paramref name="most"/> bytes.</summary>
     public byte[] Read(long from, int most)
     {
-        using FileStream? file = HypervisorFile.OpenRead(path);
+        using HostFile? file = Host.Files.TryOpen(path, OpenMode.Read);
         if (file is null || file.Length <= from)
         {
             return [];
@@ -45,7 +48,7 @@ internal sealed class ConsoleLog(string path)
     /// <exception cref="IOException">The disk is full, or the path is not a regular file.</exception>
     public void Write(ReadOnlySpan<byte> bytes)
     {
-        using FileStream file = HypervisorFile.OpenAppend(path);
+        using HostFile file = Host.Files.Open(path, OpenMode.Append);
         file.Write(bytes);
     }
 
@@ -56,25 +59,19 @@ internal sealed class ConsoleLog(string path)
     /// <exception cref="IOException">The disk is full.</exception>
     public void RotateIfLarge()
     {
-        using FileStream? file = HypervisorFile.OpenRead(path);
+        using HostFile? file = Host.Files.TryOpen(path, OpenMode.Read);
         if (file is null || file.Length <= MaxBytes)
         {
             return;
         }
 
         OwnFiles.Delete(_old);
-        using (var old = new FileStream(_old, new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.Write,
-            BufferSize = 0,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead,
-        }))
+        using (HostFile old = Host.Files.Open(_old, OpenMode.New))
         {
             file.CopyTo(old, PieceBytes);
         }
 
-        using FileStream current = HypervisorFile.OpenWrite(path);
+        using HostFile current = Host.Files.Open(path, OpenMode.Write);
         current.SetLength(0);
     }
 }

@@ -8,7 +8,7 @@ using Microsoft.Win32.SafeHandles;
 namespace Kcore.Daemon.Vms.Drivers;
 
 /// <summary>Detects which hypervisors and firmware the host has. It starts programs, so callers should cache the result.</summary>
-internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider time)
+internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider time) : ICapabilityProbe
 {
     // Prefer the 4 MiB files. They have room for the certificates of newer systems, and some distributions no longer ship the smaller ones.
     private static readonly UefiFirmware[] _amd64 =

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Drivers;
 

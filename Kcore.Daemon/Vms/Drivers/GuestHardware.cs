@@ -2,18 +2,10 @@ using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Drivers;
-
-/// <summary>The operating system for which a VM has hardware. The numbers are stored, so they must not change.</summary>
-internal enum GuestSystem
-{
-    Linux = 1,
-    Windows = 2,
-
-    /// <summary>A system that may have no drivers for virtio.</summary>
-    Other = 3,
-}
 
 /// <summary>
 /// The hardware of a VM whose operating system a user installs: a screen, CD drives, and models that the system has drivers for. VMs of cloud images have only virtio

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
@@ -17,12 +18,6 @@ internal sealed record PluggedDisk(string Id, int Port, string Path, string Seri
 /// </summary>
 internal static class HotPlug
 {
-    /// <summary>Number of ports.</summary>
-    public const int Ports = 16;
-
-    /// <summary>Precedes the name of a disk in the name of its block node and of its device.</summary>
-    public const string DiskPrefix = "disk-";
-
     /// <summary>Precedes the name of the network in the name of a NIC's device and of its backend.</summary>
     public const string NicPrefix = "nic-";
 
@@ -40,7 +35,7 @@ internal static class HotPlug
     public static IEnumerable<string> Arguments(VmLaunch launch, bool hasVhost) => !launch.HasPorts ? [] :
     [
         // Without a range of I/O ports, of which a machine has too few for this number of bridges. Devices of PCIe do not need them.
-        .. Enumerable.Range(0, Ports).SelectMany(i => (string[])
+        .. Enumerable.Range(0, VmRecord.Ports).SelectMany(i => (string[])
         [
             "-device", $"pcie-root-port,id={Port(i)},bus=pcie.0,addr=0x{FirstSlot + (i / Functions):x}.{i % Functions},multifunction=on,chassis={i + 1},io-reserve=0",
         ]),
@@ -63,9 +58,9 @@ internal static class HotPlug
     {
         bool IsOfDevice(int i) => i >= 0 && i + 1 < arguments.Length && arguments[i] switch
         {
-            "-blockdev" => arguments[i + 1].Contains($"\"node-name\":\"{DiskPrefix}", StringComparison.Ordinal),
+            "-blockdev" => arguments[i + 1].Contains($"\"node-name\":\"{VmDisk.NodePrefix}", StringComparison.Ordinal),
             "-netdev" => arguments[i + 1].Contains($",id={NicPrefix}", StringComparison.Ordinal),
-            "-device" => arguments[i + 1].Contains($",drive={DiskPrefix}", StringComparison.Ordinal) || arguments[i + 1].Contains($",netdev={NicPrefix}", StringComparison.Ordinal),
+            "-device" => arguments[i + 1].Contains($",drive={VmDisk.NodePrefix}", StringComparison.Ordinal) || arguments[i + 1].Contains($",netdev={NicPrefix}", StringComparison.Ordinal),
             _ => false,
         };
         return [.. arguments.Where((_, i) => !IsOfDevice(i) && !IsOfDevice(i - 1))];

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Drivers;
 

@@ -3,6 +3,8 @@ using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Drivers;
 

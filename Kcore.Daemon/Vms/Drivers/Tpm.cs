@@ -1,3 +1,5 @@
+using Kcore.Daemon.Vms.Files;
+
 namespace Kcore.Daemon.Vms.Drivers;
 
 /// <summary>The TPM 2.0 of a VM, which the program swtpm emulates. Pure.</summary>

@@ -1,19 +1,8 @@
 using System.Collections.Immutable;
 using System.Net.NetworkInformation;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Drivers;
-
-/// <summary>The hypervisor of a VM. Each start chooses between the two kinds of QEMU again. The numbers are stored, so they must not change.</summary>
-internal enum HypervisorKind
-{
-    CloudHypervisor = 1,
-
-    /// <summary>QEMU with hardware virtualisation (KVM).</summary>
-    QemuKvm = 2,
-
-    /// <summary>QEMU with an emulated processor, which is 10 to 30 times slower.</summary>
-    QemuTcg = 3,
-}
 
 /// <summary>Everything that a driver needs to compute the command line of a VM.</summary>
 /// <param name="Firmware">Path of the UEFI code. If null, QEMU uses its built-in BIOS.</param>
@@ -52,7 +41,7 @@ internal sealed record VmLaunch(
     /// <summary>Whether the firmware starts only boot loaders with a valid signature. It then has a part that the guest cannot change (SMM).</summary>
     public bool HasSecureBoot { get; init; }
 
-    /// <summary>Whether swtpm listens on <see cref="VmSockets.Tpm"/>.</summary>
+    /// <summary>Whether swtpm listens on <see cref="Files.VmSockets.Tpm"/>.</summary>
     public bool HasTpm { get; init; }
 
     /// <summary>Whether the guest finds the seed in a CD drive of its own, and not as a disk.</summary>
@@ -89,27 +78,3 @@ internal sealed record VmLaunchNic(string Device, PhysicalAddress Mac, int Mtu)
 
 /// <summary>A program and its arguments. The arguments do not include the program itself.</summary>
 internal sealed record VmCommand(string Program, ImmutableArray<string> Arguments);
-
-/// <summary>File names of the sockets in <see cref="VmLaunch.Sockets"/>.</summary>
-internal static class VmSockets
-{
-    /// <summary>Control socket for the daemon. QEMU serves one client at a time on each socket.</summary>
-    public const string Control = "control";
-
-    /// <summary>Control socket for <c>kcored vm-shutdown</c>, which must work while the daemon uses the other socket or does not run.</summary>
-    public const string Power = "power";
-
-    public const string Console = "console";
-
-    /// <summary>Screen, keyboard and mouse (RFB). Only for QEMU.</summary>
-    public const string Screen = "screen";
-
-    /// <summary>The connection of QEMU with swtpm.</summary>
-    public const string Tpm = "tpm";
-
-    /// <summary>The channel to the program qemu-guest-agent in the guest. Only for QEMU.</summary>
-    public const string Agent = "agent";
-
-    /// <summary>Returns the control socket for <c>kcored vm-shutdown</c>. Cloud Hypervisor has one socket for any number of clients.</summary>
-    public static string PowerOf(HypervisorKind kind) => kind == HypervisorKind.CloudHypervisor ? Control : Power;
-}

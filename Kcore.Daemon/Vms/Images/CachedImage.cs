@@ -1,3 +1,5 @@
+using Kcore.Daemon.Vms.Records;
+
 namespace Kcore.Daemon.Vms.Images;
 
 /// <summary>A verified image in the cache, converted to a raw disk.</summary>
@@ -13,11 +15,10 @@ internal sealed record CachedImage(string Name, string Sha256, string Path, long
 /// <param name="Caller">The user whose permissions apply when a path is opened. Null refuses paths.</param>
 internal sealed record ImageRequest(string Image, string? Sha256, string? Format, PathCaller? Caller)
 {
+    public static ImageRequest Of(VmImage image) => new(image.Asked, image.Sha256, image.Format, image.Caller);
+
     /// <summary>
     /// Checks whether the publisher has changed the image of an alias, and replaces the cached image if so. Without this flag, a cached image is used as it is.
     /// </summary>
     public bool IsRefresh { get; init; }
 }
-
-/// <summary>The user of the process that connected to the API socket (SO_PEERCRED, unix(7)).</summary>
-internal sealed record PathCaller(uint UserId, uint GroupId);

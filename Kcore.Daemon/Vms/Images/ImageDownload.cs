@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Images;
 

@@ -1,8 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
-using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Files;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Images;
@@ -38,7 +37,7 @@ internal sealed partial class ImageFolder : IDisposable
         Location = directory;
         Directory.CreateDirectory(directory);
         File.SetUnixFileMode(directory, Mode);
-        SystemUser.Find(VmUnits.User)?.Share(directory);
+        HypervisorUser.Find()?.Share(directory);
 
         // Lock the directory, because two daemons would delete each other's temporary files. The kernel releases the lock when the daemon ends, even after a
         // crash.
@@ -108,7 +107,7 @@ internal sealed partial class ImageFolder : IDisposable
             }
             else
             {
-                SystemUser.Find(VmUnits.User)?.Share(disk);
+                HypervisorUser.Find()?.Share(disk);
                 File.Move(disk, DiskOf(image.Sha256), overwrite: true);
             }
 

@@ -2,9 +2,8 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Images;
 
@@ -25,13 +24,13 @@ internal static class ImageProgram
 
     /// <summary>
     /// Returns the command line of a program that reads an image. The image may try to exploit the program, so the program gets limited memory, and runs as
-    /// <see cref="VmUnits.User"/> if this user exists.
+    /// <see cref="HypervisorUser.Name"/> if this user exists.
     /// </summary>
     /// <param name="script">Opens the files before the shell changes the user, and runs the rest of its arguments. $0 is the image, $1 the target.</param>
     public static string[] Confine(string script, string image, string target, params ReadOnlySpan<string> command)
     {
         string[] limited = ["prlimit", string.Create(CultureInfo.InvariantCulture, $"--as={MemoryMax}"), "--core=0", "--", .. command];
-        return ["sh", "-c", script, image, target, .. SystemUser.Find(VmUnits.User)?.Run("--clear-groups", limited) ?? limited];
+        return ["sh", "-c", script, image, target, .. HypervisorUser.Find()?.Run("--clear-groups", limited) ?? limited];
     }
 
     /// <param name="read">Reads the output to its end, and reports progress by <see cref="TimeLimit.Restart"/> whenever data arrives.</param>

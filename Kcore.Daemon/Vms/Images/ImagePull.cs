@@ -1,7 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Images;
@@ -223,7 +222,7 @@ internal sealed class ImagePull(
 
     private async Task<string> ConvertAsync(string file, DiskFormat format, Action<TransferProgress> progress, CancellationToken token)
     {
-        SystemUser.Find(VmUnits.User)?.Share(file);
+        HypervisorUser.Find()?.Share(file);
         (long size, long data) = await qemuImg.InspectAsync(file, format, source.Name, token);
         DiskSpace.Check(folder.Location, Title, data);
         string converted = _part.After(file);

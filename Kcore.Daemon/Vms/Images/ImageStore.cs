@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Files;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Images;

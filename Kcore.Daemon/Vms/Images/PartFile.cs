@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Images;
 

@@ -5,7 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Images;
 
@@ -33,7 +33,7 @@ internal sealed class QemuImg(TimeProvider time)
     /// <summary>Maximum time without progress. qemu-img reports each percent, which may take long for a large image on a slow disk.</summary>
     private static readonly TimeSpan ConversionSilence = TimeSpan.FromMinutes(10);
 
-    private readonly SystemUser? _user = SystemUser.Find(VmUnits.User);
+    private readonly SystemUser? _user = HypervisorUser.Find();
 
     /// <returns>Path of the program.</returns>
     /// <exception cref="RefusedException">FailedPrecondition: qemu-img is not installed.</exception>
@@ -86,13 +86,14 @@ internal sealed class QemuImg(TimeProvider time)
         _user?.Share(target);
     }
 
-    /// <summary>Copies a disk that is served by NBD to a raw file, which must have the size of the disk and be empty. The user of the hypervisor must have access to both.</summary>
+    /// <summary>Copies a disk to a raw file, which must have the size of the disk and be empty.</summary>
+    /// <param name="source">The disk, as options of QEMU.</param>
     /// <param name="report">Receives the completed part, from 0 to 1.</param>
     /// <exception cref="IOException">The copy has failed. <see cref="DiskSpace"/> recognises a full disk.</exception>
-    public async Task CopyAsync(string socket, string export, string target, Action<double> report, CancellationToken token)
+    public async Task CopyAsync(string source, string target, Action<double> report, CancellationToken token)
     {
         string[] command =
-            [Find(), "convert", "-p", "-n", "--target-is-zero", "-O", "raw", "--image-opts", $"driver=nbd,server.type=unix,server.path={Drivers.QemuCommand.Escape(socket)},export={export}", target];
+            [Find(), "convert", "-p", "-n", "--target-is-zero", "-O", "raw", "--image-opts", source, target];
         ProgramEnd end = await ImageProgram.RunAsync(
             _user?.Run("--clear-groups", command) ?? command, ConversionSilence, (output, silence) => FollowAsync(output, silence, report), time, token);
         if (end.Code != 0)
@@ -179,7 +180,7 @@ internal sealed class QemuImg(TimeProvider time)
         var error when format == DiskFormat.Vhdx && error.Contains("Operation not supported", StringComparison.Ordinal) => DiskFormats.HasParent(image),
         var error when error.Contains("log that needs to be replayed", StringComparison.Ordinal) => new RefusedException(
             ErrorCode.InvalidArgument, $"image {image} was copied while its VM was running, so a part of its data is still in its log", ["qemu-img check -f vhdx -r all repairs the file"]),
-        var error when error.Contains("Permission denied", StringComparison.Ordinal) => new IOException($"the user {VmUnits.User} cannot reach it: {end.Cause}"),
+        var error when error.Contains("Permission denied", StringComparison.Ordinal) => new IOException($"the user {HypervisorUser.Name} cannot reach it: {end.Cause}"),
         _ => DiskFormats.Damaged(image, end.Cause),
     };
 

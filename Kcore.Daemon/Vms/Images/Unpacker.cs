@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Images;

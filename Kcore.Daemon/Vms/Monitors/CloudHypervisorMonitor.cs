@@ -1,6 +1,7 @@
 using System.Net.Http.Headers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Drivers;
 
 namespace Kcore.Daemon.Vms.Monitors;
@@ -19,7 +20,7 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
     private CloudHypervisorMonitor(string socketPath, Stream idle, TimeProvider time)
     {
         _time = time;
-        _http = new HttpClient(new SocketsHttpHandler { ConnectCallback = async (_, token) => await VmMonitors.OpenAsync(socketPath, token), UseProxy = false })
+        _http = new HttpClient(new SocketsHttpHandler { ConnectCallback = async (_, token) => await Host.Current.ConnectAsync(socketPath, token), UseProxy = false })
         {
             BaseAddress = new Uri("http://localhost/api/v1/"),
             MaxResponseContentBufferSize = MaxAnswer,
@@ -36,7 +37,7 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
     /// <exception cref="IOException">As <see cref="VmMonitors.ConnectAsync"/>.</exception>
     public static async Task<CloudHypervisorMonitor> ConnectAsync(string socketPath, TimeProvider time, CancellationToken token)
     {
-        Stream idle = await VmMonitors.WithinAsync<Stream>(async limited => await VmMonitors.OpenAsync(socketPath, limited), socketPath, time, token);
+        Stream idle = await VmMonitors.WithinAsync<Stream>(async limited => await Host.Current.ConnectAsync(socketPath, limited), socketPath, time, token);
         var monitor = new CloudHypervisorMonitor(socketPath, idle, time);
         try
         {
@@ -67,7 +68,7 @@ internal sealed class CloudHypervisorMonitor : IVmMonitor
 
     public Task ContinueAsync(CancellationToken token) => SendAsync(HttpMethod.Put, "vm.resume", null, token);
 
-    public Task ResizeDiskAsync(long bytes, CancellationToken token) =>
+    public Task ResizeDiskAsync(string node, long bytes, CancellationToken token) =>
         SendAsync(HttpMethod.Put, "vm.resize-disk", new JsonObject { ["id"] = CloudHypervisorCommand.DiskId, ["desired_size"] = bytes }, token);
 
     public async ValueTask DisposeAsync()

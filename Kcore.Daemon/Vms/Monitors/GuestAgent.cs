@@ -1,7 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Monitors;
 
@@ -15,13 +16,13 @@ namespace Kcore.Daemon.Vms.Monitors;
 internal sealed class GuestAgent(TimeProvider time)
 {
     /// <summary>How long the agent may take for an answer that needs no work. A guest with an emulated processor is slow.</summary>
-    private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>How long the guest may take to run the hooks of its databases, and to write what it has in memory.</summary>
-    private static readonly TimeSpan FreezePatience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan FreezeTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>How long a backup waits for the thaw. Then it leaves the thaw to the loop of the VM.</summary>
-    private static readonly TimeSpan ThawPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ThawTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>How long the loop of the VM waits for the agent in one turn.</summary>
     private static readonly TimeSpan Glance = TimeSpan.FromMilliseconds(100);
@@ -32,7 +33,7 @@ internal sealed class GuestAgent(TimeProvider time)
     private static readonly TimeSpan FirstRepeat = TimeSpan.FromSeconds(30);
 
     private readonly SemaphoreSlim _turn = new(1, 1);
-    private AgentLine? _line;
+    private AgentConnection? _connection;
 
     /// <summary>The thaw that the agent has not answered yet.</summary>
     private (long SentAt, TimeSpan RepeatAfter)? _thaw;
@@ -66,7 +67,7 @@ internal sealed class GuestAgent(TimeProvider time)
         {
             if (_state == FileSystems.Freezing)
             {
-                await ThawAsync(socketPath, ThawPatience, CancellationToken.None);
+                await ThawAsync(socketPath, ThawTimeout, CancellationToken.None);
             }
         }
     }
@@ -110,17 +111,18 @@ internal sealed class GuestAgent(TimeProvider time)
         try
         {
             // A silent agent must not get the command, because it would freeze the guest at some later time.
-            _line ??= new AgentLine(await VmMonitors.OpenAsync(socketPath, token), time);
-            await _line.SendAsync();
-            if (!await _line.IsAnsweredAsync(AnswerPatience, token))
+            _connection ??= new AgentConnection(await Host.Current.ConnectAsync(socketPath, token), time);
+            await _connection.SendAsync();
+            if (!await _connection.IsAnsweredAsync(AnswerTimeout, token))
             {
                 return false;
             }
 
             _state = FileSystems.Freezing;
-            await _line.SendAsync("guest-fsfreeze-freeze");
-            return await _line.IsAnsweredAsync(FreezePatience, token)
-                && _line.Answer is QmpMessage.Return { Value: { ValueKind: JsonValueKind.Number } value } && value.TryGetInt64(out long count) && count > 0;
+            await _connection.SendAsync("guest-fsfreeze-freeze");
+            return await _connection.IsAnsweredAsync(FreezeTimeout, token)
+                && _connection.Answer is QmpMessage.Return { Value: { ValueKind: JsonValueKind.Number } value } && value.TryGetInt64(out long count)
+                    && count > 0;
         }
         catch (IOException)
         {
@@ -129,21 +131,22 @@ internal sealed class GuestAgent(TimeProvider time)
         }
     }
 
-    private async Task ThawAsync(string socketPath, TimeSpan patience, CancellationToken token)
+    private async Task ThawAsync(string socketPath, TimeSpan timeout, CancellationToken token)
     {
         try
         {
-            _line ??= new AgentLine(await VmMonitors.OpenAsync(socketPath, token), time);
+            _connection ??= new AgentConnection(await Host.Current.ConnectAsync(socketPath, token), time);
             if (_thaw is not { } sent || time.GetElapsedTime(sent.SentAt) >= sent.RepeatAfter)
             {
                 _thaw = (time.GetTimestamp(), _thaw?.RepeatAfter * 2 ?? FirstRepeat);
-                await _line.SendAsync("guest-fsfreeze-thaw", "guest-fsfreeze-status");
+                await _connection.SendAsync("guest-fsfreeze-thaw", "guest-fsfreeze-status");
             }
 
-            if (await _line.IsAnsweredAsync(patience, token))
+            if (await _connection.IsAnsweredAsync(timeout, token))
             {
                 // An agent that refuses to tell the status has no commands to freeze.
-                bool isThawed = _line.Answer is QmpMessage.Error || (_line.Answer is QmpMessage.Return status && status.Value.ToString() == "thawed");
+                bool isThawed = _connection.Answer is QmpMessage.Error
+                    || (_connection.Answer is QmpMessage.Return status && status.Value.ToString() == "thawed");
                 await CloseAsync(isThawed ? FileSystems.Thawed : FileSystems.Overdue);
             }
         }
@@ -157,7 +160,7 @@ internal sealed class GuestAgent(TimeProvider time)
 
     private async Task CloseAsync(FileSystems state)
     {
-        await (_line?.DisposeAsync() ?? ValueTask.CompletedTask);
-        (_line, _thaw, _state) = (null, null, state);
+        await (_connection?.DisposeAsync() ?? ValueTask.CompletedTask);
+        (_connection, _thaw, _state) = (null, null, state);
     }
 }

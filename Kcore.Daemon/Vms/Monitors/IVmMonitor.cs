@@ -57,8 +57,9 @@ internal interface IVmMonitor : IAsyncDisposable
     /// <summary>Resumes a guest that the hypervisor has paused.</summary>
     Task ContinueAsync(CancellationToken token);
 
-    /// <summary>Informs the guest that its disk has grown. The file must already have the new size.</summary>
-    Task ResizeDiskAsync(long bytes, CancellationToken token);
+    /// <summary>Informs the guest that a disk has grown. The file must already have the new size.</summary>
+    /// <param name="node">As <see cref="Records.VmDisk.Id"/>. A guest of Cloud Hypervisor has only its boot disk.</param>
+    Task ResizeDiskAsync(string node, long bytes, CancellationToken token);
 }
 
 /// <summary>The hypervisor refused a command. The connection remains usable.</summary>

@@ -1,8 +1,8 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Drivers;
 
 namespace Kcore.Daemon.Vms.Monitors;
 
@@ -38,13 +38,19 @@ internal sealed class QmpMonitor : IVmMonitor
     /// <summary>The version of the running QEMU, which may be older than the installed one.</summary>
     public Version Version { get; }
 
+    public QemuBlocks Blocks => new(this);
+
+    public QemuMirrors Mirrors => new(this);
+
+    public QemuMigration Migration => new(this);
+
     /// <summary>The last event. Events only tell when to ask QEMU for a state again, because an event may come before anybody waits for it.</summary>
     private Published<QmpMessage> News { get; }
 
     /// <exception cref="IOException">As <see cref="VmMonitors.ConnectAsync"/>.</exception>
     public static async Task<QmpMonitor> ConnectAsync(string socketPath, TimeProvider time, CancellationToken token)
     {
-        Stream stream = await VmMonitors.WithinAsync<Stream>(async limited => await VmMonitors.OpenAsync(socketPath, limited), socketPath, time, token);
+        Stream stream = await VmMonitors.WithinAsync<Stream>(async limited => await Host.Current.ConnectAsync(socketPath, limited), socketPath, time, token);
         try
         {
             var reader = new QmpReader(stream);
@@ -70,8 +76,7 @@ internal sealed class QmpMonitor : IVmMonitor
 
     public async Task<GuestReport> ReportAsync(CancellationToken token)
     {
-        JsonElement answer = await ExecuteAsync("query-status", null, token);
-        string status = answer.ValueKind == JsonValueKind.Object && answer.TryGetProperty("status", out JsonElement text) ? text.ToString() : "";
+        string status = await RunStateAsync(token);
         bool isFull = status == "io-error" && IsDiskFull(await ExecuteAsync("query-block", null, token));
         (GuestState state, string? detail) = StateOf(status, isFull);
         return new GuestReport(state, detail, $"QEMU {Version}");
@@ -111,7 +116,13 @@ internal sealed class QmpMonitor : IVmMonitor
 
     public Task ContinueAsync(CancellationToken token) => ExecuteAsync("cont", null, token);
 
-    public Task ResizeDiskAsync(long bytes, CancellationToken token) => ResizeDiskAsync(QemuCommand.DiskNode, bytes, token);
+    public Task PauseAsync(CancellationToken token) => ExecuteAsync("stop", null, token);
+
+    /// <summary>Returns a RunState of qapi/run-state.json, such as <c>running</c>.</summary>
+    public async Task<string> RunStateAsync(CancellationToken token) =>
+        await ExecuteAsync("query-status", null, token) is { ValueKind: JsonValueKind.Object } answer && answer.TryGetProperty("status", out JsonElement text)
+            ? text.ToString()
+            : "";
 
     /// <summary>Informs the guest that one of its disks has grown. The file must already have the new size.</summary>
     /// <param name="node">The block node of the disk.</param>
@@ -121,8 +132,7 @@ internal sealed class QmpMonitor : IVmMonitor
         using Turn turn = await Turn.TakeAsync(_resizing, token);
 
         // QEMU refuses a resize during a job, but aborts if a bitmap is busy (bdrv_dirty_bitmap_truncate in block/dirty-bitmap.c).
-        JsonElement nodes = await ExecuteAsync("query-named-block-nodes", new JsonObject { ["flat"] = true }, token);
-        if (nodes.EnumerateArray().Any(n => n.GetProperty("node-name").ToString() == node && HasBusyBitmap(n)))
+        if ((await Blocks.NodesAsync(token)).Any(n => n.Name == node && n.HasBusyBitmap))
         {
             throw new MonitorRefusedException("the disk is being read for a backup or a copy");
         }
@@ -158,9 +168,6 @@ internal sealed class QmpMonitor : IVmMonitor
         "shutdown" => (GuestState.Paused, "the guest shut down"),
         _ => (GuestState.Paused, $"QEMU reports '{status}'"),
     };
-
-    private static bool HasBusyBitmap(JsonElement node) =>
-        node.TryGetProperty("dirty-bitmaps", out JsonElement bitmaps) && bitmaps.EnumerateArray().Any(b => b.GetProperty("busy").GetBoolean());
 
     private static bool IsDiskFull(JsonElement devices) =>
         devices.ValueKind == JsonValueKind.Array

@@ -1,6 +1,7 @@
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Moves;
@@ -44,7 +45,7 @@ internal enum Received
 internal static class ArrivalRules
 {
     /// <summary>Wait at least this long, so that the catalog can catch up. It normally does within seconds.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// Whether the other node may send the VM again, or delete what it has sent. A late request must not destroy a complete guest, because the log may have given it to
@@ -69,7 +70,7 @@ internal static class ArrivalRules
         // With only a part of the VM on this node, nobody can have proposed the hand-over. The other node may have given up without reaching the log.
         if (isNicHere && received != Received.Part && nic!.IsArriving(view, self))
         {
-            return received == Received.Guest && silence >= Patience ? ArrivalFate.Claim : ArrivalFate.Wait;
+            return received == Received.Guest && silence >= Timeout ? ArrivalFate.Claim : ArrivalFate.Wait;
         }
 
         if (isNicHere && received != Received.Part)
@@ -89,7 +90,7 @@ internal static class ArrivalRules
     /// <param name="silence">Time since the other node last sent data about this VM.</param>
     public static ArrivalFate Judge(VmRecord vm, CatalogView view, NodeId self, Func<NodeId, bool> isHeard, bool isWhole, TimeSpan silence)
     {
-        if (vm.Move is not { } move || silence < Patience)
+        if (vm.Move is not { } move || silence < Timeout)
         {
             return ArrivalFate.Wait;
         }

@@ -1,3 +1,5 @@
+using Kcore.Daemon.Vms.Records;
+
 namespace Kcore.Daemon.Vms.Moves;
 
 /// <summary>What the source node has learned about a move.</summary>
@@ -48,10 +50,4 @@ internal static class DepartureRules
         (MoveStage.HandedOver, MoveNews.Missing) => MoveStage.TakingBack,
         _ => stage,
     };
-
-    /// <summary>
-    /// Whether the source node may start or continue the guest. In all other stages, the guest may run on the target node. QEMU itself pauses the guest while it is
-    /// sent.
-    /// </summary>
-    public static bool MayRun(MoveStage stage) => stage is MoveStage.Copying or MoveStage.TakingBack;
 }

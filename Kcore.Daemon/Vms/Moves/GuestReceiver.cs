@@ -1,32 +1,30 @@
-using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Starting;
-using Kcore.Netlink.Virtualization;
-using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Moves;
 
 /// <summary>Runs hypervisors that wait for a running guest of another node. <see cref="GuestTransfer"/> is the other side.</summary>
-internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, VmNics nics, TimeProvider time)
+internal sealed class GuestReceiver(
+    LocalNode self, LocalVms locals, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, VmNics nics, HomeNamespace home,
+    TimeProvider time)
 {
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>How long the guest may wait for its network devices. A guest without a network is better than one that stands still.</summary>
-    private static readonly TimeSpan OpenPatience = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan OpenTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
 
-    private readonly DiskFiles _further = new(directories);
-
-    /// <summary>The control connections. After a restart of the daemon, they are opened again.</summary>
-    private readonly ConcurrentDictionary<UInt128, QmpMonitor> _monitors = [];
+    private readonly DiskStore _store = new(directories);
 
     /// <summary>Starts a hypervisor like that of the other node. It accepts the disks and the memory on Unix sockets.</summary>
     /// <returns>The process, and when the guest booted.</returns>
@@ -44,16 +42,16 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
             files,
             host,
             [.. guest.Macs.Select(mac => present.FirstOrDefault(n => n?.Mac == mac)?.Device ?? throw Refused(vm, "a network device is missing"))],
-            DirectIo.IsSupported(files.Disk),
-            [.. vm.Disks.Select(d => GuestDisks.Of(_further.PathOf(vm.Name, d), d))]);
-        if (start.Obstacle() is { } obstacle)
+            Host.Files.HasDirectIo(files.Disk),
+            [.. _store.Of(vm).Data.Select(GuestDisks.Of)]);
+        if (start.Obstacle(home) is { } obstacle)
         {
             throw Refused(vm, obstacle);
         }
 
         try
         {
-            _further.MakeFolders(vm.Name);
+            _store.MakeFolders(vm.Name);
             await runner.PrepareAsync(vm, files, start, token);
             await runner.StartAsync(vm, files, start, token);
             QmpMonitor monitor = await StartedAsync(vm, files, token);
@@ -63,14 +61,7 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
                 guest.Check(vm, self.Name, host, HostProcessor.Read() with { GuestFeatures = await GuestProcessor.FeaturesAsync(monitor, token) });
             }
 
-            await monitor.ExecuteAsync("nbd-server-start", new JsonObject { ["addr"] = new JsonObject { ["type"] = "unix", ["data"] = new JsonObject { ["path"] = files.SocketOf(GuestLine.Disk) } } }, token);
-            foreach (string disk in vm.Disks.Select(d => d.Id).Prepend(QemuCommand.DiskNode))
-            {
-                await monitor.ExecuteAsync("block-export-add", new JsonObject { ["type"] = "nbd", ["id"] = disk, ["node-name"] = disk, ["name"] = disk, ["writable"] = true }, token);
-            }
-
-            await monitor.ExecuteAsync("migrate-set-capabilities", GuestTransfer.Capabilities("events"), token);
-            await monitor.ExecuteAsync("migrate-incoming", new JsonObject { ["uri"] = "unix:" + files.SocketOf(GuestLine.Memory) }, token);
+            await monitor.Migration.ListenAsync(_store.Of(vm), files.SocketOf(PeerConnection.Disk), files.SocketOf(PeerConnection.Memory), token);
             return (await runner.LookAsync(vm, files, token)).Process is { } process && guest.BootedAt is { } booted ? new ContinuedGuest(process.Pid, process.StartTime, booted) : null;
         }
         catch (Exception e) when (e is IOException or VmStartException)
@@ -88,12 +79,10 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
         try
         {
             QmpMonitor monitor = await ConnectAsync(vm, token);
-            await monitor.UntilAsync("query-migrate", m => GuestTransfer.HasReached(m, "completed"), token);
-            await monitor.ExecuteAsync("nbd-server-stop", null, token);
-            foreach (string path in vm.Disks.Select(d => _further.PathOf(vm.Name, d)).Append(files.Disk))
+            await monitor.Migration.ReceivedAsync(token);
+            foreach (Disk disk in _store.Of(vm))
             {
-                using SafeFileHandle disk = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-                FileSync.Flush(disk);
+                disk.Flush();
             }
 
             new ConsoleLog(files.ConsoleLog).Write(log);
@@ -125,9 +114,9 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
         {
             if (await HasGuestAsync(vm, token))
             {
-                await nics.OpenedAsync(vm, OpenPatience, token);
+                await nics.OpenedAsync(vm, OpenTimeout, token);
                 await (await ConnectAsync(vm, token)).ContinueAsync(token);
-                await CloseAsync(vm);
+                await locals.Of(vm).CloseMonitorAsync();
                 return;
             }
 
@@ -146,13 +135,13 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
     /// <summary>Ends the hypervisor of a guest that stays on the other node. Does nothing if there is none.</summary>
     public async Task EndAsync(VmRecord vm, CancellationToken token)
     {
-        await CloseAsync(vm);
+        await locals.Of(vm).CloseMonitorAsync();
         await runner.KillAsync(vm, directories.Of(vm.Name), token);
     }
 
     /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
     private async Task<bool> HasGuestAsync(VmRecord vm, CancellationToken token) =>
-        GuestTransfer.StatusOf(await (await ConnectAsync(vm, token)).ExecuteAsync("query-migrate", null, token)) == "completed";
+        await (await ConnectAsync(vm, token)).Migration.IsCompleteAsync(token);
 
     private async Task<QmpMonitor> StartedAsync(VmRecord vm, VmFiles files, CancellationToken token)
     {
@@ -166,7 +155,7 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
             catch (IOException e)
             {
                 VmRun run = await runner.LookAsync(vm, files, token);
-                if (time.GetElapsedTime(begun) > StartPatience || run is { Process: null, IsStarting: false })
+                if (time.GetElapsedTime(begun) > StartTimeout || run is { Process: null, IsStarting: false })
                 {
                     throw new IOException($"its hypervisor does not start: {run.LastWords ?? e.Message}", e);
                 }
@@ -176,24 +165,7 @@ internal sealed class GuestReceiver(LocalNode self, VmDirectories directories, V
         }
     }
 
-    private async Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token)
-    {
-        if (_monitors.TryGetValue(vm.Id, out QmpMonitor? known) && !known.Ended.IsCompleted)
-        {
-            return known;
-        }
-
-        await CloseAsync(vm);
-        return _monitors[vm.Id] = await QmpMonitor.ConnectAsync(directories.Of(vm.Name).Control, time, token);
-    }
-
-    private async Task CloseAsync(VmRecord vm)
-    {
-        if (_monitors.TryRemove(vm.Id, out QmpMonitor? monitor))
-        {
-            await monitor.DisposeAsync();
-        }
-    }
+    private Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token) => locals.Of(vm).ConnectQemuAsync(directories.Of(vm.Name), token);
 
     private RefusedException Refused(VmRecord vm, string cause) => new(
         ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot continue on node {self.Name}: {cause}", ["--offline stops the VM first and starts it there"], $"kctl move vm {vm.Name} --to {self.Name} --offline");

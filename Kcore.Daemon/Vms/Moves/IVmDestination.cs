@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Moves;
@@ -18,7 +19,7 @@ internal interface IVmDestination
     Task<ImmutableArray<string>> AnnounceAsync(NodeId node, VmRecord vm, ImmutableArray<long> dataBytes, CancellationToken token);
 
     /// <summary>Sends all disks. Returns when the other node has flushed them to its own disks.</summary>
-    /// <param name="write">Writes the content in the format of <see cref="DiskStream"/>.</param>
+    /// <param name="write">Writes the content in the format of <see cref="Disks.DiskStream"/>.</param>
     /// <exception cref="RefusedException">The transfer was interrupted, or the node could not store the disk.</exception>
     Task SendDiskAsync(NodeId node, UInt128 vm, Func<Stream, CancellationToken, Task> write, CancellationToken token);
 
@@ -31,9 +32,9 @@ internal interface IVmDestination
     Task StartGuestAsync(NodeId node, UInt128 vm, CancellationToken token);
 
     /// <summary>Opens a connection to the waiting hypervisor, or to its daemon.</summary>
-    /// <param name="line">A name of <see cref="GuestLine"/>.</param>
+    /// <param name="connection">A name of <see cref="PeerConnection"/>.</param>
     /// <exception cref="RefusedException">The node cannot be reached, or no hypervisor waits there.</exception>
-    Task<GuestLine> ConnectAsync(NodeId node, UInt128 vm, string line, CancellationToken token);
+    Task<PeerConnection> ConnectAsync(NodeId node, UInt128 vm, string connection, CancellationToken token);
 
     /// <summary>Makes the VM usable on the other node, and continues its guest if it runs.</summary>
     /// <exception cref="RefusedException">NotFound: the node does not have the VM. With any other code, the node may or may not have taken over.</exception>

@@ -1,49 +1,47 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Programs;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Moves;
 
 /// <summary>What a node must know about a snapshot before it receives its files.</summary>
 /// <param name="Bytes">The size of the disk from which the VM boots.</param>
-/// <param name="Disks">The further disks, with their storages on the source node.</param>
+/// <param name="Disks">The data disks, with their storages on the source node.</param>
 internal sealed record MovingSnapshot(string Name, long Bytes, DateTimeOffset CreatedAt, ImmutableArray<VmDisk> Disks);
 
 /// <summary>Sends and receives a snapshot with all its disks, in the format of <see cref="DiskStream"/>.</summary>
 internal sealed class SnapshotTransfer(VmDirectories directories)
 {
     private readonly SnapshotDisks _copies = new(directories);
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
 
     /// <exception cref="RefusedException">A disk of the snapshot is missing. The move would lose it.</exception>
     public MovingSnapshot Describe(SnapshotFiles snapshot)
     {
         ImmutableArray<VmDisk> disks = SnapshotDisks.Of(snapshot);
-        return disks.Select(d => _copies.PathOf(snapshot, d)).FirstOrDefault(path => !File.Exists(path)) is { } missing
+        return disks.Select(d => _copies.PathOf(snapshot, d)).FirstOrDefault(path => !Host.Files.Exists(path)) is { } missing
             ? throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"a disk of snapshot '{snapshot.Vm.Name}/{snapshot.Name}' is missing: {missing}",
                 ["its file system may not be mounted", "without this snapshot, the VM can move"],
                 $"kctl get snapshots {snapshot.Vm.Name}")
-            : new MovingSnapshot(snapshot.Name, new FileInfo(snapshot.Disk).Length, new DateTimeOffset(File.GetLastWriteTimeUtc(snapshot.Disk)), disks);
+            : new MovingSnapshot(snapshot.Name, Host.Files.LengthOf(snapshot.Disk), new DateTimeOffset(Host.Files.LastWriteOf(snapshot.Disk)), disks);
     }
 
-    /// <summary>Returns the files of all disks of a snapshot, each with the storage that a user chose for it. The disk from which the VM boots comes first.</summary>
-    public (string? Storage, string Path)[] DisksOf(SnapshotFiles snapshot) =>
-        [(null, snapshot.Disk), .. SnapshotDisks.Of(snapshot).Select(d => (d.ChosenStorage, _copies.PathOf(snapshot, d)))];
+    /// <inheritdoc cref="SnapshotDisks.SetOf(SnapshotFiles)"/>
+    public DiskSet DisksOf(SnapshotFiles snapshot) => _copies.SetOf(snapshot);
 
     public Task SendAsync(SnapshotFiles snapshot, Stream to, Action<TransferProgress> report, CancellationToken token, SendingPace? pace = null)
     {
-        string[] disks = [.. DisksOf(snapshot).Select(d => d.Path)];
-        long total = disks.Sum(DiskStream.DataBytes);
+        DiskSet disks = DisksOf(snapshot);
+        long total = disks.Sum(d => d.DataBytes());
         void Report(long sent) => report(new TransferProgress($"snapshot {snapshot.Name}", sent, total));
-        return DiskStream.SendAsync(disks[0], snapshot.FirmwareVariables, to, Report, token, further: disks[1..], pace: pace);
+        return DiskStream.SendAsync(disks, snapshot.FirmwareVariables, to, Report, token, pace: pace);
     }
 
     /// <summary>Stores a snapshot that another node sends. After an interruption, <see cref="SnapshotDisks.DeleteUnfinished"/> deletes what has arrived.</summary>
@@ -54,55 +52,30 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
     public async Task ReceiveAsync(VmFiles vm, MovingSnapshot moving, VmSet known, Stream from, CancellationToken token)
     {
         var snapshot = new SnapshotFiles(vm, moving.Name);
-        VmDisk[] disks = [.. moving.Disks.Select(_further.Place)];
-        Array.ForEach(disks, d => _further.CheckStorage(d.Storage, known));
+        VmDisk[] disks = [.. moving.Disks.Select(_store.Place)];
+        Array.ForEach(disks, d => _store.CheckStorage(d.Storage, known));
         _copies.DeleteUnfinished(vm);
 
         string variables = snapshot.FirmwareVariables + DurableFile.NewExtension;
-        string[] copies = [.. disks.Select(d => _copies.PathOf(snapshot, d))];
-        List<(SparseFile File, long Bytes)> opened = [];
-        try
+        DiskSet copies;
+        using (var fresh = new NewDisks())
         {
-            // This order lets a later run find all files: the unfinished disk, the list, then the files that the list names.
-            opened.Add((Create(snapshot.Unfinished), moving.Bytes));
-            if (disks.Length > 0)
-            {
-                _copies.Write(snapshot, new SnapshotList(disks));
-            }
-
-            foreach ((VmDisk disk, string copy) in disks.Zip(copies))
-            {
-                VmDisks.MakeDirectory(Path.GetDirectoryName(copy)!);
-                opened.Add((Create(copy), disk.Bytes));
-            }
-
-            using SparseFile variablesFile = Create(variables);
-            await DiskStream.ReceiveAsync(from, opened, variablesFile, [], token);
-        }
-        finally
-        {
-            opened.ForEach(o => o.File.Dispose());
+            copies = _copies.Create(snapshot, [VmDisk.ForBoot(moving.Bytes), .. disks], fresh);
+            using var variablesFile = new SparseFile(Host.Files.Open(variables, OpenMode.New));
+            await DiskStream.ReceiveAsync(from, fresh.Files, variablesFile, [], token);
         }
 
-        if (new FileInfo(variables).Length > 0)
+        if (Host.Files.LengthOf(variables) > 0)
         {
-            File.Move(variables, snapshot.FirmwareVariables);
+            Host.Files.Move(variables, snapshot.FirmwareVariables);
         }
         else
         {
             OwnFiles.Delete(variables);
         }
 
-        foreach (string path in copies.Append(snapshot.Unfinished))
-        {
-            SystemUser.Find(VmUnits.User)?.Give(path);
-            DirectorySync.Flush(Path.GetDirectoryName(path)!);
-        }
-
+        Host.Files.FlushDirectory(vm.Directory);
         SnapshotFiles.Date(snapshot.Unfinished, moving.CreatedAt);
-        File.Move(snapshot.Unfinished, snapshot.Disk);
-        DirectorySync.Flush(vm.Directory);
+        NewDisks.Commit(copies.BootLast);
     }
-
-    private static SparseFile Create(string path) => new(HypervisorFile.OpenNew(path).SafeFileHandle);
 }

@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Moves;
 
@@ -11,17 +11,13 @@ internal sealed class SocketRelay : IAsyncDisposable
     private readonly CancellationTokenSource _end = new();
     private readonly Task _running;
 
-    private SocketRelay(Socket listener, GuestLine remote) => _running = RunAsync(listener, remote);
+    private SocketRelay(IListener listener, PeerConnection remote) => _running = RunAsync(listener, remote);
 
     /// <param name="path">The socket. An old one of this name is replaced.</param>
     /// <param name="remote">The connection, which the relay then owns.</param>
-    public static SocketRelay Start(string path, GuestLine remote)
+    public static SocketRelay Start(string path, PeerConnection remote)
     {
-        var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        OwnFiles.Delete(path);
-        listener.Bind(new UnixDomainSocketEndPoint(path));
-        SystemUser.Find(VmUnits.User)?.Give(path);
-        listener.Listen(1);
+        IListener listener = HypervisorUser.Listen(path);
         return new SocketRelay(listener, remote);
     }
 
@@ -32,19 +28,19 @@ internal sealed class SocketRelay : IAsyncDisposable
         _end.Dispose();
     }
 
-    private async Task RunAsync(Socket listener, GuestLine remote)
+    private async Task RunAsync(IListener listener, PeerConnection remote)
     {
         await using (remote)
         {
             try
             {
-                Socket client;
+                Stream client;
                 using (listener)
                 {
                     client = await listener.AcceptAsync(_end.Token);
                 }
 
-                await using var local = new NetworkStream(client, ownsSocket: true);
+                await using Stream local = client;
                 await Splice.RunAsync(local, remote.Stream, _end.Token);
             }
             catch (Exception e) when (e is IOException or SocketException or OperationCanceledException)

@@ -8,35 +8,34 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Nics;
-using Kcore.Daemon.Programs;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Starting;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Moves;
 
 /// <summary>Receives VMs from other nodes. All calls are idempotent.</summary>
 internal sealed class VmArrivals(
-    LocalNode self, NodeIdentity identity, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal,
-    HeldCopy held, CopyStore copies, VmOwnership ownership, VmRunner runner, HypervisorHost hypervisors, GuestReceiver guests, AttachmentTable attachments,
+    LocalNode self, NodeIdentity identity, ICatalog catalog, VmTable table,
+    VmJobs jobs, VmDirectories directories, VmDisks disks, DiskDisposal disposal,
+    HeldCopy held, ICopyConnections copies, IOwnerRows ownership, VmRunner runner, HypervisorHost hypervisors, GuestReceiver guests,
+    AttachmentTable attachments,
     MoveService nics, EventLog events, TimeProvider time)
     : IDisposable
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly ConcurrentDictionary<UInt128, Reception> _receptions = [];
     private readonly SemaphoreSlim _taking = new(1, 1);
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
 
     /// <summary>When the other node last sent something.</summary>
@@ -70,7 +69,7 @@ internal sealed class VmArrivals(
             await runner.CheckUnusedAsync(vm, directories.Of(vm.Name), token);
         }
 
-        Directory.CreateDirectory(directories.Data);
+        Host.Files.CreateDirectory(directories.Data);
         return kind;
     }
 
@@ -81,7 +80,7 @@ internal sealed class VmArrivals(
     public async Task<ImmutableArray<string>> AnnounceAsync(NodeId from, VmRecord vm, ImmutableArray<long> dataBytes, Architecture architecture, CancellationToken token)
     {
         HypervisorKind kind = await CheckAsync(vm, architecture, token);
-        if (HostMemory.Available() is var memory && memory < vm.MemoryBytes)
+        if (Host.Current.AvailableMemory is var memory && memory < vm.MemoryBytes)
         {
             throw new RefusedException(
                 ErrorCode.ResourceExhausted,
@@ -90,7 +89,7 @@ internal sealed class VmArrivals(
                 "kctl top nodes");
         }
 
-        ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_further.Place)];
+        ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_store.Place)];
         CheckSpace(vm, placed, dataBytes);
         _heardAt[vm.Id] = time.GetTimestamp();
         VmRecord? arriving = table.Change(now =>
@@ -137,17 +136,10 @@ internal sealed class VmArrivals(
             throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} has VM '{vm.Name}' already", next: $"kctl get vm {vm.Name}");
         }
 
-        using var reception = new Reception(token);
-        Reception? before = null;
-        _receptions.AddOrUpdate(id, reception, (_, present) =>
-        {
-            before = present;
-            return reception;
-        });
+        using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Receive, token);
         try
         {
-            await (before?.EndAsync() ?? Task.CompletedTask);
-            await store(vm, reception.Token);
+            await store(vm, job.Token);
         }
         catch (IOException e) when (DiskSpace.IsFull(e))
         {
@@ -164,8 +156,6 @@ internal sealed class VmArrivals(
         finally
         {
             _heardAt[id] = time.GetTimestamp();
-            _receptions.TryRemove(KeyValuePair.Create(id, reception));
-            reception.Done.TrySetResult();
         }
     }
 
@@ -179,14 +169,16 @@ internal sealed class VmArrivals(
     }
 
     /// <summary>Connects to a socket of the waiting hypervisor.</summary>
-    /// <param name="line">A name of <see cref="GuestLine"/>.</param>
+    /// <param name="connection">A name of <see cref="PeerConnection"/>.</param>
     /// <exception cref="RefusedException">No hypervisor waits for this guest.</exception>
-    public async Task<Stream> OpenLineAsync(UInt128 id, string line, CancellationToken token)
+    public async Task<Stream> ConnectAsync(UInt128 id, string connection, CancellationToken token)
     {
         VmRecord vm = Arriving(id);
         try
         {
-            return line is GuestLine.Disk or GuestLine.Memory ? await VmMonitors.OpenAsync(directories.Of(vm.Name).SocketOf(line), token) : throw Missing(id);
+            return connection is PeerConnection.Disk or PeerConnection.Memory
+                ? await Host.Current.ConnectAsync(directories.Of(vm.Name).SocketOf(connection), token)
+                : throw Missing(id);
         }
         catch (IOException e)
         {
@@ -194,7 +186,7 @@ internal sealed class VmArrivals(
         }
     }
 
-    /// <summary>Serves <see cref="GuestLine.End"/>: receives the end of a running guest, and continues it when the other node says so.</summary>
+    /// <summary>Serves <see cref="PeerConnection.End"/>: receives the end of a running guest, and continues it when the other node says so.</summary>
     public async Task EndGuestAsync(UInt128 id, Stream sender, CancellationToken token)
     {
         VmRecord vm = Arriving(id);
@@ -251,10 +243,10 @@ internal sealed class VmArrivals(
     /// <summary>Deletes the received data of a VM that stays on the other node. Does nothing if the VM may belong to this node.</summary>
     public async Task ForgetAsync(UInt128 id)
     {
-        bool MayDelete() => table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id) is not { } vm || MayReplace(vm);
+        bool MayDelete() => table.Current.Current.Find(id) is not { } vm || MayReplace(vm);
 
         // The other node has aborted the move of the NICs. This node may learn that a little later.
-        await attachments.Current.WhenAsync(_ => MayDelete(), NewsPatience, time, CancellationToken.None);
+        await attachments.Current.WhenAsync(_ => MayDelete(), NewsTimeout, time, CancellationToken.None);
         if (MayDelete())
         {
             await DeleteAsync(id);
@@ -263,12 +255,12 @@ internal sealed class VmArrivals(
 
     private async Task DeleteAsync(UInt128 id)
     {
-        if (_receptions.TryGetValue(id, out Reception? reception))
+        if (table.Current.Current.Find(id) is { } receiving)
         {
-            await reception.EndAsync();
+            await jobs.CancelAsync(receiving.Name, Job.Receive);
         }
 
-        if (table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id) is { Phase: VmPhase.Arriving } vm)
+        if (table.Current.Current.Find(id) is { Phase: VmPhase.Arriving } vm)
         {
             if (vm.Move?.IsLive == true)
             {
@@ -296,7 +288,7 @@ internal sealed class VmArrivals(
     /// <returns>How long to wait before the next call.</returns>
     public async Task<TimeSpan> TurnAsync(VmRecord vm, CancellationToken token)
     {
-        if (_receptions.ContainsKey(vm.Id))
+        if (jobs.Has(vm.Name, Job.Receive))
         {
             return Recheck;
         }
@@ -307,7 +299,7 @@ internal sealed class VmArrivals(
 
         // The disk from which the VM boots arrives last. Another one may only be on a file system that is not mounted yet, so do not delete what can be the last copy.
         ArrivalFate fate = vm.Move?.IsLive != true
-            ? ArrivalRules.Judge(vm, now.View, self.Id, IsHeard, File.Exists(directories.Of(vm.Name).Disk), silence)
+            ? ArrivalRules.Judge(vm, now.View, self.Id, IsHeard, Host.Files.Exists(directories.Of(vm.Name).Disk), silence)
             : ArrivalRules.JudgeLive(vm, now.View, self.Id, NicOf(vm), await guests.LookAsync(vm, token), IsHeard, silence);
         switch (fate)
         {
@@ -328,21 +320,20 @@ internal sealed class VmArrivals(
     public void Dispose() => _taking.Dispose();
 
     /// <summary>Checks whether each file system has space for the disks that it will get.</summary>
-    /// <param name="placed">The further disks with their storages on this node.</param>
+    /// <param name="placed">The data disks with their storages on this node.</param>
     /// <exception cref="RefusedException">A file system has too little space, or a storage is not there.</exception>
     private void CheckSpace(VmRecord vm, ImmutableArray<VmDisk> placed, ImmutableArray<long> dataBytes)
     {
         string?[] storages = [null, .. placed.Select(d => d.Storage)];
-        Array.ForEach(storages, s => _further.CheckStorage(s, table.Current.Current));
-        DiskSpace.Check(storages.Zip(dataBytes, (storage, bytes) => (_further.RootOf(storage), bytes)), $"VM '{vm.Name}' with its snapshots on node {self.Name}", isForGuests: false);
+        Array.ForEach(storages, s => _store.CheckStorage(s, table.Current.Current));
+        DiskSpace.Check(storages.Zip(dataBytes, (storage, bytes) => (_store.RootOf(storage), bytes)), $"VM '{vm.Name}' with its snapshots on node {self.Name}", isForGuests: false);
     }
 
     /// <summary>
     /// Whether this node has all disks of a VM. The one from which it boots arrives last. If the guest ran during the move, the log has given it to this node, which keeps it also while
-    /// the file system of a further disk is not mounted. Otherwise the guest would continue on the other node, too.
+    /// the file system of a data disk is not mounted. Otherwise the guest would continue on the other node, too.
     /// </summary>
-    private bool IsWhole(VmRecord vm) =>
-        File.Exists(directories.Of(vm.Name).Disk) && (vm.Move is { IsLive: true } || vm.Disks.All(d => File.Exists(_further.PathOf(vm.Name, d))));
+    private bool IsWhole(VmRecord vm) => _store.Of(vm).All(d => d.Exists || (!d.IsBoot && vm.Move is { IsLive: true }));
 
     private bool MayReplace(VmRecord vm) => ArrivalRules.MayReplace(vm, catalog.Current.Current.View, self.Id, NicOf(vm));
 
@@ -383,7 +374,8 @@ internal sealed class VmArrivals(
     private async Task StoreAsync(VmRecord vm, Stream body, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
-        string disk = files.Disk + ".part", variables = files.FirmwareVariables + ".part";
+        DiskSet set = _store.AttachedOf(vm);
+        string variables = Disk.PendingOf(files.FirmwareVariables);
 
         // Delete what an earlier transfer of this VM has left.
         DiscardReceived(vm);
@@ -392,55 +384,43 @@ internal sealed class VmArrivals(
 
         bool hasVariables;
         SparseFile[] others = [.. files.Others.Select(f => new SparseFile(f))];
-        List<(SparseFile File, long Bytes)> received = [];
         try
         {
-            received.Add((new SparseFile(disk), vm.DiskBytes ?? 0));
-            foreach (VmDisk further in vm.Disks)
-            {
-                received.Add((_further.Begin(vm.Name, further), further.Bytes));
-            }
+            using var fresh = new NewDisks();
+            fresh.AddRange(set);
 
             using var variablesFile = new SparseFile(variables);
-            await DiskStream.ReceiveAsync(body, received, variablesFile, others, token);
+            await DiskStream.ReceiveAsync(body, fresh.Files, variablesFile, others, token);
             hasVariables = variablesFile.Length > 0;
         }
         finally
         {
-            Array.ForEach([.. others, .. received.Select(r => r.File)], f => f.Dispose());
-        }
-
-        foreach (VmDisk further in vm.Disks)
-        {
-            _further.Complete(vm.Name, further);
+            Array.ForEach(others, f => f.Dispose());
         }
 
         if (hasVariables)
         {
-            File.Move(variables, files.FirmwareVariables);
+            Host.Files.Move(variables, files.FirmwareVariables);
         }
         else
         {
             OwnFiles.Delete(variables);
         }
 
-        // Move the disk last, because its presence means that all files are complete.
-        File.Move(disk, files.Disk);
-        SystemUser? user = SystemUser.Find(VmUnits.User);
-        foreach (FileInfo file in files.Others.Append(files.Disk).Append(files.FirmwareVariables).Select(f => new FileInfo(f)).Where(f => f.Exists))
+        foreach (string file in files.Others.Append(files.FirmwareVariables).Where(Host.Files.Exists))
         {
-            if (file.Length == 0)
+            if (Host.Files.LengthOf(file) == 0)
             {
                 // The other node does not have this file.
-                OwnFiles.Delete(file.FullName);
+                OwnFiles.Delete(file);
             }
             else
             {
-                user?.Give(file.FullName);
+                HypervisorUser.Give(file);
             }
         }
 
-        DirectorySync.Flush(files.Directory);
+        NewDisks.Commit(set.BootLast);
     }
 
     private VmRecord Arriving(UInt128 id) => Find(id) is { Phase: VmPhase.Arriving } vm ? vm : throw Missing(id);
@@ -448,33 +428,7 @@ internal sealed class VmArrivals(
     /// <summary>The copy of a protected VM has a record, too, but nothing of it was received by a move.</summary>
     private VmRecord Announced(UInt128 id) => Find(id) is { Phase: not VmPhase.Standby } vm ? vm : throw Missing(id);
 
-    private VmRecord Find(UInt128 id) => table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id) ?? throw Missing(id);
+    private VmRecord Find(UInt128 id) => table.Current.Current.Find(id) ?? throw Missing(id);
 
     private RefusedException Missing(UInt128 id) => new(ErrorCode.NotFound, $"node {self.Name} has received no VM with the id {id:x32}", next: "kctl get vms");
-
-    /// <summary>A transfer of a disk in progress.</summary>
-    private sealed class Reception(CancellationToken token) : IDisposable
-    {
-        private readonly CancellationTokenSource _end = CancellationTokenSource.CreateLinkedTokenSource(token);
-
-        public CancellationToken Token => _end.Token;
-
-        public TaskCompletionSource Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        public async Task EndAsync()
-        {
-            try
-            {
-                await _end.CancelAsync();
-            }
-            catch (ObjectDisposedException)
-            {
-                // The transfer has just ended by itself.
-            }
-
-            await Done.Task;
-        }
-
-        public void Dispose() => _end.Dispose();
-    }
 }

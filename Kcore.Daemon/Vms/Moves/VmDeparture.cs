@@ -7,17 +7,17 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Snapshots;
-using Kcore.Daemon.Vms.Starting;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Moves;
@@ -27,13 +27,13 @@ namespace Kcore.Daemon.Vms.Moves;
 /// node exactly one of them has a usable VM. <see cref="DepartureRules"/> chooses the next stage.
 /// </summary>
 internal sealed class VmDeparture(
-    LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, VmOwnership ownership, VmRunner runner, VmNics own,
-    MoveService nics, CatalogHub catalog, ConfirmedCatalog log, IVmDestination destination, ConsoleHub consoles, TimeProvider time)
+    LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, IOwnerRows ownership, VmRunner runner, VmNics own,
+    MoveService nics, ICatalog catalog, IConfirmedCatalog log, IVmDestination destination, ConsoleHub consoles, TimeProvider time)
 {
     private static readonly TimeSpan Again = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
     private readonly SnapshotTransfer _snapshots = new(directories);
 
     /// <summary>Performs the next step of the move.</summary>
@@ -77,6 +77,9 @@ internal sealed class VmDeparture(
         }
     }
 
+    /// <summary>Asks for the move to be undone. Returns false if the other node is taking the VM over already.</summary>
+    public bool TryCancel(VmRecord vm) => Advance(vm, MoveNews.Failed)?.Move is { Stage: MoveStage.TakingBack or MoveStage.Asking };
+
     /// <summary>Asks a node whether it can take the VM, and lets it prepare.</summary>
     /// <returns>What the user should know about the VM on the other node.</returns>
     /// <exception cref="RefusedException">The node cannot be reached or cannot take the VM.</exception>
@@ -101,7 +104,7 @@ internal sealed class VmDeparture(
             HostProcessor? processor = LiveGuest.KindOf(commandLine) == HypervisorKind.QemuKvm
                 ? HostProcessor.Read().ForGuest() with { GuestFeatures = await GuestProcessor.FeaturesAsync(monitor, token) }
                 : null;
-            guest = LiveGuest.Of(
+            guest = LiveGuests.Of(
                 monitor.Version.ToString(),
                 await monitor.MachineAsync(token) ?? throw new IOException("QEMU reports no machine type"),
                 commandLine,
@@ -111,7 +114,7 @@ internal sealed class VmDeparture(
                 [.. own.LaunchOf(vm).Where(n => devices.Contains(n.Id))]);
         }
 
-        return await destination.AnnounceAsync(move.Peer, vm with { Move = move with { Guest = guest, HasTpm = File.Exists(files.Tpm) } }, DataBytesOf(vm, files), token);
+        return await destination.AnnounceAsync(move.Peer, vm with { Move = move with { Guest = guest, HasTpm = Host.Files.Exists(files.Tpm) } }, DataBytesOf(vm, files), token);
     }
 
     private static IReadOnlyList<string> CommandLineOf(VmRun run) => run.Process?.CommandLine() ?? throw new IOException("its hypervisor has ended");
@@ -119,11 +122,11 @@ internal sealed class VmDeparture(
     /// <summary>Returns the space that each disk needs. A disk of a snapshot counts for the first disk in the same storage, or for the one from which the VM boots.</summary>
     private ImmutableArray<long> DataBytesOf(VmRecord vm, VmFiles files)
     {
-        string?[] storages = [null, .. vm.Disks.Select(d => d.ChosenStorage)];
-        long[] bytes = [File.Exists(files.Disk) ? DiskStream.DataBytes(files.Disk) : 0, .. _further.AllOf(vm).Select(DiskStream.DataBytes)];
-        foreach ((string? storage, string path) in SnapshotFiles.Of(files).SelectMany(_snapshots.DisksOf))
+        string?[] storages = [.. vm.AllDisks.Select(d => d.ChosenStorage)];
+        long[] bytes = [.. _store.AllOf(vm).Select(d => d.Exists ? d.DataBytes() : 0)];
+        foreach (Disk disk in SnapshotFiles.Of(files).SelectMany(_snapshots.DisksOf))
         {
-            bytes[Math.Max(0, Array.IndexOf(storages, storage))] += DiskStream.DataBytes(path);
+            bytes[Math.Max(0, Array.IndexOf(storages, disk.Spec.ChosenStorage))] += disk.DataBytes();
         }
 
         return [.. bytes];
@@ -174,8 +177,8 @@ internal sealed class VmDeparture(
         {
             if (vm.Protection is null)
             {
-                // The refusal for a further disk names the command that detaches it.
-                _further.AllOf(vm);
+                // The refusal for a data disk names the command that detaches it.
+                _store.AllOf(vm);
             }
 
             string next = vm.Protection?.Peer is null ? $"kctl describe vm {vm.Name}" : $"kctl failover vm {vm.Name}";
@@ -221,22 +224,22 @@ internal sealed class VmDeparture(
         VmFiles files = directories.Of(vm.Name);
         await BeginAsync(vm, local, move, token);
         table.Change(vm, v => v.Move is { } m ? v with { Move = m with { IsShutDown = true } } : v);
-        if (File.Exists(files.Start))
+        if (Host.Files.Exists(files.Start))
         {
             // Neither systemd nor a booting host may start the VM while its disk is copied, or after the other node has taken over.
             await runner.HoldAsync(vm, files, $"it moves to node {NameOf(move)}", token);
         }
 
         await runner.ShutDownAsync(vm, files, token);
-        ImmutableArray<string> further = _further.AllOf(vm);
-        long total = further.Append(files.Disk).Sum(DiskStream.DataBytes);
+        DiskSet set = _store.AllOf(vm);
+        long total = set.Sum(d => d.DataBytes());
         ImmutableArray<string> others = catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.LiveLevel ? files.Others : [];
         await destination.SendDiskAsync(
             move.Peer,
             vm.Id,
             (to, t) => DiskStream.SendAsync(
-                files.Disk, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, others,
-                further: further, pace: PaceOf(move)),
+                set, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, others,
+                pace: PaceOf(move)),
             token);
 
         await SendSnapshotsAsync(vm, local, move, token);
@@ -265,16 +268,16 @@ internal sealed class VmDeparture(
     private async Task SendGuestAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
-        QmpMonitor guest = await MonitorAsync(vm, local, token);
+        QmpMonitor guest = await local.ConnectQemuAsync(files, token);
 
         // An earlier attempt may have been interrupted by a restart of the daemon.
-        await GuestTransfer.UndoAsync(guest, vm, token);
+        await GuestTransfer.UndoAsync(guest, _store.Of(vm), token);
         await ReturnNicsAsync(vm, move, token);
         await BeginAsync(vm, local, move, token);
         var passes = MemoryPasses.For(LiveGuest.KindOf(CommandLineOf(await runner.LookAsync(vm, files, token))), guest.Version, move.Limits);
         ImmutableArray<MoveId> moves = await nics.PrepareAsync(vm.Name, vm.Nics.Select(n => n.Network), move.Peer, force: false, token);
-        await using var transfer = new GuestTransfer(guest, vm, move, files, destination, time);
-        await transfer.SendFilesAsync(_further.AllOf(vm), token);
+        await using var transfer = new GuestTransfer(guest, vm, _store.AllOf(vm), move, files, destination, time);
+        await transfer.SendFilesAsync(token);
         await SendSnapshotsAsync(vm, local, move, token);
         await destination.StartGuestAsync(move.Peer, vm.Id, token);
         await transfer.CopyDisksAsync(p => Report(local, p), token);
@@ -318,7 +321,7 @@ internal sealed class VmDeparture(
         RunningProcess? process = (await runner.LookAsync(vm, directories.Of(vm.Name), token)).Process;
         if (move.IsLive && process is not null)
         {
-            await GuestTransfer.UndoAsync(await MonitorAsync(vm, local, token), vm, token);
+            await GuestTransfer.UndoAsync(await local.ConnectQemuAsync(directories.Of(vm.Name), token), _store.Of(vm), token);
         }
 
         try
@@ -392,7 +395,7 @@ internal sealed class VmDeparture(
         try
         {
             VmReceipt receipt = await destination.TakeOverAsync(move.Peer, vm.Id, move.Attempt, token);
-            string[] kept = [.. _further.KeptOf(vm.Name, table.Current.Current).Select(k => k.Name)];
+            string[] kept = [.. _store.Kept.Of(vm.Name, table.Current.Current).Select(k => k.Name)];
             ImmutableArray<string> warnings =
             [
                 .. receipt.Warnings, .. local.Status.Current.MoveWarnings,
@@ -413,7 +416,7 @@ internal sealed class VmDeparture(
         HostedVm? Elsewhere(CatalogSnapshot s) =>
             s.View.Vms.FirstOrDefault(v => v.Fact.Id == vm.Id && v.Node != self.Id && v.Node != move.Peer && !s.View.Removals.ContainsKey(v.Node));
 
-        CatalogSnapshot now = await catalog.Current.WhenAsync(s => Elsewhere(s) is not null, NewsPatience, time, token);
+        CatalogSnapshot now = await catalog.Current.WhenAsync(s => Elsewhere(s) is not null, NewsTimeout, time, token);
         if (Elsewhere(now) is not { } other)
         {
             local.Report(s => s with { Progress = null, MoveProblem = reason });
@@ -434,7 +437,7 @@ internal sealed class VmDeparture(
         await (ownership.MayHaveRow(vm) ? ownership.HandOverAsync(vm, self.Id, move.Peer, token) : Task.CompletedTask);
 
         // Wait until the catalog shows the VM on its new node. The next command may be sent to this node, which must know where to forward it.
-        await catalog.Current.WhenAsync(s => s.View.Vms.Any(v => v.Node == move.Peer && v.Fact.Id == vm.Id), NewsPatience, time, token);
+        await catalog.Current.WhenAsync(s => s.View.Vms.Any(v => v.Node == move.Peer && v.Fact.Id == vm.Id), NewsTimeout, time, token);
         consoles.Forget(vm.Name);
         await local.CloseMonitorAsync();
 
@@ -454,23 +457,10 @@ internal sealed class VmDeparture(
         _ => e is RefusedException or IOException or InvalidDataException or UnauthorizedAccessException or StorageException or VmStartException or HttpRequestException or SocketException,
     };
 
-    private void Advance(VmRecord vm, MoveNews news) =>
+    private VmRecord? Advance(VmRecord vm, MoveNews news) =>
         table.Change(vm, v => v.Move is { } move ? v with { Move = move with { Stage = DepartureRules.Next(move.Stage, move.IsLive, news) } } : v);
 
     private static void Report(LocalVm local, TransferProgress progress) => local.Report(s => s with { Progress = progress });
-
-    private async Task<QmpMonitor> MonitorAsync(VmRecord vm, LocalVm local, CancellationToken token)
-    {
-        if (local.Monitor is QmpMonitor { Ended.IsCompleted: false } known)
-        {
-            return known;
-        }
-
-        await local.CloseMonitorAsync();
-        QmpMonitor monitor = await QmpMonitor.ConnectAsync(directories.Of(vm.Name).Control, time, token);
-        local.Monitor = monitor;
-        return monitor;
-    }
 
     private string NameOf(VmMove move) => catalog.Current.Current.NameOf(move.Peer);
 }

@@ -4,8 +4,8 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
-using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Moves;
@@ -61,11 +61,11 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         }
 
         MoveCheck.CheckPresence(to, now);
-        if (!vm.Disks.IsEmpty && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.FurtherDisksLevel } older)
+        if (!vm.Disks.IsEmpty && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.DataDisksLevel } older)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"node {now.NameOf(to)} runs version {older.Version} of Kcore, which cannot take the further disks of VM '{vm.Name}'",
+                $"node {now.NameOf(to)} runs version {older.Version} of Kcore, which cannot take the data disks of VM '{vm.Name}'",
                 [$"it can after an upgrade of kcored on {now.NameOf(to)}"],
                 "kctl get nodes -o wide");
         }

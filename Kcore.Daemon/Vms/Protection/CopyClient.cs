@@ -48,11 +48,11 @@ internal sealed class CopyClient
 
     /// <summary>Returns when the copy has everything that was sent, and it survives a power failure.</summary>
     /// <param name="state">Names the content of the copy in its label.</param>
-    public async Task MarkAsync(string state, CancellationToken token)
+    public async Task CheckpointAsync(string state, CancellationToken token)
     {
         byte[] name = Encoding.UTF8.GetBytes(state);
         await SettleAsync(token);
-        await SendAsync(CopyCommand.Mark, 0, (uint)name.Length, name, token);
+        await SendAsync(CopyCommand.Checkpoint, 0, (uint)name.Length, name, token);
         await SettleAsync(token);
     }
 

@@ -1,22 +1,23 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Accepts the copies of VMs of other nodes: stores their records, and prepares their files. <see cref="CopyStore"/> writes the content.</summary>
 internal sealed class CopyIntake(
-    LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, VmArrivals arrivals)
+    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, VmArrivals arrivals)
 {
     /// <summary>How many disks of one node can have their copies here. Each needs a connection, of which this node accepts 24, and other requests need some of them.</summary>
     private const int DisksOfOneNode = 20;
 
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
 
     /// <summary>Serves <see cref="ICopyHost.AnnounceAsync"/>.</summary>
@@ -41,7 +42,7 @@ internal sealed class CopyIntake(
 
             // The files are only on the other node. If this one takes the VM over, its drives are empty, and it can move.
             Isos = [],
-            Disks = [.. vm.Disks.Select(_further.Place)],
+            Disks = [.. vm.Disks.Select(_store.Place)],
             Protection = new VmProtection(from, vm.Protection.Copy),
         };
         if (announcement.History is not { } history)
@@ -51,7 +52,7 @@ internal sealed class CopyIntake(
         }
 
         HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.Architecture, token);
-        Array.ForEach([.. copy.Disks.Select(d => d.Storage).Where(s => s is not null).Distinct()], s => _further.CheckStorage(s, table.Current.Current));
+        Array.ForEach([.. copy.Disks.Select(d => d.Storage).Where(s => s is not null).Distinct()], s => _store.CheckStorage(s, table.Current.Current));
         await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);
         SortedDictionary<string, string> bases = [];
         table.Change(now =>
@@ -99,20 +100,20 @@ internal sealed class CopyIntake(
 
         VmFiles files = directories.Of(copy.Name);
         CheckSpace(copy, files, kept, announcement.DataBytes);
-        bool hasBoot = File.Exists(files.Disk) && new FileInfo(files.Disk).Length <= copy.DiskBytes;
+        bool hasBoot = Host.Files.Exists(files.Disk) && Host.Files.LengthOf(files.Disk) <= copy.DiskBytes;
         DiskLabel? known = hasBoot && present is not null && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } own ? own : null;
         bool isUnchanged = known?.Role == DiskRole.Copy && kept.Length == copy.Disks.Length && HasSameDisks(present!, copy);
         var stored = (known?.Bases ?? []).Where(b => b.Key == VmDisk.Boot || kept.Any(d => d.Name == b.Key)).ToDictionary(StringComparer.Ordinal);
         var bases = new SortedDictionary<string, string>(stored, StringComparer.Ordinal);
         if (present is not null)
         {
-            _further.DeleteCopies(present with { Disks = [.. present.Disks.Where(d => !kept.Any(k => IsSame(k, d)))] }, warrant);
+            _store.DeleteCopies(present with { Disks = [.. present.Disks.Where(d => !kept.Any(k => IsSame(k, d)))] }, warrant);
         }
 
         // These belong to an earlier VM of this name.
-        foreach (DiskFile other in _further.Of(copy.Name).Where(f => copy.Disks.Except(kept).Any(d => (d.Name, d.Storage) == (f.Name, f.Storage))))
+        foreach (DiskFile other in _store.Of(copy.Name).Where(f => copy.Disks.Except(kept).Any(d => (d.Name, d.Storage) == (f.Name, f.Storage))))
         {
-            _further.Keep(other, _further.KeptNameOf(copy.Name, other.Name));
+            _store.Kept.Keep(other, _store.Kept.NameFor(copy.Name, other.Name));
         }
 
         // The label comes before the files, so that an empty file never has the base of an earlier one.
@@ -126,15 +127,15 @@ internal sealed class CopyIntake(
     private void CheckConnections(VmSet now, VmRecord? present, VmRecord copy)
     {
         NodeId from = copy.Protection!.Peer!.Value;
-        int others = now.Records.Values.Where(v => v.Phase == VmPhase.Standby && v.Id != copy.Id && v.Protection?.Peer == from).Sum(v => 1 + v.Disks.Length);
+        int others = now.Records.Values.Where(v => v.Phase == VmPhase.Standby && v.Id != copy.Id && v.Protection?.Peer == from).Sum(v => v.AllDisks.Length);
 
         // A copy that is here already can always be updated.
-        int had = present?.Protection?.Copy == copy.Protection.Copy ? 1 + present.Disks.Length : 0;
-        if (!copy.Disks.IsEmpty && 1 + copy.Disks.Length > Math.Max(had, DisksOfOneNode - others))
+        int had = present?.Protection?.Copy == copy.Protection.Copy ? present.AllDisks.Length : 0;
+        if (!copy.Disks.IsEmpty && copy.AllDisks.Length > Math.Max(had, DisksOfOneNode - others))
         {
             throw new RefusedException(
                 ErrorCode.ResourceExhausted,
-                $"node {self.Name} cannot copy the {1 + copy.Disks.Length} disks of VM '{copy.Name}': "
+                $"node {self.Name} cannot copy the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
                     + $"it has copies of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {DisksOfOneNode}",
                 ["--copy-on can name another node"],
                 $"kctl describe vm {copy.Name}");
@@ -146,16 +147,16 @@ internal sealed class CopyIntake(
     {
         ImmutableArray<(string, long)> needed =
         [
-            .. File.Exists(files.Disk) ? [] : new[] { (directories.Data, dataBytes.FirstOrDefault()) },
-            .. copy.Disks.Zip(dataBytes.Skip(1)).Where(d => !kept.Contains(d.First)).Select(d => (_further.RootOf(d.First.Storage), d.Second)),
+            .. Host.Files.Exists(files.Disk) ? [] : new[] { (directories.Data, dataBytes.FirstOrDefault()) },
+            .. copy.Disks.Zip(dataBytes.Skip(1)).Where(d => !kept.Contains(d.First)).Select(d => (_store.RootOf(d.First.Storage), d.Second)),
         ];
         DiskSpace.Check(needed, $"a copy of the disk of VM '{copy.Name}' on node {self.Name}", isForGuests: true);
     }
 
     private void MakeFiles(VmRecord copy, VmFiles files, bool hasBoot)
     {
-        Array.ForEach([.. copy.Disks], d => _further.Create(copy.Name, d));
-        if (hasBoot && new FileInfo(files.Disk).Length == copy.DiskBytes)
+        Array.ForEach([.. copy.Disks], d => _store.Create(copy.Name, d));
+        if (hasBoot && Host.Files.LengthOf(files.Disk) == copy.DiskBytes)
         {
             return;
         }
@@ -170,7 +171,7 @@ internal sealed class CopyIntake(
         disk.Flush();
     }
 
-    /// <summary>Whether this node has an earlier state of a further disk.</summary>
+    /// <summary>Whether this node has an earlier state of a data disk.</summary>
     /// <exception cref="RefusedException">The file system of the disk is probably not mounted. It would hide a new file later, and show the old one.</exception>
     private bool IsKept(VmRecord present, VmDisk disk)
     {
@@ -179,12 +180,12 @@ internal sealed class CopyIntake(
             return false;
         }
 
-        if (_further.HasCopy(present, disk))
+        if (_store.HasCopy(present, disk))
         {
-            return new FileInfo(_further.PathOf(present.Name, disk)).Length <= disk.Bytes;
+            return Host.Files.LengthOf(_store.PathOf(present.Name, disk)) <= disk.Bytes;
         }
 
-        if (disk.Storage is null || _further.IsClaimed(present, disk) || File.Exists(_further.PathOf(present.Name, disk)))
+        if (disk.Storage is null || _store.IsClaimed(present, disk) || Host.Files.Exists(_store.PathOf(present.Name, disk)))
         {
             return false;
         }

@@ -14,7 +14,7 @@ internal enum CopyCommand : ushort
     WriteZeroes = 6,
 
     /// <summary>Not part of NBD. Flushes the copy, and then stores the data of the request in its label, as the name of the flushed state.</summary>
-    Mark = 0x4b43,
+    Checkpoint = 0x4b43,
 }
 
 /// <summary>The header of a request. The data of a write follows it.</summary>
@@ -26,7 +26,7 @@ internal readonly record struct CopyRequest(CopyCommand Command, ushort Flags, u
     private const uint Magic = 0x25609513;
 
     /// <summary>The number of bytes that follow the header.</summary>
-    public uint DataLength => Command is CopyCommand.Write or CopyCommand.Mark ? Length : 0;
+    public uint DataLength => Command is CopyCommand.Write or CopyCommand.Checkpoint ? Length : 0;
 
     /// <exception cref="InvalidDataException">The header is not one of a request, or the data is longer than <see cref="CopyProtocol.DataMax"/>.</exception>
     public static CopyRequest Read(ReadOnlySpan<byte> header)

@@ -1,9 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
-using Kcore.Contracts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Images;
-using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -19,7 +17,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// still had this write in a buffer, it could overwrite newer data.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
-internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
+internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
 {
     private const int PieceBytes = 256 * 1024;
 
@@ -39,7 +37,7 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
     /// <summary>Called before a client begins to make the copy equal to the disk. Until it is done, the copy may mix several times.</summary>
     public Action? BeforeUpdate { get; init; }
 
-    /// <summary>Stores the name of the state that was just flushed (<see cref="CopyCommand.Mark"/>).</summary>
+    /// <summary>Stores the name of the state that was just flushed (<see cref="CopyCommand.Checkpoint"/>).</summary>
     public Action<string>? AfterFlush { get; init; }
 
     /// <summary>Serves a client until it disconnects or sends something unknown.</summary>
@@ -64,14 +62,14 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
             {
                 await client.ReadExactlyAsync(header, end.Token);
                 CopyRequest request = CopyRequest.Read(header);
-                if (request.Command == CopyCommand.Mark
+                if (request.Command == CopyCommand.Checkpoint
                     ? request.Length > StateBytesMax
                     : request.At > (ulong)bytes || request.Length > (ulong)bytes - request.At)
                 {
                     throw new InvalidDataException("the request exceeds the disk");
                 }
 
-                if (request.Command is CopyCommand.Flush or CopyCommand.Mark)
+                if (request.Command is CopyCommand.Flush or CopyCommand.Checkpoint)
                 {
                     byte[] state = new byte[request.DataLength];
                     await client.ReadExactlyAsync(state, end.Token);
@@ -118,7 +116,7 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
                 break;
             case CopyCommand.Trim:
                 // The content is undefined afterwards.
-                SparseFile.TryClear(disk, (long)request.At, request.Length);
+                disk.TryClear((long)request.At, request.Length);
                 break;
             case CopyCommand.WriteZeroes:
                 Use(() => Clear(request));
@@ -141,7 +139,7 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
             int length = (int)Math.Min(piece.Length, request.Length - done);
             Use(() =>
             {
-                if (RandomAccess.Read(disk, piece.AsSpan(0, length), (long)request.At + done) != length)
+                if (disk.ReadAt(piece.AsSpan(0, length), (long)request.At + done) != length)
                 {
                     throw new IOException("the file of the copy is too short");
                 }
@@ -161,14 +159,14 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
         {
             int length = (int)Math.Min(piece.Length, request.Length - done);
             await client.ReadExactlyAsync(piece.AsMemory(0, length), token);
-            Use(() => RandomAccess.Write(disk, piece.AsSpan(0, length), (long)request.At + done));
+            Use(() => disk.WriteAt(piece.AsSpan(0, length), (long)request.At + done));
             done += length;
         }
     }
 
     private void Clear(CopyRequest request)
     {
-        if ((request.Flags & KeepsSpace) == 0 && SparseFile.TryClear(disk, (long)request.At, request.Length))
+        if ((request.Flags & KeepsSpace) == 0 && disk.TryClear((long)request.At, request.Length))
         {
             return;
         }
@@ -177,7 +175,7 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
         Array.Clear(zeros);
         for (long done = 0; done < request.Length; done += zeros.Length)
         {
-            RandomAccess.Write(disk, zeros.AsSpan(0, (int)Math.Min(zeros.Length, request.Length - done)), (long)request.At + done);
+            disk.WriteAt(zeros.AsSpan(0, (int)Math.Min(zeros.Length, request.Length - done)), (long)request.At + done);
         }
     }
 
@@ -202,8 +200,8 @@ internal sealed class CopyServer(SafeFileHandle disk, long bytes, bool isSound)
 
         void Flush()
         {
-            FileSync.FlushData(disk);
-            if (request.Command == CopyCommand.Mark)
+            disk.Sync(isDataOnly: true);
+            if (request.Command == CopyCommand.Checkpoint)
             {
                 AfterFlush?.Invoke(state);
             }

@@ -2,33 +2,36 @@ using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
-using Kcore.Netlink.Virtualization;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Makes the copies of this node's protected VMs, keeps them up to date, and checks them. <see cref="ProtectionLoop"/> decides when.</summary>
 internal sealed class CopySource(
-    LocalNode self, VmTable table, VmLoop loop, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
-    VmOwnership ownership, CatalogHub catalog, ICopyHost copies, TimeProvider time)
+    LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
+    VmOwnership ownership, ICatalog catalog, ICopyHost copies, TimeProvider time)
 {
     private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan ReadyPatience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>How long the node of the copy may take to answer a check. It flushes the copy when the VM has stopped.</summary>
-    private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Longer than the pause of QEMU between two attempts to connect a mirror, which grows to 16 seconds.</summary>
-    private static readonly TimeSpan ReconnectPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan ReconnectTimeout = TimeSpan.FromSeconds(30);
 
     private readonly DiskLabels _labels = new(directories);
+
+    private readonly DiskStore _store = new(directories);
 
     /// <summary>If the directory of a VM cannot be read, its status keeps a process that has ended.</summary>
     public static GuestPresence PresenceOf(VmStatus status) =>
@@ -43,7 +46,7 @@ internal sealed class CopySource(
     /// <returns>The stamps of the disks if the VM is off and its copy is complete. Otherwise null.</returns>
     public async Task<SortedDictionary<string, string>?> SynchronizeAsync(VmRecord vm, CancellationToken token)
     {
-        LocalVm local = loop.Of(vm);
+        LocalVm local = locals.Of(vm);
         ProtectedVm known = vms.Of(vm);
         bool isOff = PresenceOf(local.Status.Current) == GuestPresence.Off;
         if (local is { Monitor: null, Status.Current: { State: VmState.Running, Reason: not null } })
@@ -57,7 +60,7 @@ internal sealed class CopySource(
             return null;
         }
 
-        // A guest that has not run yet has no record of its changes, so the whole disk would be copied.
+        // A guest that has not run yet has no dirty bitmap, so the whole disk would be copied.
         if (!isOff && (await MirrorOfAsync(vm) is not { } mirror || (await mirror.Guest.ReportAsync(token)).State == GuestState.Waiting))
         {
             return null;
@@ -94,7 +97,7 @@ internal sealed class CopySource(
             RunningProcess? process = isOff ? null : local.Status.Current.Process;
             known.Mirror = (process, isOff ? MirrorState.None : MirrorState.Copying);
             await ReportAsync(peer, vm, ReportOf(vm, CopyNews.Complete, _labels.Own(vm, h => h.NextFlush()), stamps), token);
-            (known.Mirror, known.FlushedAt, known.Loss) = ((process, isOff ? MirrorState.None : MirrorState.Whole), BootTime.Now, null);
+            (known.Mirror, known.FlushedAt, known.Loss) = ((process, isOff ? MirrorState.None : MirrorState.Whole), Host.Uptime, null);
             return stamps;
         }
         catch (Exception e) when (e is RefusedException or IOException)
@@ -116,7 +119,7 @@ internal sealed class CopySource(
     public void Diverge(VmRecord vm)
     {
         // A disk that is lost or about to be deleted gets no more writes, and its file system may not work any more.
-        if (vm.Phase != VmPhase.Deleting && File.Exists(directories.Of(vm.Name).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
+        if (vm.Phase != VmPhase.Deleting && Host.Files.Exists(directories.Of(vm.Name).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
         {
             _labels.Own(vm, h => h.NextEpoch());
         }
@@ -125,7 +128,7 @@ internal sealed class CopySource(
     /// <summary>Lets the guest go on without its copy.</summary>
     public async Task ReleaseAsync(VmRecord vm, CancellationToken token)
     {
-        RunningProcess? process = loop.Of(vm).Status.Current.Process;
+        RunningProcess? process = locals.Of(vm).Status.Current.Process;
         if (process is not null)
         {
             guard.End(vm.Name, process);
@@ -144,7 +147,7 @@ internal sealed class CopySource(
     public async Task TendAsync(VmRecord vm, CancellationToken token)
     {
         ProtectedVm known = vms.Of(vm);
-        RunningProcess? process = loop.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
+        RunningProcess? process = locals.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
         MirrorState state = MirrorState.None;
         DiskMirror? mirror = process is { IsStopped: false } ? await MirrorOfAsync(vm) : null;
         if (mirror is not null)
@@ -157,10 +160,16 @@ internal sealed class CopySource(
                 return;
             }
 
-            if (state != MirrorState.Silent && BootTime.Now - known.Failures.At >= ProtectionVerdict.Interval)
+            if (state != MirrorState.Silent && Host.Uptime - known.Failures.At >= ProtectionVerdict.Interval)
             {
-                known.Failures = (BootTime.Now, process, await mirror.FailedRequestsAsync(token));
+                known.Failures = (Host.Uptime, process, await mirror.FailedRequestsAsync(token));
             }
+        }
+
+        if (process is not null && vm is { Phase: VmPhase.Leaving or VmPhase.RollingBack, Protection.IsAlone: true } && locals.Of(vm).Monitor is null)
+        {
+            // Without a connection, the mirror could not be ended. The guest and its move may wait for it.
+            await UnblockAsync(vm, locals.Of(vm), token);
         }
 
         if (vm is not { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: { } peer } } || (process is not null && state != MirrorState.Whole))
@@ -174,10 +183,10 @@ internal sealed class CopySource(
             await AnnounceAsync(peer, vm, history: null, token);
         }
 
-        if (mirror is not null && BootTime.Now - known.FlushedAt >= FlushInterval)
+        if (mirror is not null && Host.Uptime - known.FlushedAt >= FlushInterval)
         {
             await mirror.CheckpointAsync(token);
-            known.FlushedAt = BootTime.Now;
+            known.FlushedAt = Host.Uptime;
             if (disks.FaultOf(vm) is null)
             {
                 _labels.Own(vm, h => h.NextFlush());
@@ -189,14 +198,14 @@ internal sealed class CopySource(
     public async Task CheckAsync(VmRecord vm, CancellationToken token)
     {
         ProtectedVm known = vms.Of(vm);
-        TimeSpan asked = known.CheckedAt = BootTime.Now;
+        TimeSpan asked = known.CheckedAt = Host.Uptime;
         known.DiskFault = disks.FaultOf(vm);
         if (vm.Protection is not { IsAlone: false, Peer: { } peer })
         {
             return;
         }
 
-        bool isOff = PresenceOf(loop.Of(vm).Status.Current) == GuestPresence.Off && known.DiskFault is null;
+        bool isOff = PresenceOf(locals.Of(vm).Status.Current) == GuestPresence.Off && known.DiskFault is null;
         if (isOff && !known.WasOff)
         {
             // A file system that goes back to a time before the stop then shows an older state than the copy.
@@ -211,7 +220,7 @@ internal sealed class CopySource(
         CopyReport report = ReportOf(vm, CopyNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps);
         try
         {
-            await TimeLimit.TryAsync(t => ReportAsync(peer, vm, report, t), CheckPatience, time, token);
+            await TimeLimit.TryAsync(t => ReportAsync(peer, vm, report, t), CheckTimeout, time, token);
         }
         catch (RefusedException e) when (e.Problem.Code != ErrorCode.Unavailable)
         {
@@ -229,7 +238,7 @@ internal sealed class CopySource(
 
     private async Task ReportAsync(NodeId peer, VmRecord vm, CopyReport report, CancellationToken token)
     {
-        var asked = new Confirmation(BootTime.Now, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
+        var asked = new Confirmation(Host.Uptime, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
         vms.Of(vm).Confirmation = asked with { Obstacle = (await copies.ReportAsync(peer, vm, report, token)).Obstacle };
     }
 
@@ -241,14 +250,13 @@ internal sealed class CopySource(
     {
         await (vms.Of(vm).Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
         VmFiles files = directories.Of(vm.Name);
-        (string Socket, long Bytes)[] mirrors = [(files.Mirror, new FileInfo(files.Disk).Length), .. vm.Disks.Select(d => (files.MirrorOf(d.Port), d.Bytes))];
         Task answered = AnsweredAsync();
-        await Task.WhenAll(mirrors.Select(m => MirrorRelay.RefuseUntilAsync(m.Socket, m.Bytes, answered, time)));
+        await Task.WhenAll(_store.Of(vm).Select(d => MirrorRelay.RefuseUntilAsync(files.MirrorOf(d.Spec), MirroredDisk.SizeOf(d), answered, time)));
 
         async Task AnsweredAsync()
         {
             long start = time.GetTimestamp();
-            while (local is { Monitor: null, Status.Current.Process.IsAlive: true } && time.GetElapsedTime(start) < ReconnectPatience)
+            while (local is { Monitor: null, Status.Current.Process.IsAlive: true } && time.GetElapsedTime(start) < ReconnectTimeout)
             {
                 await Task.Delay(TimeSpan.FromSeconds(1), time, token);
             }
@@ -291,10 +299,10 @@ internal sealed class CopySource(
 
     private async Task CopyStoppedAsync(NodeId peer, VmRecord vm, SortedDictionary<string, string> stamps, CopyBases present, CancellationToken token)
     {
-        foreach (SourceDisk disk in SourceDisk.All(vm, directories).Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
+        foreach (Disk disk in _store.Of(vm).Reachable.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
         {
-            await using GuestLine line = await copies.ConnectAsync(peer, vm, disk.Name, token);
-            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], line, p => vms.Of(vm).Progress = p, time, token);
+            await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, token);
+            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection, p => vms.Of(vm).Progress = p, time, token);
         }
     }
 
@@ -302,7 +310,7 @@ internal sealed class CopySource(
     private async Task<CopyBases> AnnounceAsync(NodeId peer, VmRecord vm, DiskHistory? history, CancellationToken token)
     {
         ProtectedVm known = vms.Of(vm);
-        long[] dataBytes = history is null ? [] : [.. SourceDisk.All(vm, directories).Select(d => DiskStream.DataBytes(d.Path))];
+        long[] dataBytes = history is null ? [] : [.. _store.Of(vm).Reachable.Select(d => d.DataBytes())];
         byte[] variables = UefiVariables.Pack(directories.Of(vm.Name).FirmwareVariables);
         try
         {
@@ -315,8 +323,8 @@ internal sealed class CopySource(
         catch (RefusedException e) when (history is not null)
         {
             // A node is not ready until it has seen the row. If this lasts, its disk is probably broken.
-            known.UnreadySince ??= BootTime.Now;
-            if (e.Problem.Code != ErrorCode.Unavailable || BootTime.Now - known.UnreadySince > ReadyPatience)
+            known.UnreadySince ??= Host.Uptime;
+            if (e.Problem.Code != ErrorCode.Unavailable || Host.Uptime - known.UnreadySince > ReadyTimeout)
             {
                 known.Refused.Add(peer);
                 known.UnreadySince = null;
@@ -332,12 +340,12 @@ internal sealed class CopySource(
     }
 
     private SortedDictionary<string, string> StampsOf(VmRecord vm, bool isExact = true) =>
-        new(SourceDisk.All(vm, directories).ToDictionary(d => d.Name, d => DiskStamp.Of(d.Path, isExact), StringComparer.Ordinal), StringComparer.Ordinal);
+        new(_store.Of(vm).Reachable.ToDictionary(d => d.Name, d => DiskStamp.Of(d.Path, isExact), StringComparer.Ordinal), StringComparer.Ordinal);
 
     /// <summary>Returns the control of the disks. Null unless the VM runs and answers.</summary>
     private async Task<DiskMirror?> MirrorOfAsync(VmRecord vm)
     {
-        if (loop.Of(vm).Monitor is not QmpMonitor guest || guest.Ended.IsCompleted || vm.Protection is not { } protection)
+        if (locals.Of(vm).Monitor is not QmpMonitor guest || guest.Ended.IsCompleted || vm.Protection is not { } protection)
         {
             return null;
         }

@@ -3,11 +3,12 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Starting;
-using Microsoft.Win32.SafeHandles;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -15,9 +16,9 @@ namespace Kcore.Daemon.Vms.Protection;
 /// Lets other nodes write the copies that this node keeps of their VMs, and knows whether a copy is good. Labels are written after the flush that they
 /// name. All changes of labels happen inside a change of the record, which puts them in order.
 /// </summary>
-internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, TimeProvider time)
+internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, TimeProvider time) : ICopyConnections
 {
-    private readonly DiskFiles _further = new(directories);
+    private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
     private readonly ConcurrentDictionary<UInt128, CopyAccess> _accesses = [];
 
@@ -84,9 +85,9 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
             async ended =>
             {
                 VmRecord vm = Find(id, copy);
-                string path = PathsOf(vm).GetValueOrDefault(name) ?? throw Missing(id);
-                using SafeFileHandle disk = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-                var server = new CopyServer(disk, RandomAccess.GetLength(disk), isSound: SoundLabel(vm) is { } label && !IsAtRest(label))
+                string path = DisksOf(vm).GetValueOrDefault(name)?.Path ?? throw Missing(id);
+                using HostFile disk = Host.Files.Open(path, OpenMode.Write, followsLinks: true);
+                var server = new CopyServer(disk, disk.Length, isSound: SoundLabel(vm) is { } label && !IsAtRest(label))
                 {
                     BeforeUpdate = () => Relabel(vm, l => l with { Role = DiskRole.OutdatedCopy, Bases = WithoutStamp(l, name) }),
                     AfterFlush = state => Relabel(vm, l => l with { Bases = new(l.Bases ?? [], StringComparer.Ordinal) { [name] = state } }),
@@ -115,8 +116,8 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
     public CopyAnswer Accept(UInt128 id, UInt128 copy, CopyReport report)
     {
         VmRecord vm = Find(id, copy);
-        string[] names = [VmDisk.Boot, .. report.Further];
-        if (!PathsOf(vm).Keys.ToHashSet(StringComparer.Ordinal).SetEquals(names)
+        string[] names = [VmDisk.Boot, .. report.DataDisks];
+        if (!DisksOf(vm).Keys.ToHashSet(StringComparer.Ordinal).SetEquals(names)
             || _labels.Common(vm) is not { History: not null } label || label.Role == DiskRole.Disk)
         {
             throw Missing(id);
@@ -147,7 +148,7 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
                 ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the copy of VM '{vm.Name}': {e.Message}", next: $"df {directories.Data}");
         }
 
-        long free = HostMemory.Available();
+        long free = Host.Current.AvailableMemory;
         return new CopyAnswer(vm.IsWanted && free < vm.MemoryBytes
             ? $"it needs {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {self.Name} with its copy has {DiskSpace.Text(free)} free"
             : null);
@@ -207,7 +208,7 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
                 _failed.TryRemove(vm.Id, out _);
             }
 
-            return present with { Protection = present.Protection! with { FlushedSinceBoot = HostBoot.Id + NameOf(history) } };
+            return present with { Protection = present.Protection! with { FlushedSinceBoot = Host.Current.BootId + NameOf(history) } };
         });
     }
 
@@ -229,18 +230,19 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
     private DiskLabel? SoundLabel(VmRecord vm) =>
         !_failed.ContainsKey(vm.Id) && vm.Protection?.FlushedSinceBoot is { } flushed
         && _labels.Common(vm) is { Role: DiskRole.Copy, History: { } history } label
-        && (IsAtRest(label) ? flushed.EndsWith(NameOf(history), StringComparison.Ordinal) : HostBoot.Id.Length > 0 && flushed == HostBoot.Id + NameOf(history))
-        && PathsOf(vm).Count == vm.Disks.Length + 1 ? label : null;
+        && (IsAtRest(label)
+            ? flushed.EndsWith(NameOf(history), StringComparison.Ordinal)
+            : Host.Current.BootId.Length > 0 && flushed == Host.Current.BootId + NameOf(history))
+        && DisksOf(vm).Count == vm.AllDisks.Length ? label : null;
 
     /// <exception cref="IOException">The flush has failed. This is final, because Linux reports the error only once.</exception>
     private void Flush(VmRecord vm)
     {
         try
         {
-            foreach (string path in PathsOf(vm).Values)
+            foreach (Disk disk in DisksOf(vm).Values)
             {
-                using SafeFileHandle disk = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-                FileSync.Flush(disk);
+                disk.Flush();
             }
         }
         catch (IOException)
@@ -258,11 +260,8 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
     }
 
     /// <summary>Returns the files of the copy that are there, by the names of their disks.</summary>
-    private Dictionary<string, string> PathsOf(VmRecord vm) =>
-        vm.Disks.Where(d => _further.HasCopy(vm, d)).Select(d => (d.Name, Path: _further.PathOf(vm.Name, d)))
-        .Prepend((Name: VmDisk.Boot, Path: directories.Of(vm.Name).Disk))
-        .Where(d => File.Exists(d.Path))
-        .ToDictionary(d => d.Name, d => d.Path, StringComparer.Ordinal);
+    private Dictionary<string, Disk> DisksOf(VmRecord vm) =>
+        _store.Of(vm).Where(d => d.Exists && (d.IsBoot || _store.IsClaimed(vm, d.Spec))).ToDictionary(d => d.Name, StringComparer.Ordinal);
 
     /// <exception cref="RefusedException">The copy is not open, or this node is about to take the VM over.</exception>
     private CopyAccess AccessOf(UInt128 id)
@@ -289,7 +288,7 @@ internal sealed class CopyStore(LocalNode self, CatalogHub catalog, VmTable tabl
 
     private static bool IsAtRest(DiskLabel label) => label.Bases is { Count: > 0 } bases && bases.Values.All(DiskStamp.Is);
 
-    /// <summary>A record of QEMU stays true while the copy is written, because it is never reset. A stamp does not.</summary>
+    /// <summary>A dirty bitmap stays true while the copy is written, because it is never reset. A stamp does not.</summary>
     private static SortedDictionary<string, string> WithoutStamp(DiskLabel label, string disk) =>
         new((label.Bases ?? []).Where(b => b.Key != disk || !DiskStamp.Is(b.Value)).ToDictionary(StringComparer.Ordinal), StringComparer.Ordinal);
 

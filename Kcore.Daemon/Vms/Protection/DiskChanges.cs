@@ -1,48 +1,46 @@
 using System.Buffers;
 using System.Globalization;
-using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
-using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Microsoft.Win32.SafeHandles;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Copies a disk of a running guest in rounds. QEMU records which blocks the guest writes during a round, and the next one copies only these. A record is never reset, so an
+/// Copies a disk of a running guest in rounds. QEMU tracks which blocks the guest writes during a round, and the next one copies only these. A bitmap is never reset, so an
 /// interrupted round loses nothing.
 /// </summary>
-/// <param name="copy">Names the copy. Its records are part of no other copy.</param>
-internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy, SourceDisk disk)
+/// <param name="copy">Names the copy. Its bitmaps are part of no other copy.</param>
+internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk)
 {
-    /// <summary>The first record of a new copy. It is never the base of a copy, which lacks older data until its first flush.</summary>
-    private const string Unfinished = DiskMarks.Mirrored + "unfinished";
-
-    /// <summary>The size of the blocks in the records. Smaller ones mean less to copy after small writes, and more memory: now 8 MB for each TiB of disk.</summary>
-    public const int BlockBytes = 16 * 1024;
+    /// <summary>The first bitmap of a new copy. It is never the base of a copy, which lacks older data until its first flush.</summary>
+    private const string Unfinished = DirtyBitmaps.Mirrored + "unfinished";
 
     /// <summary>How long QEMU may take to read a part of the disk.</summary>
-    private static readonly TimeSpan ReadPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
 
     private readonly string _name = NameOf(copy);
 
     /// <summary>The id of the export while the disk is copied.</summary>
     private readonly string _reading = disk.Own("mirror");
-    private readonly DiskMarks _marks = new(guest, disk.Node);
+    private readonly DirtyBitmaps _bitmaps = new(guest, disk.Node);
     private readonly DiskExports _exports = new(guest, files);
 
-    /// <summary>Names the mirror of a copy, and precedes the numbers of its records.</summary>
-    public static string NameOf(UInt128 copy) => string.Create(CultureInfo.InvariantCulture, $"{DiskMarks.Mirrored}{copy:x32}");
+    /// <summary>Names the mirror of a copy, and precedes the numbers of its bitmaps.</summary>
+    public static string NameOf(UInt128 copy) => string.Create(CultureInfo.InvariantCulture, $"{DirtyBitmaps.Mirrored}{copy:x32}");
 
-    /// <summary>Copies the changes in a record, and flushes the copy, which then lacks only later changes.</summary>
-    /// <returns>The record of what the copy lacks now, and the number of copied bytes.</returns>
+    /// <summary>Copies the changes in a bitmap, and flushes the copy, which then lacks only later changes.</summary>
+    /// <returns>The bitmap of what the copy lacks now, and the number of copied bytes.</returns>
     public async Task<(string Next, long Bytes)> CopyRoundAsync(string since, CopyClient to, Action<TransferProgress> report, CancellationToken token)
     {
         string next = await BeginAsync(token);
         long size = await CopyAsync(since, to, report, token);
         await EndReadingAsync(token);
-        await to.MarkAsync(next, token);
+        await to.CheckpointAsync(next, token);
         await KeepAsync(1, token);
         return (next, size);
     }
@@ -51,27 +49,27 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     public async Task PreparePauseAsync(CancellationToken token)
     {
         await BeginAsync(token);
-        using SafeFileHandle file = File.OpenHandle(disk.Path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
-        FileSync.FlushData(file);
+        using HostFile file = Host.Files.Open(disk.Path, OpenMode.Read, followsLinks: true);
+        file.Sync(isDataOnly: true);
     }
 
-    /// <summary>Returns the record of what must be copied next. If there is none, copies the whole disk first.</summary>
+    /// <summary>Returns the bitmap of what must be copied next. If there is none, copies the whole disk first.</summary>
     /// <param name="stored">The name that the other node has stored after the last flush of the copy. Null if there is none.</param>
     public async Task<string> FirstAsync(string? stored, CopyClient to, Action<TransferProgress> report, CancellationToken token)
     {
-        DiskMark[] all = await _marks.AllAsync(token);
-        string? since = stored is not null && DiskStamp.Is(stored) ? DiskStamp.RecordOf(stored) : RecordsIn(all).FirstOrDefault(r => r == stored);
+        DirtyBitmap[] all = await _bitmaps.AllAsync(token);
+        string? since = stored is not null && DiskStamp.Is(stored) ? DiskStamp.BitmapOf(stored) : BitmapsIn(all).FirstOrDefault(r => r == stored);
         if (since is not null && all.Any(m => m.Name == since))
         {
             return since;
         }
 
-        foreach (DiskMark old in all.Where(m => m.Name.StartsWith(DiskMarks.Mirrored, StringComparison.Ordinal)))
+        foreach (DirtyBitmap old in all.Where(m => m.Name.StartsWith(DirtyBitmaps.Mirrored, StringComparison.Ordinal)))
         {
-            await _marks.RemoveAsync(old.Name, token);
+            await _bitmaps.RemoveAsync(old.Name, token);
         }
 
-        await _marks.AddAsync(Unfinished, BlockBytes, isRecording: true, token);
+        await _bitmaps.AddAsync(Unfinished, DirtyBitmaps.MirrorBlockBytes, isRecording: true, token);
         await _exports.AddAsync(_reading, disk.Node, _reading, null, null, token);
         await SendAsync(null, to, report, token);
         await _exports.RemoveAsync(_reading, token);
@@ -79,22 +77,22 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     }
 
     /// <summary>
-    /// Copies what is in a record. The caller has begun a new one before, and keeps the old one until the copy is flushed. Call <see cref="EndReadingAsync"/> afterwards.
+    /// Copies what is in a bitmap. The caller has begun a new one before, and keeps the old one until the copy is flushed. Call <see cref="EndReadingAsync"/> afterwards.
     /// </summary>
     /// <returns>The number of copied bytes.</returns>
     public async Task<long> CopyAsync(string since, CopyClient to, Action<TransferProgress> report, CancellationToken token)
     {
-        await _marks.CopyAsync(since, BlockBytes, token);
-        await _exports.AddAsync(_reading, disk.Node, _reading, null, DiskMarks.Frozen + since, token, disk.Node);
+        await _bitmaps.CopyAsync(since, DirtyBitmaps.MirrorBlockBytes, token);
+        await _exports.AddAsync(_reading, disk.Node, _reading, null, DirtyBitmaps.Frozen + since, token, disk.Node);
         return await SendAsync(since, to, report, token);
     }
 
-    /// <param name="since">A record whose frozen copy is exported. Null for the whole disk.</param>
+    /// <param name="since">A bitmap whose frozen copy is exported. Null for the whole disk.</param>
     /// <returns>The number of copied bytes.</returns>
     private async Task<long> SendAsync(string? since, CopyClient to, Action<TransferProgress> report, CancellationToken token)
     {
-        await using NetworkStream stream = await VmMonitors.OpenAsync(files.Reading, token);
-        stream.ReadTimeout = stream.WriteTimeout = (int)ReadPatience.TotalMilliseconds;
+        await using Stream stream = await Host.Current.ConnectAsync(files.Reading, token);
+        stream.ReadTimeout = stream.WriteTimeout = (int)ReadTimeout.TotalMilliseconds;
         var from = new NbdClient(stream, _reading, since);
         if (from.Size != to.Bytes || (since is not null && !from.HasChanges))
         {
@@ -128,38 +126,38 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     public async Task EndReadingAsync(CancellationToken token)
     {
         await _exports.RemoveAsync(_reading, token);
-        foreach (DiskMark frozen in (await _marks.AllAsync(token)).Where(m => m.Name.StartsWith(DiskMarks.Frozen + DiskMarks.Mirrored, StringComparison.Ordinal)))
+        foreach (DirtyBitmap frozen in (await _bitmaps.AllAsync(token)).Where(m => m.Name.StartsWith(DirtyBitmaps.Frozen + DirtyBitmaps.Mirrored, StringComparison.Ordinal)))
         {
-            await _marks.RemoveAsync(frozen.Name, token);
+            await _bitmaps.RemoveAsync(frozen.Name, token);
         }
     }
 
-    /// <summary>Begins a new record beside the present ones.</summary>
+    /// <summary>Begins a new bitmap beside the present ones.</summary>
     public async Task<string> BeginAsync(CancellationToken token)
     {
-        // The first number is random, because a copy that has gone back in time may name a record of an earlier hypervisor.
-        long last = RecordsIn(await _marks.AllAsync(token)).Select(NumberOf).LastOrDefault((long)(Uid.NewRandom() & (long.MaxValue >> 1)));
-        string mark = string.Create(CultureInfo.InvariantCulture, $"{_name}.{last + 1}");
-        await _marks.AddAsync(mark, BlockBytes, isRecording: true, token);
-        return mark;
+        // The first number is random, because a copy that has gone back in time may name a bitmap of an earlier hypervisor.
+        long last = BitmapsIn(await _bitmaps.AllAsync(token)).Select(NumberOf).LastOrDefault((long)(Uid.NewRandom() & (long.MaxValue >> 1)));
+        string bitmap = string.Create(CultureInfo.InvariantCulture, $"{_name}.{last + 1}");
+        await _bitmaps.AddAsync(bitmap, DirtyBitmaps.MirrorBlockBytes, isRecording: true, token);
+        return bitmap;
     }
 
-    /// <summary>Returns the record before the newest one.</summary>
-    public async Task<string> PreviousAsync(CancellationToken token) => RecordsIn(await _marks.AllAsync(token)).TakeLast(2).First();
+    /// <summary>Returns the bitmap before the newest one.</summary>
+    public async Task<string> PreviousAsync(CancellationToken token) => BitmapsIn(await _bitmaps.AllAsync(token)).TakeLast(2).First();
 
-    /// <summary>Removes all records except the newest ones. The copy must be flushed.</summary>
+    /// <summary>Removes all bitmaps except the newest ones. The copy must be flushed.</summary>
     public async Task KeepAsync(int newest, CancellationToken token)
     {
-        DiskMark[] all = await _marks.AllAsync(token);
-        string[] kept = [.. RecordsIn(all).TakeLast(newest)];
-        foreach (DiskMark old in all.Where(m => m.Name.StartsWith(DiskMarks.Mirrored, StringComparison.Ordinal) && !kept.Contains(m.Name, StringComparer.Ordinal)))
+        DirtyBitmap[] all = await _bitmaps.AllAsync(token);
+        string[] kept = [.. BitmapsIn(all).TakeLast(newest)];
+        foreach (DirtyBitmap old in all.Where(m => m.Name.StartsWith(DirtyBitmaps.Mirrored, StringComparison.Ordinal) && !kept.Contains(m.Name, StringComparer.Ordinal)))
         {
-            await _marks.RemoveAsync(old.Name, token);
+            await _bitmaps.RemoveAsync(old.Name, token);
         }
     }
 
-    /// <summary>Returns the records of this copy, beginning with the oldest. Each has all changes since it began.</summary>
-    private IEnumerable<string> RecordsIn(IEnumerable<DiskMark> all) => all.Select(m => m.Name).Where(n => n.StartsWith(_name + ".", StringComparison.Ordinal)).OrderBy(NumberOf);
+    /// <summary>Returns the bitmaps of this copy, beginning with the oldest. Each has all changes since it began.</summary>
+    private IEnumerable<string> BitmapsIn(IEnumerable<DirtyBitmap> all) => all.Select(m => m.Name).Where(n => n.StartsWith(_name + ".", StringComparison.Ordinal)).OrderBy(NumberOf);
 
-    private static long NumberOf(string record) => long.Parse(record.AsSpan(record.LastIndexOf('.') + 1), CultureInfo.InvariantCulture);
+    private static long NumberOf(string bitmap) => long.Parse(bitmap.AsSpan(bitmap.LastIndexOf('.') + 1), CultureInfo.InvariantCulture);
 }

@@ -1,12 +1,11 @@
 using System.Collections.Immutable;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -16,7 +15,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <see cref="LookAsync"/> may run beside another call.
 /// </summary>
 /// <param name="guest">The hypervisor of the guest.</param>
-/// <param name="copy">Names the copies. QEMU records the changes since they were last flushed.</param>
+/// <param name="copy">Names the copies. QEMU tracks the changes since they were last flushed.</param>
 /// <param name="disks">All disks of the VM.</param>
 internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<MirroredDisk> disks, TimeProvider time) : IAsyncDisposable
 {
@@ -24,13 +23,13 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     private const long SmallRound = 1024 * 1024;
 
     /// <summary>How long a write may wait before the copy counts as silent.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long the guest may stand still before the synchronization is undone.</summary>
-    private static readonly TimeSpan PausePatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PauseTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a synchronization may make no progress. Flushing a new copy takes longest.</summary>
-    private static readonly TimeSpan CopyPatience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan CopyTimeout = TimeSpan.FromMinutes(5);
 
     private volatile bool _isCopying;
 
@@ -44,33 +43,27 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// <summary>Whether the mirrors of all disks are connected with their copies.</summary>
     public bool IsConnected => disks.All(d => d.IsConnected);
 
-    /// <summary>The further disks of the VM that are copied.</summary>
-    public ImmutableArray<VmDisk> Further { get; init; } = [];
+    /// <summary>The data disks of the VM that are copied.</summary>
+    public ImmutableArray<VmDisk> DataDisks { get; init; } = [];
 
     /// <summary>Returns the control of the disks that a protected VM has now.</summary>
     /// <param name="connect">Opens a connection to the copy of the disk with this name.</param>
-    public static DiskMirror Of(VmRecord vm, QmpMonitor guest, VmDirectories directories, Func<string, CancellationToken, Task<GuestLine>> connect, TimeProvider time)
+    public static DiskMirror Of(VmRecord vm, QmpMonitor guest, VmDirectories directories, Func<string, CancellationToken, Task<PeerConnection>> connect, TimeProvider time)
     {
         UInt128 copy = vm.Protection!.Copy;
         VmFiles files = directories.Of(vm.Name);
-        var further = new DiskFiles(directories);
-        return new DiskMirror(
-            guest, copy, [Mirrored(new SourceDisk(VmDisk.Boot, files.Disk), files.Mirror, null), .. vm.Disks.Select(d => Mirrored(new SourceDisk(d.Name, PathOf(d)), files.MirrorOf(d.Port), d.Bytes))], time)
+        DiskSet set = new DiskStore(directories).Of(vm);
+        return new DiskMirror(guest, copy, [.. set.Select(d => new MirroredDisk(guest, files, copy, d, t => connect(d.Name, t), time))], time)
         {
-            Further = vm.Disks,
+            DataDisks = vm.Disks,
         };
-
-        // The mirror of a running guest must also end if the configuration of this node does not have the storage any more.
-        string PathOf(VmDisk disk) => disk.Storage is null || directories.Storages.ContainsKey(disk.Storage) ? further.PathOf(vm.Name, disk) : "";
-
-        MirroredDisk Mirrored(SourceDisk source, string socket, long? bytes) => new(guest, files, copy, source, socket, bytes, t => connect(source.Name, t), time);
     }
 
     /// <summary>
     /// Makes the copies equal to the disks, and mirrors each later write. Copies only what has changed since they were last flushed, if QEMU has recorded it. Otherwise it
     /// copies everything except holes. At the end, the guest stands still for some milliseconds.
     /// </summary>
-    /// <param name="bases">As <see cref="DiskLabel.Bases"/>. A disk is copied completely unless QEMU still has the record that its copy names.</param>
+    /// <param name="bases">As <see cref="DiskLabel.Bases"/>. A disk is copied completely unless QEMU still has the bitmap that its copy names.</param>
     /// <param name="pause">Runs a step during which nobody else may continue the paused guest.</param>
     /// <exception cref="IOException">The disks were not copied. The guest goes on without a copy.</exception>
     /// <exception cref="Catalog.RefusedException">As from the connections of the disks.</exception>
@@ -79,7 +72,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     {
         await ReleaseAsync(token);
         _isCopying = true;
-        using var limit = new TimeLimit(CopyPatience, time, token);
+        using var limit = new TimeLimit(CopyTimeout, time, token);
         try
         {
             await EachAsync(d => d.ConnectAsync(limit.Token));
@@ -90,7 +83,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             }, limit.Token);
             await pause(async () =>
             {
-                using var standstill = new TimeLimit(PausePatience, time, limit.Token);
+                using var standstill = new TimeLimit(PauseTimeout, time, limit.Token);
                 await SwitchAsync(standstill.Token);
             });
 
@@ -137,12 +130,12 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         }
 
         // While a write waits, QEMU may be unable to answer.
-        if (disks.Max(d => d.Silence) > Patience)
+        if (disks.Max(d => d.Silence) > Timeout)
         {
             return MirrorState.Silent;
         }
 
-        JsonElement[] jobs = [.. (await guest.ExecuteAsync("query-jobs", null, token)).EnumerateArray()];
+        MirrorJob[] jobs = await guest.Mirrors.ListAsync(token);
         _isKnown = true;
         if (!disks.Any(d => jobs.Any(d.IsOwn)))
         {
@@ -160,33 +153,32 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     }
 
     /// <summary>
-    /// Ends the mirrors. The guest goes on at once, also if the other node is silent. QEMU continues to record the changes. Idempotent.
+    /// Ends the mirrors. The guest goes on at once, also if the other node is silent. QEMU continues to track the changes. Idempotent.
     /// </summary>
     /// <exception cref="IOException">The hypervisor has ended or does not answer. The call can be repeated.</exception>
     public async Task ReleaseAsync(CancellationToken token)
     {
         // While a write waits, QEMU would hang at the commands below. The relays end the waits.
         await EachAsync(d => d.RefuseAsync());
-        foreach (JsonElement job in (await guest.ExecuteAsync("query-jobs", null, token)).EnumerateArray().Where(j => IdOf(j).StartsWith(DiskMarks.Mirrored, StringComparison.Ordinal)))
+        foreach (MirrorJob job in (await guest.Mirrors.ListAsync(token)).Where(j => j.Id.StartsWith(DirtyBitmaps.Mirrored, StringComparison.Ordinal)))
         {
-            await guest.TryAsync("block-job-cancel", new JsonObject { ["device"] = IdOf(job), ["force"] = true }, token);
-            await guest.UntilAsync("query-jobs", jobs => jobs.EnumerateArray().All(j => IdOf(j) != IdOf(job) || j.GetProperty("status").ToString() == "concluded"), token);
-            await guest.ExecuteAsync("job-dismiss", new JsonObject { ["id"] = IdOf(job) }, token);
+            await guest.Mirrors.AbortAsync(job.Id, token);
+            await guest.Mirrors.DismissAsync(job.Id, token);
         }
 
-        string[] nodes = await NodesAsync(token);
+        string[] nodes = [.. (await guest.Blocks.NodesAsync(token)).Select(n => n.Name)];
         foreach (string mirror in nodes.Where(n => n == MirroredDisk.Node || n.StartsWith(MirroredDisk.Node + "-", StringComparison.Ordinal)))
         {
-            await guest.ExecuteAsync("blockdev-del", new JsonObject { ["node-name"] = mirror }, token);
+            await guest.Blocks.RemoveAsync(mirror, token);
         }
 
-        // The guest may lack further disks.
+        // The guest may lack data disks.
         foreach (MirroredDisk disk in disks.Where(d => nodes.Contains(d.Disk.Node)))
         {
             await disk.EndReadingAsync(token);
         }
 
-        if (await StatusAsync(token) == "paused")
+        if (await guest.RunStateAsync(token) == "paused")
         {
             // The daemon has ended during the last step of a synchronization.
             await guest.ContinueAsync(token);
@@ -201,15 +193,12 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// the guest: if the other node loses its power, everything since the last call is copied again.
     /// </summary>
     /// <exception cref="IOException">A copy does not answer. Nothing that it lacks is forgotten.</exception>
-    public Task CheckpointAsync(CancellationToken token) => EachAsync(d => d.CheckpointAsync(Patience, token));
+    public Task CheckpointAsync(CancellationToken token) => EachAsync(d => d.CheckpointAsync(Timeout, token));
 
     /// <summary>Returns how many reads, writes and flushes of the guest have failed on the disks of this node.</summary>
     /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
-    public async Task<long> FailedRequestsAsync(CancellationToken token) => (await guest.ExecuteAsync("query-blockstats", null, token)).EnumerateArray()
-        .Where(device => device.TryGetProperty("node-name", out JsonElement node) && disks.Any(d => d.Disk.Node == node.ToString()))
-        .SelectMany(device => device.GetProperty("stats").EnumerateObject())
-        .Where(counter => counter.Name is "failed_rd_operations" or "failed_wr_operations" or "failed_flush_operations")
-        .Sum(counter => counter.Value.GetInt64());
+    public async Task<long> FailedRequestsAsync(CancellationToken token) =>
+        (await guest.Blocks.CountersAsync(token)).Where(drive => disks.Any(d => d.Disk.Node == drive.Node)).Sum(drive => drive.FailedRequests);
 
     /// <summary>Ends the connections with the copies. The mirrors stay in QEMU, and the writes of the guest wait for the next object of this class.</summary>
     public async ValueTask DisposeAsync() => await EachAsync(async d => await d.DisposeAsync());
@@ -237,15 +226,10 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         await EachAsync(d => d.PreparePauseAsync(token));
     }
 
-    private async Task<string> StatusAsync(CancellationToken token) => (await guest.ExecuteAsync("query-status", null, token)).GetProperty("status").ToString();
-
-    private async Task<string[]> NodesAsync(CancellationToken token) =>
-        [.. (await guest.ExecuteAsync("query-named-block-nodes", new JsonObject { ["flat"] = true }, token)).EnumerateArray().Select(n => n.GetProperty("node-name").ToString())];
-
     /// <summary>Pauses the guest, copies the rest of all disks, and begins their mirrors.</summary>
     private async Task SwitchAsync(CancellationToken token)
     {
-        string status = await StatusAsync(token);
+        string status = await guest.RunStateAsync(token);
         if (status == "suspended")
         {
             throw new IOException("the guest has suspended itself, and could wake up before its disk has a mirror");
@@ -255,7 +239,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         bool isRunning = status == "running";
         try
         {
-            await (isRunning ? guest.ExecuteAsync("stop", null, token) : Task.CompletedTask);
+            await (isRunning ? guest.PauseAsync(token) : Task.CompletedTask);
             await EachAsync(d => d.CopyRestAsync(token));
             await EachAsync(d => d.BeginAsync(token));
         }
@@ -267,6 +251,4 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             }
         }
     }
-
-    private static string IdOf(JsonElement job) => job.GetProperty("id").ToString();
 }

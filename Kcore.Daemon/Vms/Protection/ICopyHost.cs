@@ -1,7 +1,9 @@
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
@@ -18,8 +20,8 @@ internal interface ICopyHost
     Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token);
 
     /// <summary>Opens a connection on which the copy of a disk can be written (<see cref="CopyServer"/>).</summary>
-    /// <param name="disk">As <see cref="Backups.SourceDisk.Name"/>.</param>
-    Task<GuestLine> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token);
+    /// <param name="disk">As <see cref="Disks.Disk.Name"/>.</param>
+    Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token);
 
     /// <summary>Tells the node what its copy is. It flushes the copy if necessary, and stores this in the labels.</summary>
     Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token);
@@ -30,7 +32,7 @@ internal interface ICopyHost
 
 /// <param name="Record">As from <see cref="VmJson.Write"/>.</param>
 /// <param name="DataBytes">How much of each disk has data. The VM boots from the first one.</param>
-/// <param name="UefiVariables">As from <see cref="Vms.UefiVariables.Pack"/>.</param>
+/// <param name="UefiVariables">As from <see cref="Files.UefiVariables.Pack"/>.</param>
 /// <param name="History">That of the disks, which are about to be copied. Null if only the configuration has changed.</param>
 internal sealed record CopyAnnouncement(byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null);
 
@@ -50,10 +52,11 @@ internal enum CopyNews
     Chosen = 2,
 }
 
-/// <param name="Further">The names of all further disks, because a delayed announcement may have changed the list of the other node.</param>
+/// <param name="DataDisks">The names of all data disks, because a delayed announcement may have changed the list of the other node.</param>
 /// <param name="History">That of the disks. Null if they cannot be read.</param>
-/// <param name="Stamps">The <see cref="DiskStamp"/> of each disk by its name. Null unless the VM is off.</param>
-internal sealed record CopyReport(CopyNews News, string[] Further, DiskHistory? History = null, SortedDictionary<string, string>? Stamps = null);
+/// <param name="Stamps">The <see cref="Running.DiskStamp"/> of each disk by its name. Null unless the VM is off.</param>
+internal sealed record CopyReport(
+    CopyNews News, [property: JsonPropertyName("Further")] string[] DataDisks, DiskHistory? History = null, SortedDictionary<string, string>? Stamps = null);
 
 /// <param name="Obstacle">Why the node could not start the VM now, although its copy is good. Null if it could.</param>
 internal sealed record CopyAnswer(string? Obstacle);

@@ -1,10 +1,10 @@
 using System.Net.Sockets;
 using System.Text;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Programs;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -20,11 +20,11 @@ internal sealed class MirrorRelay : IAsyncDisposable
     private const uint Failed = 5;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan ConnectPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
 
     private readonly string _path;
     private readonly long _bytes;
-    private readonly Func<CancellationToken, Task<GuestLine>> _connect;
+    private readonly Func<CancellationToken, Task<PeerConnection>> _connect;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _end = new();
     private readonly CancellationTokenSource _release = new();
@@ -38,7 +38,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
     private Stream? _server;
     private ulong _lastOwn;
 
-    private MirrorRelay(string path, Socket listener, long bytes, GuestLine? first, Func<CancellationToken, Task<GuestLine>> connect, Task guestEnd, TimeProvider time)
+    private MirrorRelay(string path, IListener listener, long bytes, PeerConnection? first, Func<CancellationToken, Task<PeerConnection>> connect, Task guestEnd, TimeProvider time)
     {
         (_path, _bytes, _connect, _time, _lostAt) = (path, bytes, connect, time, time.GetTimestamp());
         _running = RunAsync(listener, first, guestEnd);
@@ -67,20 +67,16 @@ internal sealed class MirrorRelay : IAsyncDisposable
     /// <param name="first">A connection on which <see cref="CopyClient"/> has no requests any more. The relay then owns it. Null if there is none yet.</param>
     /// <param name="connect">Opens further connections.</param>
     /// <param name="guestEnd">Completes when the hypervisor has ended. The relay then ends too.</param>
-    public static MirrorRelay Start(string path, long bytes, GuestLine? first, Func<CancellationToken, Task<GuestLine>> connect, Task guestEnd, TimeProvider time)
+    public static MirrorRelay Start(string path, long bytes, PeerConnection? first, Func<CancellationToken, Task<PeerConnection>> connect, Task guestEnd, TimeProvider time)
     {
-        var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        OwnFiles.Delete(path);
-        listener.Bind(new UnixDomainSocketEndPoint(path));
-        SystemUser.Find(VmUnits.User)?.Give(path);
-        listener.Listen(1);
+        IListener listener = HypervisorUser.Listen(path);
         return new MirrorRelay(path, listener, bytes, first, connect, guestEnd, time);
     }
 
     /// <summary>Answers all requests of QEMU on a socket with errors until <paramref name="end"/> completes, as after <see cref="ReleaseAsync"/>.</summary>
     public static async Task RefuseUntilAsync(string path, long bytes, Task end, TimeProvider time)
     {
-        await using MirrorRelay relay = Start(path, bytes, null, _ => Task.FromException<GuestLine>(new IOException("the mirror has ended")), end, time);
+        await using MirrorRelay relay = Start(path, bytes, null, _ => Task.FromException<PeerConnection>(new IOException("the mirror has ended")), end, time);
         await relay.ReleaseAsync();
         await end;
     }
@@ -91,17 +87,17 @@ internal sealed class MirrorRelay : IAsyncDisposable
     public Task ReleaseAsync() => _release.CancelAsync();
 
     /// <summary>Returns when every write that was complete before the call survives a power failure of the other node.</summary>
-    /// <param name="state">As for <see cref="CopyClient.MarkAsync"/>.</param>
-    /// <param name="patience">The longest <see cref="Silence"/> meanwhile. The flush itself may take longer.</param>
+    /// <param name="state">As for <see cref="CopyClient.CheckpointAsync"/>.</param>
+    /// <param name="timeout">The longest <see cref="Silence"/> meanwhile. The flush itself may take longer.</param>
     /// <exception cref="IOException">There is no connection, it ends, or the other node is silent.</exception>
-    public async Task MarkAsync(string state, TimeSpan patience, CancellationToken token)
+    public async Task CheckpointAsync(string state, TimeSpan timeout, CancellationToken token)
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await SendOwnAsync(CopyCommand.Mark, new Request(null, 0, done), Encoding.UTF8.GetBytes(state)).WaitAsync(patience, _time, token);
+        await SendOwnAsync(CopyCommand.Checkpoint, new Request(null, 0, done), Encoding.UTF8.GetBytes(state)).WaitAsync(timeout, _time, token);
         while (await Task.WhenAny(done.Task, Task.Delay(Pause, _time, token)) != done.Task)
         {
             token.ThrowIfCancellationRequested();
-            if (Silence > patience)
+            if (Silence > timeout)
             {
                 throw new IOException("the node with the copy does not answer");
             }
@@ -137,7 +133,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
         _release.Dispose();
     }
 
-    private async Task RunAsync(Socket listener, GuestLine? first, Task guestEnd)
+    private async Task RunAsync(IListener listener, PeerConnection? first, Task guestEnd)
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(_end.Token);
         Task serving = ServeAsync(listener, first, end.Token);
@@ -146,7 +142,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
         await serving;
     }
 
-    private async Task ServeAsync(Socket listener, GuestLine? first, CancellationToken token)
+    private async Task ServeAsync(IListener listener, PeerConnection? first, CancellationToken token)
     {
         using CancellationTokenSource forwarding = CancellationTokenSource.CreateLinkedTokenSource(token, _release.Token);
         using (listener)
@@ -161,10 +157,10 @@ internal sealed class MirrorRelay : IAsyncDisposable
                         continue;
                     }
 
-                    await using (GuestLine line = first ?? await ConnectAsync(forwarding.Token))
+                    await using (PeerConnection connection = first ?? await ConnectAsync(forwarding.Token))
                     {
                         first = null;
-                        await ForwardAsync(listener, line.Stream, forwarding.Token);
+                        await ForwardAsync(listener, connection.Stream, forwarding.Token);
                     }
 
                     await Task.Delay(Pause, _time, forwarding.Token);
@@ -179,18 +175,18 @@ internal sealed class MirrorRelay : IAsyncDisposable
         await (first?.DisposeAsync() ?? ValueTask.CompletedTask);
     }
 
-    private async Task<GuestLine> ConnectAsync(CancellationToken token)
+    private async Task<PeerConnection> ConnectAsync(CancellationToken token)
     {
         while (true)
         {
-            GuestLine? line = null;
+            PeerConnection? connection = null;
             try
             {
-                using var limit = new TimeLimit(ConnectPatience, _time, token);
-                line = await _connect(limit.Token);
-                if (await CopyProtocol.ChooseAsync(line.Stream, CopyProtocol.Continued, limit.Token) == _bytes)
+                using var limit = new TimeLimit(ConnectTimeout, _time, token);
+                connection = await _connect(limit.Token);
+                if (await CopyProtocol.ChooseAsync(connection.Stream, CopyProtocol.Continued, limit.Token) == _bytes)
                 {
-                    return line;
+                    return connection;
                 }
             }
             catch (Exception e) when (e is IOException or RefusedException or InvalidDataException or OperationCanceledException && !token.IsCancellationRequested)
@@ -198,14 +194,14 @@ internal sealed class MirrorRelay : IAsyncDisposable
                 // The other node is perhaps starting.
             }
 
-            await (line?.DisposeAsync() ?? ValueTask.CompletedTask);
+            await (connection?.DisposeAsync() ?? ValueTask.CompletedTask);
             await Task.Delay(Pause, _time, token);
         }
     }
 
-    private async Task ForwardAsync(Socket listener, Stream server, CancellationToken token)
+    private async Task ForwardAsync(IListener listener, Stream server, CancellationToken token)
     {
-        await using var qemu = new NetworkStream(await listener.AcceptAsync(token), ownsSocket: true);
+        await using Stream qemu = await listener.AcceptAsync(token);
         if (await CopyProtocol.OfferAsync(qemu, _bytes, isSound: true, token) is null)
         {
             return;
@@ -245,7 +241,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
             CopyRequest request = CopyRequest.Read(buffer);
 
             // Only this daemon may name the state of the copy.
-            if (request.Command is CopyCommand.Disconnect or CopyCommand.Mark)
+            if (request.Command is CopyCommand.Disconnect or CopyCommand.Checkpoint)
             {
                 return;
             }
@@ -337,9 +333,9 @@ internal sealed class MirrorRelay : IAsyncDisposable
         }
     }
 
-    private async Task RefuseAsync(Socket listener, CancellationToken token)
+    private async Task RefuseAsync(IListener listener, CancellationToken token)
     {
-        await using var qemu = new NetworkStream(await listener.AcceptAsync(token), ownsSocket: true);
+        await using Stream qemu = await listener.AcceptAsync(token);
         bool isServed = await CopyProtocol.OfferAsync(qemu, _bytes, isSound: true, token) is not null;
         byte[] buffer = new byte[PieceBytes];
         while (isServed)

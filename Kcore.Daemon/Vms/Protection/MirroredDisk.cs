@@ -1,7 +1,7 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using Kcore.Contracts;
-using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
 
@@ -9,13 +9,11 @@ namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>One disk of a running guest and its copy on another node. <see cref="DiskMirror"/> decides when the methods are called.</summary>
 /// <param name="copy">As for <see cref="DiskMirror"/>.</param>
-/// <param name="socket">Path of the socket on which QEMU writes the copy.</param>
-/// <param name="bytes">The size of the disk, so that its mirror can end even if its file is lost. Null for the size of the file.</param>
 /// <param name="connect">Opens a connection to the <see cref="CopyServer"/> of the copy. There is only one at a time.</param>
 internal sealed class MirroredDisk(
-    QmpMonitor guest, VmFiles files, UInt128 copy, SourceDisk disk, string socket, long? bytes, Func<CancellationToken, Task<GuestLine>> connect, TimeProvider time) : IAsyncDisposable
+    QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk, Func<CancellationToken, Task<PeerConnection>> connect, TimeProvider time) : IAsyncDisposable
 {
-    /// <summary>The name of the copy as a block node, and the beginning of the name of the job. Those of further disks begin with it.</summary>
+    /// <summary>The name of the copy as a block node, and the beginning of the name of the job. Those of data disks begin with it.</summary>
     public const string Node = "mirror";
 
     /// <summary>For how many seconds a write waits for a connection. Afterwards the guest would go on without its copy, and without the consent of the log.</summary>
@@ -26,13 +24,13 @@ internal sealed class MirroredDisk(
     private MirrorRelay? _relay;
 
     /// <summary>The connection with the copy until the mirror uses it.</summary>
-    private GuestLine? _line;
+    private PeerConnection? _connection;
     private CopyClient? _to;
 
-    /// <summary>The record of what the copy lacks.</summary>
+    /// <summary>The bitmap of what the copy lacks.</summary>
     private string _since = "";
 
-    public SourceDisk Disk => disk;
+    public Disk Disk => disk;
 
     /// <summary>Whether this object connects the mirror with the copy.</summary>
     public bool IsRelayed => _relay is not null;
@@ -43,10 +41,13 @@ internal sealed class MirroredDisk(
     /// <summary>As <see cref="MirrorRelay.Silence"/>. Connects a mirror that QEMU still has from an earlier process of the daemon.</summary>
     public TimeSpan Silence => (_relay ??= Relay(null)).Silence;
 
+    /// <summary>Returns the size that QEMU expects of the copy. A mirror must be able to end even if the file of its disk is lost.</summary>
+    public static long SizeOf(Disk disk) => disk.Exists ? Host.Files.LengthOf(disk.Path) : disk.Spec.Bytes;
+
     public async Task ConnectAsync(CancellationToken token)
     {
-        _line = await connect(token);
-        _to = await CopyClient.ConnectAsync(_line.Stream, token);
+        _connection = await connect(token);
+        _to = await CopyClient.ConnectAsync(_connection.Stream, token);
     }
 
     /// <summary>Copies the whole disk, unless only the changes since an earlier copy are missing.</summary>
@@ -75,41 +76,18 @@ internal sealed class MirroredDisk(
     /// <summary>Begins the mirror. The guest is paused, and the copy equals the disk.</summary>
     public async Task BeginAsync(CancellationToken token)
     {
-        _relay = Relay(_line);
-        await guest.ExecuteAsync(
-            "blockdev-add",
-            new JsonObject
-            {
-                ["driver"] = "nbd",
-                ["node-name"] = disk.Own(Node),
-                ["server"] = new JsonObject { ["type"] = "unix", ["path"] = socket },
-                ["export"] = CopyProtocol.Continued,
-                ["discard"] = "unmap",
-                ["reconnect-delay"] = WriteWaits,
-            },
-            token);
-        await guest.ExecuteAsync(
-            "blockdev-mirror",
-            new JsonObject
-            {
-                ["job-id"] = _job,
-                ["device"] = disk.Node,
-                ["target"] = disk.Own(Node),
-                ["sync"] = "none",
-                ["copy-mode"] = "write-blocking",
-                ["on-target-error"] = "report",
-                ["auto-dismiss"] = false,
-            },
-            token);
-        await guest.UntilAsync("query-jobs", jobs => IsReadyIn(jobs.EnumerateArray().First(IsOwn)), token);
-        _line = null;
+        _relay = Relay(_connection);
+        await guest.Mirrors.ConnectAsync(disk.Own(Node), files.MirrorOf(disk.Spec), CopyProtocol.Continued, WriteWaits, token);
+        await guest.Mirrors.BeginAsync(_job, disk, disk.Own(Node), copiesAll: false, bytesPerSecond: 0, token);
+        await guest.Mirrors.UntilAsync(IsReadyIn, token);
+        _connection = null;
     }
 
     /// <summary>Whether a job of QEMU is this mirror.</summary>
-    public bool IsOwn(JsonElement job) => job.GetProperty("id").ToString() == _job;
+    public bool IsOwn(MirrorJob job) => job.Id == _job;
 
     /// <summary>Whether every write to the disk goes to the copy, too.</summary>
-    public bool IsReadyIn(params IEnumerable<JsonElement> jobs) => jobs.Any(j => IsOwn(j) && j.GetProperty("status").ToString() == "ready");
+    public bool IsReadyIn(MirrorJob[] jobs) => jobs.Any(j => IsOwn(j) && j.IsReady);
 
     public Task ProbeAsync() => _relay?.ProbeAsync() ?? Task.CompletedTask;
 
@@ -119,22 +97,22 @@ internal sealed class MirroredDisk(
     public Task EndReadingAsync(CancellationToken token) => _changes.EndReadingAsync(token);
 
     /// <summary>As <see cref="DiskMirror.CheckpointAsync"/>.</summary>
-    /// <param name="patience">As for <see cref="MirrorRelay.MarkAsync"/>.</param>
-    public async Task CheckpointAsync(TimeSpan patience, CancellationToken token)
+    /// <param name="timeout">As for <see cref="MirrorRelay.CheckpointAsync"/>.</param>
+    public async Task CheckpointAsync(TimeSpan timeout, CancellationToken token)
     {
         MirrorRelay relay = _relay ?? throw new IOException("the disk has no mirror");
         await _changes.BeginAsync(token);
 
-        // A write is recorded when it is on this node. On its way to the other one, it may be later than the flush, so the previous record is still needed.
-        await relay.MarkAsync(await _changes.PreviousAsync(token), patience, token);
+        // A write is recorded when it is on this node. On its way to the other one, it may be later than the flush, so the previous bitmap is still needed.
+        await relay.CheckpointAsync(await _changes.PreviousAsync(token), timeout, token);
         await _changes.KeepAsync(2, token);
     }
 
     /// <summary>Ends the connection of an unfinished synchronization.</summary>
     public async Task DisconnectAsync()
     {
-        await (_line?.DisposeAsync() ?? ValueTask.CompletedTask);
-        _line = null;
+        await (_connection?.DisposeAsync() ?? ValueTask.CompletedTask);
+        _connection = null;
     }
 
     /// <summary>Ends the connection of the mirror with its copy.</summary>
@@ -144,5 +122,5 @@ internal sealed class MirroredDisk(
         _relay = null;
     }
 
-    private MirrorRelay Relay(GuestLine? first) => MirrorRelay.Start(socket, bytes ?? new FileInfo(disk.Path).Length, first, connect, guest.Ended, time);
+    private MirrorRelay Relay(PeerConnection? first) => MirrorRelay.Start(files.MirrorOf(disk.Spec), SizeOf(disk), first, connect, guest.Ended, time);
 }

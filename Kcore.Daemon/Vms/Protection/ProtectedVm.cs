@@ -1,15 +1,17 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
-using Kcore.Netlink.Virtualization;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>The last answer of the other node that its copy is good.</summary>
-/// <param name="At">When the request was sent (<see cref="BootTime"/>).</param>
+/// <param name="At">When the request was sent (<see cref="Host.Uptime"/>).</param>
 /// <param name="PeerEpoch">The <see cref="Member.Epoch"/> of that node at this time. After its next start, the answer says nothing any more.</param>
 /// <param name="Obstacle">As <see cref="CopyAnswer.Obstacle"/>.</param>
 internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstacle);
@@ -17,13 +19,7 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
 /// <summary>What this node has learned about one of its protected VMs since the start of the daemon. Never stored.</summary>
 internal sealed class ProtectedVm
 {
-    private readonly Lock _lock = new();
-    private int _suspensions;
-
-    /// <summary>Ends the copy that is being made. Null if there is none.</summary>
-    private CancellationTokenSource? Copying { get; set; }
-
-    /// <summary>Until when no other node can start the VM (<see cref="BootTime"/>).</summary>
+    /// <summary>Until when no other node can start the VM (<see cref="Host.Uptime"/>).</summary>
     public TimeSpan LeaseEnd { get; set; }
 
     /// <summary>The last known state of the mirror, and the hypervisor that has it.</summary>
@@ -36,16 +32,10 @@ internal sealed class ProtectedVm
 
     public TimeSpan FlushedAt { get; set; }
 
-    /// <summary>Whether the disk or the protection is about to change, so that no copy may count.</summary>
-    public bool IsSuspended => Volatile.Read(ref _suspensions) > 0;
-
     /// <summary>Whether a user is ending the protection. This is the only consent with which a VM without a row goes on alone.</summary>
     public bool IsUnprotecting { get; set; }
 
-    /// <summary>Whether a user has asked the node with the copy to take the VM over.</summary>
-    public bool IsYielding { get; set; }
-
-    public Confirmation Confirmation { get; set; } = new(BootTime.Now - ProtectionVerdict.Recent, null, null);
+    public Confirmation Confirmation { get; set; } = new(Host.Uptime - ProtectionVerdict.Recent, null, null);
 
     public TimeSpan CheckedAt { get; set; }
 
@@ -75,105 +65,31 @@ internal sealed class ProtectedVm
     /// <summary>Why the copy does not count at present. Null while it is being made.</summary>
     public string? Problem { get; set; }
 
-    /// <summary>Why the guest does not have exactly these further disks of the VM, which the copy needs.</summary>
+    /// <summary>Why the guest does not have exactly these data disks of the VM, which the copy needs.</summary>
     public (ImmutableArray<VmDisk> Disks, string Text)? DiskProblem { get; set; }
 
     /// <summary>Returns why the VM has no copy that counts. Null while it is being made.</summary>
     public string? ProblemOf(VmRecord vm) => DiskProblem is { } problem && problem.Disks == vm.Disks ? problem.Text : Problem;
 
-    /// <summary>Whether the hypervisor may have a mirror, or may still read the disks for one. It refuses to resize them meanwhile.</summary>
-    public bool IsMirroring
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return Copying is not null || (Mirror.State != MirrorState.None && Mirror.Hypervisor?.IsAlive == true);
-            }
-        }
-    }
+    /// <summary>Whether the hypervisor may have a mirror. It refuses to resize the disks meanwhile.</summary>
+    public bool IsMirroring => Mirror.State != MirrorState.None && Mirror.Hypervisor?.IsAlive == true;
 
     /// <summary>Whether all disks in the record of a VM are copied.</summary>
-    public bool HasAll(VmRecord vm) => Disk is { } disk && disk.Further.SequenceEqual(vm.Disks);
-
-    /// <summary>Makes a copy, unless a command has suspended it. It can begin again after the command.</summary>
-    public async Task CopyAsync(Func<CancellationToken, Task> copy, CancellationToken token)
-    {
-        using CancellationTokenSource own = CancellationTokenSource.CreateLinkedTokenSource(token);
-        lock (_lock)
-        {
-            if (IsSuspended || IsYielding)
-            {
-                return;
-            }
-
-            Copying = own;
-        }
-
-        try
-        {
-            await copy(own.Token);
-        }
-        catch (OperationCanceledException) when (own.IsCancellationRequested && !token.IsCancellationRequested)
-        {
-            // The command waits for this.
-        }
-        finally
-        {
-            lock (_lock)
-            {
-                Copying = null;
-            }
-        }
-    }
-
-    /// <summary>Sets <see cref="IsSuspended"/> until <see cref="Resume"/>, and cancels a copy that is being made.</summary>
-    public Task SuspendAsync()
-    {
-        lock (_lock)
-        {
-            Interlocked.Increment(ref _suspensions);
-            return Copying?.CancelAsync() ?? Task.CompletedTask;
-        }
-    }
-
-    public void Resume() => Interlocked.Decrement(ref _suspensions);
-
-    /// <summary>Sets <see cref="IsYielding"/>, and cancels a copy that is being made.</summary>
-    /// <returns>False if another command is changing the disks or the node of the VM.</returns>
-    public async Task<bool> TryYieldAsync()
-    {
-        Task cancelled;
-        lock (_lock)
-        {
-            if (IsSuspended || IsYielding)
-            {
-                return false;
-            }
-
-            IsYielding = true;
-            cancelled = Copying?.CancelAsync() ?? Task.CompletedTask;
-        }
-
-        await cancelled;
-        return true;
-    }
+    public bool HasAll(VmRecord vm) => Disk is { } disk && disk.DataDisks.SequenceEqual(vm.Disks);
 
     /// <summary>Returns the state of the mirror. A new hypervisor has none.</summary>
     public MirrorState MirrorOf(RunningProcess? hypervisor) => hypervisor is not null && hypervisor == Mirror.Hypervisor ? Mirror.State : MirrorState.None;
 }
 
 /// <summary>The protected VMs of this node.</summary>
-internal sealed class ProtectedVms
+internal sealed class ProtectedVms : IRunPermit
 {
     private readonly ConcurrentDictionary<UInt128, ProtectedVm> _vms = [];
 
     public ProtectedVm Of(VmRecord vm) => _vms.GetOrAdd(vm.Id, _ => new ProtectedVm());
 
-    /// <summary>Returns why the guest may not run at the moment. Null if no other node can have started the VM.</summary>
-    /// <param name="hypervisor">The process that has the guest.</param>
     public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) =>
-        vm.Protection is null or { IsAlone: true } || (Of(vm) is var known && known.MirrorOf(hypervisor) == MirrorState.Whole && BootTime.Now < known.LeaseEnd)
+        vm.Protection is null or { IsAlone: true } || (Of(vm) is var known && known.MirrorOf(hypervisor) == MirrorState.Whole && Host.Uptime < known.LeaseEnd)
         ? null
         : "a copy of its disk is on another node, and the cluster's log has not confirmed yet that the VM may run here (kctl cluster status)";
 

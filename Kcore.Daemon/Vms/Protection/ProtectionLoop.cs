@@ -1,10 +1,12 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
-using Kcore.Netlink.Virtualization;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Protection;
@@ -14,18 +16,19 @@ namespace Kcore.Daemon.Vms.Protection;
 /// without VMs that are or were protected do nothing here.
 /// </summary>
 internal sealed class ProtectionLoop(
-    LocalNode self, VmTable table, VmLoop loop, ProtectedVms vms, CatalogHub catalog, VmOwnership ownership, CopySource source, VmGuard guard,
+    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs,
+    ProtectedVms vms, ICatalog catalog, VmOwnership ownership, CopySource source, VmGuard guard,
     TimeProvider time, ILogger logger)
     : Upkeep<ProtectionStep>("the copies of protected VMs", time, logger, longestPause: TimeSpan.FromSeconds(15))
 {
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Again = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan EndPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan EndTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// How long the node with the copy of a stopped VM may be silent before another one gets a copy. A restart of its daemon or its host is shorter.
     /// </summary>
-    private static readonly TimeSpan PeerPatience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan PeerTimeout = TimeSpan.FromMinutes(5);
 
     /// <summary>From the end of the lease until the guard kills the VM. It may be some tenths of a second late.</summary>
     private static readonly TimeSpan GuardDelay = ProtectionRules.Kill - TimeSpan.FromMilliseconds(500);
@@ -48,7 +51,7 @@ internal sealed class ProtectionLoop(
                     await Task.Delay(Again, Time, token);
                 }
             },
-            EndPatience,
+            EndTimeout,
             Time,
             CancellationToken.None)));
     }
@@ -96,7 +99,7 @@ internal sealed class ProtectionLoop(
         if (hasProtected)
         {
             read.Within(Look);
-            if (_renewedAt is not { } last || BootTime.Now - last >= ProtectionRules.Renewal)
+            if (_renewedAt is not { } last || Host.Uptime - last >= ProtectionRules.Renewal)
             {
                 yield return new ProtectionStep.Renew();
             }
@@ -126,29 +129,29 @@ internal sealed class ProtectionLoop(
 
     private IEnumerable<ProtectionStep> DueOf(VmRecord vm, ProtectionFact? row, CatalogSnapshot now, Watch read)
     {
-        VmStatus status = read.Read(loop.Of(vm).Status);
+        VmStatus status = read.Read(locals.Of(vm).Status);
         ProtectedVm known = vms.Of(vm);
         GuestPresence guest = CopySource.PresenceOf(status);
         MirrorState mirror = known.MirrorOf(status.Process);
-        if (known.LeaseEnd - BootTime.Now is var left && left > TimeSpan.Zero)
+        if (known.LeaseEnd - Host.Uptime is var left && left > TimeSpan.Zero)
         {
             read.Within(left);
         }
 
         // If a disk of this node is lost, the copy stays as it is in any case.
         bool isAlone = vm.Protection!.IsAlone, isDiskLost = known.DiskFault is not null;
-        bool isPeerGone = vm.Protection.Peer is { } peer && (now.View.Removals.ContainsKey(peer) || BootTime.Now - known.Confirmation.At > PeerPatience);
+        bool isPeerGone = vm.Protection.Peer is { } peer && (now.View.Removals.ContainsKey(peer) || Host.Uptime - known.Confirmation.At > PeerTimeout);
         bool isCopyOver = (guest == GuestPresence.Off && isPeerGone) || CopyPlacement.IsLeaving(vm, self.Id, now);
         var work = new OwnerWork(guest)
         {
             IsBusy = vm.Phase != VmPhase.Ready,
-            IsReleasing = known.IsSuspended || (_isEnding && (isAlone || !isDiskLost))
+            IsReleasing = jobs.Has(vm.Name, Job.Change) || (_isEnding && (isAlone || !isDiskLost))
                 || (!isAlone && (known.Loss is not null || (isCopyOver && !isDiskLost))),
-            IsYielding = known.IsYielding,
+            IsYielding = jobs.Has(vm.Name, Job.Failover),
             IsDiskLost = isDiskLost,
         };
         OwnerStep step = OwnerRules.Next(
-            new OwnerSituation(self.Id, row, isAlone, BootTime.Now, known.LeaseEnd, mirror, status.Process is { IsStopped: true }), work);
+            new OwnerSituation(self.Id, row, isAlone, Host.Uptime, known.LeaseEnd, mirror, status.Process is { IsStopped: true }), work);
         if (step != OwnerStep.Rest)
         {
             yield return new ProtectionStep.Act(vm, step, row);
@@ -160,7 +163,7 @@ internal sealed class ProtectionLoop(
         }
 
         bool hasStopped = guest == GuestPresence.Off && !known.WasOff && !isAlone && !isDiskLost;
-        if (vm.Phase == VmPhase.Ready && !work.IsYielding && (hasStopped || BootTime.Now - known.CheckedAt >= ProtectionVerdict.Interval))
+        if (vm.Phase == VmPhase.Ready && !work.IsYielding && (hasStopped || Host.Uptime - known.CheckedAt >= ProtectionVerdict.Interval))
         {
             yield return new ProtectionStep.Check(vm);
         }
@@ -168,7 +171,7 @@ internal sealed class ProtectionLoop(
 
     private async Task RenewAsync(CancellationToken token)
     {
-        TimeSpan asked = BootTime.Now;
+        TimeSpan asked = Host.Uptime;
         CatalogSnapshot answer = await ownership.ReadAsync(token);
         _renewedAt = asked;
         foreach (VmRecord vm in table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: not null }))
@@ -176,7 +179,7 @@ internal sealed class ProtectionLoop(
             ProtectedVm known = vms.Of(vm);
             ProtectionFact? row = answer.View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } living ? living : null;
             known.LeaseEnd = ProtectionRules.LeaseAfter(known.LeaseEnd, asked, row, self.Id);
-            if (ProtectionRules.IsRenewed(row, self.Id) && loop.Of(vm).Status.Current.Process is { IsStopped: false })
+            if (ProtectionRules.IsRenewed(row, self.Id) && locals.Of(vm).Status.Current.Process is { IsStopped: false })
             {
                 FeedGuard(vm);
             }
@@ -186,7 +189,7 @@ internal sealed class ProtectionLoop(
     private async Task ActAsync(ProtectionStep.Act act, CancellationToken token)
     {
         VmRecord vm = act.Vm;
-        LocalVm local = loop.Of(vm);
+        LocalVm local = locals.Of(vm);
         RunningProcess? process = local.Status.Current.Process;
         switch (act.What)
         {
@@ -218,8 +221,22 @@ internal sealed class ProtectionLoop(
                 await DeclareCompleteAsync(vm, act.Row!, stamps: null, token);
                 break;
             case OwnerStep.Synchronize:
-                await vms.Of(vm).CopyAsync(t => SynchronizeAsync(vm, t), token);
+                await CopyAsync(vm, token);
                 break;
+        }
+    }
+
+    /// <summary>Makes the copy, unless a command changes the disks. It begins again after the command.</summary>
+    private async Task CopyAsync(VmRecord vm, CancellationToken token)
+    {
+        using RunningJob? job = jobs.TryBegin(vm.Name, Job.Copy, token);
+        try
+        {
+            await (job is null ? Task.CompletedTask : SynchronizeAsync(vm, job.Token));
+        }
+        catch (OperationCanceledException) when (job!.Token.IsCancellationRequested && !token.IsCancellationRequested)
+        {
+            // The command waits for this.
         }
     }
 
@@ -230,6 +247,11 @@ internal sealed class ProtectionLoop(
             && (await ownership.ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && row.Owner == self.Id)
         {
             await DeclareCompleteAsync(vm, row, stamps, token);
+        }
+        else if (vms.Of(vm) is { Mirror.State: MirrorState.Whole } known && known.LeaseEnd <= Host.Uptime)
+        {
+            // The row is new. Without a lease, the next step would end the mirror, and the guest would be paused for another one.
+            await RenewAsync(token);
         }
     }
 
@@ -242,7 +264,7 @@ internal sealed class ProtectionLoop(
         ProtectedVm known = vms.Of(vm);
         bool HasAll(VmRecord v) => stamps is null ? known.HasAll(v) : v.Disks.SequenceEqual(vm.Disks);
         VmRecord? bound = table.Change(vm, v =>
-            v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection!.Copy && !known.IsSuspended && !_isEnding && HasAll(v)
+            v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection!.Copy && !jobs.Has(vm.Name, Job.Change) && !_isEnding && HasAll(v)
                 ? v with { Protection = p with { IsAlone = false } }
                 : v);
         if (bound?.Protection is not { IsAlone: false })
@@ -264,14 +286,14 @@ internal sealed class ProtectionLoop(
         CatalogSnapshot now = await ownership.ReadAsync(token);
         switch (now.View.Protections.GetValueOrDefault(vm.Id))
         {
-            case { } row when row.Owner != self.Id || row.IsDeleted || known.IsYielding:
+            case { } row when row.Owner != self.Id || row.IsDeleted || jobs.Has(vm.Name, Job.Failover):
                 return;
             case { } row:
                 await ownership.ProposeAsync(ProtectionRules.Command(OwnerStep.DeclareIncomplete, row), token);
                 break;
             case null when now.View.Vms.FirstOrDefault(v => v.Fact.Id == vm.Id && v.Node != self.Id)?.Node is NodeId other:
                 // An older version has removed the row.
-                ownership.GiveUp(vm, loop.Of(vm), other, $"is on node {now.NameOf(other)} by now");
+                ownership.GiveUp(vm, locals.Of(vm), other, $"is on node {now.NameOf(other)} by now");
                 return;
             case null when vm.Phase != VmPhase.Deleting && !known.IsUnprotecting:
                 return;
@@ -279,7 +301,7 @@ internal sealed class ProtectionLoop(
 
         source.Diverge(vm);
         VmRecord? alone = table.Change(
-            vm, v => v is { IsHere: true, Protection: { } p } && !known.IsYielding ? v with { Protection = p with { IsAlone = true } } : v);
+            vm, v => v is { IsHere: true, Protection: { } p } && !jobs.Has(vm.Name, Job.Failover) ? v with { Protection = p with { IsAlone = true } } : v);
         if (alone is { Protection.IsAlone: true })
         {
             (known.Problem, known.Loss) = (known.Loss, null);
@@ -309,7 +331,8 @@ internal sealed class ProtectionLoop(
     private bool FeedGuard(VmRecord vm)
     {
         ProtectedVm known = vms.Of(vm);
-        if (IsBound() && loop.Of(vm).Status.Current.Process is { } process && known.LeaseEnd + GuardDelay - BootTime.Now is var limit && limit > TimeSpan.Zero)
+        if (IsBound() && locals.Of(vm).Status.Current.Process is { } process && known.LeaseEnd + GuardDelay - Host.Uptime is var limit
+            && limit > TimeSpan.Zero)
         {
             if (!guard.Feed(vm.Name, process, limit))
             {

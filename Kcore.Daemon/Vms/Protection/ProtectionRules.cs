@@ -23,8 +23,7 @@ internal enum MirrorState
 /// <summary>What the owner, the node that runs a protected VM, knows.</summary>
 /// <param name="Row">The row in the catalog of this node. Null if there is none.</param>
 /// <param name="IsAlone">
-/// The log has answered that the copy is incomplete. Then no other node may start the VM, so it needs no lease. Stored durably, see
-/// <see cref="ProtectionRules.IsAloneAfter"/>.
+/// The log has answered that the copy is incomplete. Then no other node may start the VM, so it needs no lease. Stored durably.
 /// </param>
 /// <param name="Now">Elapsed time since the host started, including time in which it was suspended (CLOCK_BOOTTIME).</param>
 /// <param name="LeaseEnd">See <see cref="ProtectionRules.LeaseAfter"/>. Zero after the daemon has started.</param>
@@ -82,13 +81,13 @@ internal enum CopyStep
     /// <summary>This node is the owner. Treat the VM as an own one that was not started and that is not alone.</summary>
     Promote,
 
-    /// <summary>The VM does not need this copy. Delete it if <see cref="DiskRules"/> permits this, and otherwise keep it as a file.</summary>
+    /// <summary>The VM does not need this copy. Delete it if <see cref="Files.DiskRules"/> permits this, and otherwise keep it as a file.</summary>
     Drop,
 }
 
 /// <summary>
 /// Decides which of two hosts runs a protected VM. The owner needs a lease while the copy is complete: a confirmed read of the log that shows no claim. Such a
-/// read began before the claim was committed. Therefore the VM has stopped on the owner when the copy host has waited for <see cref="Patience"/>. Pure.
+/// read began before the claim was committed. Therefore the VM has stopped on the owner when the copy host has waited for <see cref="TakeoverDelay"/>. Pure.
 /// </summary>
 internal static class ProtectionRules
 {
@@ -101,7 +100,7 @@ internal static class ProtectionRules
     public static readonly TimeSpan Renewal = TimeSpan.FromSeconds(3);
 
     /// <summary>Time from a claim to the takeover. The clocks of both hosts may differ from the real time by 1 %.</summary>
-    public static readonly TimeSpan Patience = (Lease + Kill) * 1.01 / 0.99;
+    public static readonly TimeSpan TakeoverDelay = (Lease + Kill) * 1.01 / 0.99;
 
     public static OwnerStep Next(OwnerSituation s)
     {
@@ -142,19 +141,6 @@ internal static class ProtectionRules
         return IsRenewed(row, self) && end > leaseEnd ? end : leaseEnd;
     }
 
-    /// <summary>Returns whether the owner is alone after a step.</summary>
-    /// <param name="step">The step. Store the result of <see cref="OwnerStep.DeclareComplete"/> before you propose its command.</param>
-    /// <param name="answer">
-    /// The answer of the log to the command of the step. Null if there is none yet. An answer does not count if this node has proposed another command since.
-    /// </param>
-    /// <param name="isAlone">Whether the owner was alone before.</param>
-    public static bool IsAloneAfter(OwnerStep step, LedgerResult? answer, bool isAlone) => step switch
-    {
-        OwnerStep.DeclareIncomplete => isAlone || answer is LedgerResult.Done,
-        OwnerStep.DeclareComplete or OwnerStep.GiveUp => false,
-        _ => isAlone,
-    };
-
     /// <summary>The command of <see cref="OwnerStep.DeclareIncomplete"/> or <see cref="OwnerStep.DeclareComplete"/>.</summary>
     public static LedgerCommand Command(OwnerStep step, ProtectionFact row) =>
         new LedgerCommand.PutProtection(row with { IsComplete = step == OwnerStep.DeclareComplete, IsClaimed = false }, row.ChangedIndex);
@@ -166,7 +152,7 @@ internal static class ProtectionRules
         { Ending: not CopyEnding.None } => CopyStep.Drop,
         { } row when row.Copy != s.Self => row.IsComplete ? CopyStep.Drop : CopyStep.Rest,
         { IsComplete: true, IsClaimed: false } when s.IsSound && !s.IsOwnerHeard => CopyStep.Claim,
-        { IsComplete: true, IsClaimed: true } when s.IsSound && s.Now - s.ClaimedSince > Patience => CopyStep.TakeOver,
+        { IsComplete: true, IsClaimed: true } when s.IsSound && s.Now - s.ClaimedSince > TakeoverDelay => CopyStep.TakeOver,
         _ => CopyStep.Rest,
     };
 

@@ -4,19 +4,21 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
-using Kcore.Netlink.Virtualization;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>Protects VMs of this node at the request of users. <see cref="ProtectionLoop"/> makes the copies.</summary>
 internal sealed class ProtectionService(
-    LocalNode self, VmTable table, VmLoop loop, ProtectedVms vms, CatalogHub catalog, QuorumMonitor quorum, TimeProvider time) : IFindingSource
+    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ICatalog catalog, IQuorum quorum, TimeProvider time) : IFindingSource
 {
     /// <summary>How long the log may take to confirm that a copy does not count any more.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(20);
 
@@ -41,7 +43,7 @@ internal sealed class ProtectionService(
         return new VmProtection(copyOn is null ? null : NodeFor(vm, copyOn, now), Uid.NewRandom()) { IsAlone = true, IsChosen = copyOn is not null };
     }
 
-    /// <summary>Changes the further disks of a VM. If it is protected, its copy does not count meanwhile.</summary>
+    /// <summary>Changes the disks of a VM. If it is protected, its copy does not count meanwhile.</summary>
     /// <param name="change">Receives the present record and returns the new one.</param>
     /// <param name="tell">Tells the guest about the change.</param>
     /// <exception cref="RefusedException">As for <see cref="WithoutCopyAsync"/>.</exception>
@@ -49,18 +51,17 @@ internal sealed class ProtectionService(
         vm,
         () =>
         {
-            table.Change(vm, v => v.Protection is not { IsAlone: false } ? change(v) : throw new RefusedException(
+            locals.Edit(vm, v => v.Protection is not { IsAlone: false } ? change(v) : throw new RefusedException(
                 ErrorCode.Unavailable, $"another command has changed the disks of VM '{vm.Name}' meanwhile", ["the command can be repeated"], $"kctl get disks {vm.Name}"));
             return tell();
         },
         token);
 
     /// <summary>Protects a VM, chooses another node for its copy, or ends the protection.</summary>
-    /// <param name="check">Refuses a VM whose record cannot change at the moment.</param>
     /// <returns>The names of the changed fields.</returns>
     /// <exception cref="RefusedException">The VM cannot be protected, or the log does not answer.</exception>
     public async Task<ImmutableArray<string>> ChangeAsync(
-        VmRecord vm, bool? protect, string? copyOn, Func<VmRecord, VmRecord> check, bool dryRun, CancellationToken token)
+        VmRecord vm, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
     {
         VmProtection? wanted = protect == false
             ? null
@@ -71,14 +72,15 @@ internal sealed class ProtectionService(
             return [];
         }
 
-        check(vm);
+        // The target of a move has the record from the beginning of the move, so a later change would be lost.
+        locals.CheckStays(vm);
         if (!dryRun)
         {
             ProtectedVm known = vms.Of(vm);
             known.IsUnprotecting = wanted is null;
             try
             {
-                await WithoutCopyAsync(vm, () => Task.FromResult(table.Change(vm, v => check(v) with { Protection = wanted })), token);
+                await WithoutCopyAsync(vm, () => Task.FromResult(locals.EditUnlessLeaving(vm, v => v with { Protection = wanted })), token);
             }
             finally
             {
@@ -91,30 +93,22 @@ internal sealed class ProtectionService(
 
     /// <summary>Changes the disk, or the protection itself, while the copy does not count. Afterwards, the copy is made equal again.</summary>
     /// <exception cref="RefusedException">Unavailable: the log does not answer, so the copy still counts.</exception>
-    public async Task WithoutCopyAsync(VmRecord vm, Func<Task> change, CancellationToken token)
+    private async Task WithoutCopyAsync(VmRecord vm, Func<Task> change, CancellationToken token)
     {
-        ProtectedVm known = vms.Of(vm);
-        try
+        using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Change, token);
+        if (!await TimeLimit.TryAsync(t => ReleasedAsync(vm, vms.Of(vm), t), Timeout, time, token))
         {
-            await known.SuspendAsync();
-            if (!await TimeLimit.TryAsync(t => ReleasedAsync(vm, known, t), Patience, time, token))
-            {
-                throw new RefusedException(
-                    ErrorCode.Unavailable, $"VM '{vm.Name}' is protected, and the cluster's log does not confirm that it may change its disk without the copy", ["nothing was changed"], "kctl cluster status");
-            }
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"VM '{vm.Name}' is protected, and the cluster's log does not confirm that it may change its disk without the copy", ["nothing was changed"], "kctl cluster status");
+        }
 
-            await change();
-        }
-        finally
-        {
-            known.Resume();
-        }
+        await change();
     }
 
     private async Task ReleasedAsync(VmRecord vm, ProtectedVm known, CancellationToken token)
     {
         await table.Current.WhenAsync(s => s.Find(vm.Name)?.Protection is null or { IsAlone: true }, token);
-        while (known.IsMirroring)
+        while (jobs.Has(vm.Name, Job.Copy) || known.IsMirroring)
         {
             await Task.Delay(Look, time, token);
         }
@@ -139,12 +133,12 @@ internal sealed class ProtectionService(
             return new VmCopyInfo(name, false, reason) { Progress = known.Progress };
         }
 
-        RunningProcess? process = loop.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
+        RunningProcess? process = locals.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
         string? doubt = ProtectionVerdict.Doubt(new ProtectionEvidence(
             self.Id,
             now.View.Protections.GetValueOrDefault(vm.Id),
             protection.Peer is { } node && !now.View.Removals.ContainsKey(node) ? now.Gossip.Members.Find(node) : null,
-            BootTime.Now,
+            Host.Uptime,
             known.Confirmation,
             known.Loss,
             IsMirrored: process is null || (known.MirrorOf(process) == MirrorState.Whole && known.Disk is { IsConnected: true }),

@@ -1,4 +1,5 @@
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Protection;
 

@@ -1,8 +1,8 @@
 using System.Buffers;
 using Kcore.Contracts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Backups;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Moves;
 
 namespace Kcore.Daemon.Vms.Protection;
@@ -11,29 +11,29 @@ namespace Kcore.Daemon.Vms.Protection;
 internal static class StoppedDisk
 {
     /// <summary>How long the copy may make no progress. Flushing it takes longest.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
-    /// <param name="stamp">The <see cref="DiskStamp"/> of the disk before this call. The other node stores it after the flush.</param>
+    /// <param name="stamp">The <see cref="Running.DiskStamp"/> of the disk before this call. The other node stores it after the flush.</param>
     /// <exception cref="IOException">The disk cannot be read, or the other node has failed.</exception>
     public static async Task CopyAsync(
-        SourceDisk disk, string stamp, GuestLine line, Action<TransferProgress> report, TimeProvider time, CancellationToken token)
+        Disk disk, string stamp, PeerConnection connection, Action<TransferProgress> report, TimeProvider time, CancellationToken token)
     {
-        using var limit = new TimeLimit(Patience, time, token);
-        await using FileStream file = HypervisorFile.OpenRead(disk.Path) ?? throw new FileNotFoundException($"{disk.Path} is missing");
+        using var limit = new TimeLimit(Timeout, time, token);
+        await using HostFile file = Host.Files.Open(disk.Path, OpenMode.Read);
 
         // Otherwise a power cut could change the content of the disk, and leave its stamp.
-        FileSync.Flush(file.SafeFileHandle);
+        file.Sync();
         byte[] piece = ArrayPool<byte>.Shared.Rent(DiskStream.MaxPiece);
         try
         {
-            CopyClient to = await CopyClient.ConnectAsync(line.Stream, limit.Token);
+            CopyClient to = await CopyClient.ConnectAsync(connection.Stream, limit.Token);
             if (to.Bytes != file.Length)
             {
                 throw new IOException($"the disk has {file.Length} bytes, and its copy {to.Bytes}");
             }
 
             long at = 0;
-            foreach ((long from, long end) in DiskCopy.DataOf(file.SafeFileHandle).Append((to.Bytes, to.Bytes)))
+            foreach ((long from, long end) in file.DataRanges().Append((to.Bytes, to.Bytes)))
             {
                 await to.WriteZeroesAsync(at, from - at, limit.Token);
                 for (file.Position = at = from; at < end; at = file.Position)
@@ -46,7 +46,7 @@ internal static class StoppedDisk
                 }
             }
 
-            await to.MarkAsync(stamp, limit.Token);
+            await to.CheckpointAsync(stamp, limit.Token);
         }
         catch (Exception e) when (e is EndOfStreamException or InvalidDataException || (e is OperationCanceledException && !token.IsCancellationRequested))
         {

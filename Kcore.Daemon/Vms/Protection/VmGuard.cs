@@ -1,11 +1,10 @@
-using System.Collections.Concurrent;
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Globalization;
+using System.Text;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Netlink.Virtualization;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -17,7 +16,7 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200);
 
-    private readonly ConcurrentDictionary<string, Process> _processes = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, RunningProcess> _processes = new(StringComparer.Ordinal);
     private readonly Lock _turn = new();
 
     /// <param name="limit">The hypervisor is killed if this time passes without another call.</param>
@@ -26,7 +25,7 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
     {
         if (runner.Restarts)
         {
-            return ServiceWatchdog.Feed(hypervisor.Pid, limit);
+            return Host.Current.SetWatchdog(hypervisor, limit);
         }
 
         lock (_turn)
@@ -34,18 +33,21 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
             try
             {
                 string path = PathOf(units.Directories, vm);
-                File.WriteAllText(
-                    path + ".new", string.Create(CultureInfo.InvariantCulture, $"{hypervisor.Pid} {hypervisor.StartTime} {(BootTime.Now + limit).Ticks}"));
-                File.Move(path + ".new", path, overwrite: true);
-                if (_processes.GetValueOrDefault(vm) is not { HasExited: false })
+                using (HostFile file = Host.Files.Open(path + ".new", OpenMode.Create))
                 {
-                    Stop(vm);
-                    _processes[vm] = Start(vm);
+                    file.SetLength(0);
+                    file.Write(Encoding.UTF8.GetBytes(FormattableString.Invariant($"{hypervisor.Pid} {hypervisor.StartTime} {(Host.Uptime + limit).Ticks}")));
+                }
+
+                Host.Files.Move(path + ".new", path, overwrite: true);
+                if (_processes.GetValueOrDefault(vm) is not { IsAlive: true })
+                {
+                    _processes[vm] = Host.Current.StartDetached([units.Daemon, UnitCommandLine.Guard, "--vm-runtime-dir", units.Directories.Runtime, vm]);
                 }
 
                 return true;
             }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException or Win32Exception)
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 return false;
             }
@@ -58,14 +60,15 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
     {
         if (runner.Restarts)
         {
-            return ServiceWatchdog.End(hypervisor.Pid);
+            return Host.Current.SetWatchdog(hypervisor, limit: null);
         }
 
         lock (_turn)
         {
             // The guard of an earlier daemon ends when it misses the file.
             OwnFiles.Delete(PathOf(units.Directories, vm));
-            Stop(vm);
+            _processes.Remove(vm, out RunningProcess? guard);
+            guard?.EndAtOnce();
             return true;
         }
     }
@@ -75,7 +78,7 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
     {
         while (Read(PathOf(directories, vm)) is ({ IsAlive: true } hypervisor, var deadline))
         {
-            if (BootTime.Now >= deadline)
+            if (Host.Uptime >= deadline)
             {
                 hypervisor.EndAtOnce();
             }
@@ -88,8 +91,9 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
     {
         try
         {
-            long[] numbers = [.. File.ReadAllText(path).Split(' ').Select(n => long.Parse(n, CultureInfo.InvariantCulture))];
-            return (new RunningProcess((int)numbers[0], (ulong)numbers[1]), new TimeSpan(numbers[2]));
+            long[] numbers = [.. Host.Files.ReadAllText(path).Split(' ').Select(n => long.Parse(n, CultureInfo.InvariantCulture))];
+            RunningProcess? found = Host.Current.FindProcess((int)numbers[0]);
+            return (found?.StartTime == (ulong)numbers[1] ? found : null, new TimeSpan(numbers[2]));
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -99,28 +103,4 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
 
     /// <summary>The file is beside the directory of the sockets, because the hypervisor must not be able to change it.</summary>
     private static string PathOf(VmDirectories directories, string vm) => Path.Combine(directories.Runtime, "kcore-guard." + vm);
-
-    private Process Start(string vm)
-    {
-        // In a session of its own and without the files of the daemon, so that it outlasts the daemon and its terminal.
-        var start = new ProcessStartInfo("setsid", [units.Daemon, UnitCommandLine.Guard, "--vm-runtime-dir", units.Directories.Runtime, vm])
-        {
-            UseShellExecute = false,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        return Process.Start(start)!;
-    }
-
-    private void Stop(string vm)
-    {
-        if (_processes.TryRemove(vm, out Process? guard))
-        {
-            using (guard)
-            {
-                guard.Kill();
-            }
-        }
-    }
 }

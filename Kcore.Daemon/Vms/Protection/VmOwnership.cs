@@ -5,6 +5,11 @@ using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
@@ -14,10 +19,10 @@ namespace Kcore.Daemon.Vms.Protection;
 /// deletion makes it a tombstone. This node never removes a row, and never takes a missing one for consent.
 /// </summary>
 internal sealed class VmOwnership(
-    LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, ConfirmedCatalog log, ProposalClient proposals,
-    ICopyHost copies, TimeProvider time)
+    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, IConfirmedCatalog log, IProposals proposals,
+    ICopyHost copies, TimeProvider time) : IOwnerRows
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     private readonly DiskLabels _labels = new(directories);
 
@@ -31,7 +36,7 @@ internal sealed class VmOwnership(
     /// <exception cref="RefusedException">Unavailable: the log does not answer, or has refused the command because the row has changed.</exception>
     public async Task ProposeAsync(LedgerCommand command, CancellationToken token)
     {
-        if (await proposals.ProposeAsync(command, Patience, token) is LedgerResult.Refused refused)
+        if (await proposals.ProposeAsync(command, Timeout, token) is LedgerResult.Refused refused)
         {
             throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: "kctl cluster status");
         }
@@ -40,7 +45,7 @@ internal sealed class VmOwnership(
     /// <summary>Serves <see cref="ICopyHost.AskAsync"/>.</summary>
     public VmHolding HoldingOf(UInt128 id)
     {
-        if (table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id) is not { } vm)
+        if (table.Current.Current.Find(id) is not { } vm)
         {
             return new VmHolding(null, false, null, null);
         }
@@ -60,7 +65,7 @@ internal sealed class VmOwnership(
         {
             if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node)?.Level >= LedgerCommand.EndCopy.Level)
             {
-                await TimeLimit.TryAsync(async t => answer = await copies.AskAsync(node, vm, t), Patience, time, token);
+                await TimeLimit.TryAsync(async t => answer = await copies.AskAsync(node, vm, t), Timeout, time, token);
             }
         }
         catch (Exception e) when (e is RefusedException or IOException)
@@ -135,7 +140,7 @@ internal sealed class VmOwnership(
         {
             // A refusal means that the other node was faster, which the next read shows.
             await proposals.ProposeAsync(
-                new LedgerCommand.PutProtection(row with { Owner = to, Copy = row.Copy == to ? from : row.Copy }, row.ChangedIndex), Patience, token);
+                new LedgerCommand.PutProtection(row with { Owner = to, Copy = row.Copy == to ? from : row.Copy }, row.ChangedIndex), Timeout, token);
             if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id)?.Owner == from)
             {
                 throw new RefusedException(
@@ -164,7 +169,7 @@ internal sealed class VmOwnership(
             await SucceedAsync(vm, token);
             if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } row && row.Owner == self.Id)
             {
-                // Further disks outlast the VM. If one of them is missing here, the copy may be the last one.
+                // Data disks outlast the VM. If one of them is missing here, the copy may be the last one.
                 bool isNeeded = vm.KeepDisk || (!vm.Disks.IsEmpty && disks.FaultOf(vm) is not null);
                 await ProposeAsync(new LedgerCommand.EndCopy(vm.Id, row.ChangedIndex, isNeeded ? CopyEnding.DeletedKeepingDisks : CopyEnding.Deleted), token);
             }

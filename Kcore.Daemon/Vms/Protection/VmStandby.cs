@@ -8,10 +8,14 @@ using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
-using Kcore.Netlink.Virtualization;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -19,12 +23,12 @@ namespace Kcore.Daemon.Vms.Protection;
 /// Starts a VM of another node with its copy if that node fails, and removes a copy that is of no use any more. <see cref="ProtectionRules"/> decides when.
 /// </summary>
 internal sealed class VmStandby(
-    LocalNode self, CatalogHub catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, HeldCopy held,
-    VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, ConfirmedCatalog log, ProposalClient proposals, VmOwnership ownership)
+    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, HeldCopy held,
+    VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership)
 {
     /// <summary>How often the rules are asked while the other node may have failed. Its failure must be noticed soon.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan LogPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LogTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DiskLabels _labels = new(directories);
     private readonly ConcurrentDictionary<UInt128, Claimed> _claims = [];
@@ -49,7 +53,7 @@ internal sealed class VmStandby(
         CatalogSnapshot now = catalog.Current.Current;
         ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id);
         bool isHeard = row is not null && now.Gossip.Members.Find(row.Owner) is { Status: MemberStatus.Alive };
-        CopyStep step = ProtectionRules.Next(new CopySituation(self.Id, row, store.IsSound(vm), isHeard, BootTime.Now, ClaimedSince(row)));
+        CopyStep step = ProtectionRules.Next(new CopySituation(self.Id, row, store.IsSound(vm), isHeard, Host.Uptime, ClaimedSince(row)));
         switch (step)
         {
             case CopyStep.Promote:
@@ -108,7 +112,7 @@ internal sealed class VmStandby(
             return null;
         }
 
-        return _claims.AddOrUpdate(row.Vm, _ => new Claimed(row.ChangedIndex, BootTime.Now), (_, known) => known.Index == row.ChangedIndex ? known : new Claimed(row.ChangedIndex, BootTime.Now)).Since;
+        return _claims.AddOrUpdate(row.Vm, _ => new Claimed(row.ChangedIndex, Host.Uptime), (_, known) => known.Index == row.ChangedIndex ? known : new Claimed(row.ChangedIndex, Host.Uptime)).Since;
     }
 
     /// <summary>Prepares the NICs for their hand-over. Those that are prepared already stay so.</summary>
@@ -136,7 +140,7 @@ internal sealed class VmStandby(
             return await RemoveAsync(vm, null, "the cluster's log names this node as the owner, and its copy is incomplete");
         }
 
-        if (!File.Exists(directories.Of(vm.Name).Disk) || !disks.Owns(vm))
+        if (!Host.Files.Exists(directories.Of(vm.Name).Disk) || !disks.Owns(vm))
         {
             throw new IOException($"the cluster's log names node {self.Name} as its owner, and its disk {directories.Of(vm.Name).Disk} is missing");
         }
@@ -239,7 +243,7 @@ internal sealed class VmStandby(
 
     private async Task ProposeAsync(LedgerCommand command, CancellationToken token)
     {
-        await proposals.ProposeAsync(command, LogPatience, token);
+        await proposals.ProposeAsync(command, LogTimeout, token);
 
         // The next turn needs the result. If the command was refused, the other node has changed the row meanwhile.
         await log.ReadAsync(ConfirmedCatalog.Patience, token);

@@ -1,8 +1,7 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
 
@@ -33,12 +32,12 @@ internal static class InstallerKeys
 
         try
         {
-            if (HasSystem(disk) || (await guest.ExecuteAsync("query-blockstats", null, token)).EnumerateArray().Any(IsLoading))
+            if (HasSystem(disk) || (await guest.Blocks.CountersAsync(token)).Any(drive => drive.BytesRead > LoadingBytes))
             {
                 return false;
             }
 
-            await guest.ExecuteAsync("send-key", new JsonObject { ["keys"] = new JsonArray(new JsonObject { ["type"] = "qcode", ["data"] = Key }) }, token);
+            await GuestDevices.PressAsync(guest, Key, token);
             return true;
         }
         catch (IOException)
@@ -50,9 +49,7 @@ internal static class InstallerKeys
 
     private static bool HasSystem(string path)
     {
-        using FileStream disk = File.Open(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+        using HostFile disk = Host.Files.Open(path, OpenMode.Read, followsLinks: true);
         return PartitionTable.Read(disk) != BootWays.Unknown;
     }
-
-    private static bool IsLoading(JsonElement drive) => drive.GetProperty("stats").GetProperty("rd_bytes").GetInt64() > LoadingBytes;
 }

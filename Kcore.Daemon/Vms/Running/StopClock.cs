@@ -18,8 +18,8 @@ internal sealed class StopClock(TimeSpan begun)
 
     public bool IsKilled { get; private set; }
 
-    /// <param name="patience">How long the guest may take in total. Later calls may pass a shorter time.</param>
-    public StopStep Next(TimeSpan now, TimeSpan patience)
+    /// <param name="timeout">How long the guest may take in total. Later calls may pass a shorter time.</param>
+    public StopStep Next(TimeSpan now, TimeSpan timeout)
     {
         if (IsKilled)
         {
@@ -32,7 +32,7 @@ internal sealed class StopClock(TimeSpan begun)
             return StopStep.PressPowerButton;
         }
 
-        IsKilled = now - begun >= patience;
+        IsKilled = now - begun >= timeout;
         return IsKilled ? StopStep.Kill : StopStep.Wait;
     }
 }

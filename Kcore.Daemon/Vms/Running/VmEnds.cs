@@ -1,7 +1,8 @@
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
 
@@ -23,7 +24,7 @@ internal static class VmEnds
         (ProgramActivity.Starting, _) => VmEnd.Unknown,
 
         // A hypervisor also exits without an error after SIGTERM.
-        _ when File.Exists(files.PoweredOff) => reported is GuestEnd.Stopped or GuestEnd.Panicked ? VmEnd.Failed : VmEnd.GuestOff,
+        _ when Host.Files.Exists(files.PoweredOff) => reported is GuestEnd.Stopped or GuestEnd.Panicked ? VmEnd.Failed : VmEnd.GuestOff,
         (ProgramActivity.Failed, _) => VmEnd.GivenUp,
         (_, 0) => VmEnd.HostStopped,
         (_, not null) => VmEnd.Failed,
@@ -52,18 +53,18 @@ internal static class VmEnds
     {
         if ((exitCode, exitStatus) is ("exited", "0"))
         {
-            HypervisorFile.OpenAppend(files.PoweredOff).Dispose();
-            DirectorySync.Flush(files.Directory);
+            Host.Files.Open(files.PoweredOff, OpenMode.Append).Dispose();
+            Host.Files.FlushDirectory(files.Directory);
         }
     }
 
     /// <summary>Removes the evidence durably, because the VM is about to start or to leave this node. Idempotent.</summary>
     public static void Clear(VmFiles files)
     {
-        if (File.Exists(files.PoweredOff))
+        if (Host.Files.Exists(files.PoweredOff))
         {
             OwnFiles.Delete(files.PoweredOff);
-            DirectorySync.Flush(files.Directory);
+            Host.Files.FlushDirectory(files.Directory);
         }
     }
 }

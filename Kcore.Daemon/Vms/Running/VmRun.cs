@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
 

@@ -1,16 +1,17 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>Starts and stops hypervisors, as systemd units or as child processes, and observes their state.</summary>
-internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, UnitCommands commands, TimeProvider time)
+internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, TimeProvider time)
 {
     /// <summary>Whether systemd restarts VMs after a crash. If not, the daemon does.</summary>
     public bool Restarts => supervisor.Restarts;
@@ -20,7 +21,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     {
         ProgramDescription program = ProgramOf(vm, null);
         ProgramState state = (await supervisor.ReadAsync([program], token)).GetValueOrDefault(program.Unit, ProgramState.Unknown);
-        RunningProcess? process = state.Pid == 0 ? null : RunningProcess.Find(state.Pid, _ => true);
+        RunningProcess? process = state.Pid == 0 ? null : Host.Current.FindProcess(state.Pid);
         VmEnd end = process is not null ? VmEnd.Unknown
             : Restarts ? VmEnds.OfUnit(files, state, reported)
             : VmEnds.OfChild(vm.Hypervisor, state, reported);
@@ -55,9 +56,9 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     public async Task PrepareAsync(VmRecord vm, VmFiles files, VmStart start, CancellationToken token)
     {
         byte[] text = start.Write();
-        if (!File.Exists(files.Start) || !File.ReadAllBytes(files.Start).AsSpan().SequenceEqual(text))
+        if (!Host.Files.Exists(files.Start) || !Host.Files.ReadAllBytes(files.Start).AsSpan().SequenceEqual(text))
         {
-            DurableFile.Write(files.Start, text);
+            Host.Files.WriteDurably(files.Start, text);
         }
 
         if (Restarts)
@@ -73,7 +74,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
         if (!Restarts)
         {
             // A unit does this itself, because it also starts without the daemon.
-            MakeSocketDirectory(files, SystemUser.Find(VmUnits.User));
+            MakeSocketDirectory(files, HypervisorUser.Find());
             GuestTaps.Give(files, start.Devices);
         }
 
@@ -84,7 +85,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     /// <param name="user">The user of the hypervisor. Null if it runs as the user of the daemon.</param>
     internal static void MakeSocketDirectory(VmFiles files, SystemUser? user)
     {
-        Directory.CreateDirectory(files.Sockets);
+        Host.Files.CreateDirectory(files.Sockets);
         user?.Give(files.Sockets);
     }
 
@@ -139,7 +140,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
             // Stop the unit first, so that systemd does not restart the hypervisor.
             await StopAsync(vm with { StopSeconds = null }, files, token);
             process.EndAtOnce();
-            await process.EndedAsync().WaitAsync(VmMonitors.Patience, time, token);
+            await process.EndedAsync().WaitAsync(VmMonitors.Timeout, time, token);
         }
     }
 
@@ -147,7 +148,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     /// <param name="reason">The text after the name of the VM.</param>
     public async Task HoldAsync(VmRecord vm, VmFiles files, string reason, CancellationToken token)
     {
-        DurableFile.Write(files.Start, (VmStart.Read(files.Start) with { Held = reason }).Write());
+        Host.Files.WriteDurably(files.Start, (VmStart.Read(files.Start) with { Held = reason }).Write());
         await RememberAsync(vm, token);
     }
 
@@ -186,8 +187,8 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Uni
     private async Task<string?> LastWordsAsync(ProgramDescription program, VmFiles files, CancellationToken token)
     {
         string text = Restarts
-            ? (await commands.AskAsync("journalctl", [$"_SYSTEMD_UNIT={program.Unit}", "--lines=20", "--output=cat", "--no-pager", "--quiet"], token)).Output
-            : File.Exists(files.HypervisorLog) ? await File.ReadAllTextAsync(files.HypervisorLog, token) : "";
+            ? await Host.Current.ReadJournalAsync(program.Unit, token)
+            : Host.Files.Exists(files.HypervisorLog) ? Host.Files.ReadAllText(files.HypervisorLog) : "";
         return text.Split('\n').LastOrDefault(l => !string.IsNullOrWhiteSpace(l))?.Trim();
     }
 }

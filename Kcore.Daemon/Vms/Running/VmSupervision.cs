@@ -1,23 +1,23 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Networking;
-using Kcore.Daemon.Vms.Protection;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms.Records;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>Starts, stops and observes the hypervisor of one VM.</summary>
 internal sealed partial class VmSupervision(
-    LocalVm local, VmTable table, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
-    ProtectedVms protection, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
+    LocalVm local, VmTable table,
+    VmJobs jobs, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
+    IRunPermit protection, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
 
@@ -28,12 +28,15 @@ internal sealed partial class VmSupervision(
     private static readonly TimeSpan FullLook = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a new hypervisor may take to open its control socket. On a loaded host this takes seconds.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private readonly VmFiles _files = directories.Of(local.First.Name);
+
+    private readonly DiskStore _store = new(directories);
+
     private readonly long _begun = time.GetTimestamp();
     private readonly StartBudget _budget = new();
-    private readonly GuestDisks _disks = new(local, table, new DiskFiles(directories), time);
+    private readonly GuestDisks _disks = new(local, table, new DiskStore(directories), time);
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
 
     /// <summary>Null for a new VM, which must start even if it continues with the files of a guest that has powered itself off.</summary>
@@ -49,6 +52,9 @@ internal sealed partial class VmSupervision(
 
     /// <summary>Why the last hypervisor ended. Unknown if it gave no reason.</summary>
     private GuestEnd _lastEnd;
+
+    /// <summary>Whether the status knows if there is a hypervisor.</summary>
+    public bool HasLooked => _run is not null;
 
     private TimeSpan Now => time.GetElapsedTime(_begun);
 
@@ -109,6 +115,7 @@ internal sealed partial class VmSupervision(
                 if (run.Process is { } process)
                 {
                     await _disks.TurnAsync(vm, process, token);
+                    await _disks.ResizeAsync(vm, process, jobs, token);
                     await _nics.TurnAsync(vm, process, token);
                 }
 
@@ -118,6 +125,13 @@ internal sealed partial class VmSupervision(
         }
 
         bool IsPresent() => ReferenceEquals(table.Current.Current.Find(vm.Name), vm);
+    }
+
+    /// <summary>Puts a hypervisor that an earlier daemon has started into the status, without a change of the state.</summary>
+    public async Task<TimeSpan> FindAsync(VmRecord vm, CancellationToken token)
+    {
+        await LookAsync(vm, token);
+        return TimeSpan.Zero;
     }
 
     /// <summary>Ends the hypervisor, then removes everything that belongs to the VM. The record is deleted last.</summary>
@@ -158,7 +172,7 @@ internal sealed partial class VmSupervision(
         if (run.Process is null && before?.Process is { IsAlive: false } && local.Monitor is { } monitor)
         {
             // The last message of the hypervisor says why it has ended, and may not have been read yet.
-            await TimeLimit.TryAsync(monitor.Ended.WaitAsync, VmMonitors.Patience, time, token);
+            await TimeLimit.TryAsync(monitor.Ended.WaitAsync, VmMonitors.Timeout, time, token);
             await CloseAsync();
             run = await runner.LookAsync(vm, _files, token, _lastEnd);
         }
@@ -177,7 +191,7 @@ internal sealed partial class VmSupervision(
             if (before is null)
             {
                 // The VM was already running when the daemon started, or moved here while it ran, so update its status without an event.
-                local.Report(s => s with { State = VmState.Running, Process = process });
+                local.Report(s => s with { State = vm.Phase == VmPhase.Ready ? VmState.Running : s.State, Process = process });
             }
         }
 
@@ -193,7 +207,7 @@ internal sealed partial class VmSupervision(
             local.Report(s => s with { State = VmState.Starting, Reason = null });
         }
 
-        if (vm.Starts != _startsSeen || !File.Exists(_files.Start))
+        if (vm.Starts != _startsSeen || !Host.Files.Exists(_files.Start))
         {
             // This can replace the TAP devices. In all other cases, a booting host may be starting the VM with them at this moment.
             await nics.SetQueuesAsync(vm, _ => NicQueues.For(vm), token);
@@ -225,16 +239,16 @@ internal sealed partial class VmSupervision(
     private async Task StopAsync(VmRecord vm, RunningProcess process, CancellationToken token)
     {
         local.Report(s => s with { State = VmState.Stopping, Reason = null });
-        TimeSpan patience = vm.StopLimit;
+        TimeSpan timeout = vm.StopLimit;
         _stopping ??= new StopClock(Now);
-        switch (_stopping.Next(Now, patience))
+        switch (_stopping.Next(Now, timeout))
         {
             case StopStep.PressPowerButton:
                 await runner.StopAsync(vm, _files, token);
                 break;
             case StopStep.Kill:
                 process.EndAtOnce();
-                local.Event("VmKilled", patience == TimeSpan.Zero ? " was killed on request" : $" was killed: the guest ignored the power button for {patience.TotalSeconds:0} s");
+                local.Event("VmKilled", timeout == TimeSpan.Zero ? " was killed on request" : $" was killed: the guest ignored the power button for {timeout.TotalSeconds:0} s");
                 break;
         }
     }
@@ -312,7 +326,7 @@ internal sealed partial class VmSupervision(
         {
             if (local.Monitor is not { } monitor)
             {
-                local.Monitor = monitor = await ConnectAsync(vm, token);
+                monitor = await local.ConnectAsync(vm.Hypervisor, _files, token, opened => ClearAsync(vm, opened, token));
                 _lastEnd = GuestEnd.Unknown;
                 consoles.Watch(vm.Name, _files.Console, _files.ConsoleLog, vm.Hypervisor == HypervisorKind.CloudHypervisor);
             }
@@ -329,7 +343,7 @@ internal sealed partial class VmSupervision(
                 GuestState.Running => null,
                 _ when protection.Obstacle(vm, before.Process) is { } reason => reason,
                 GuestState.Waiting => null,
-                GuestState.DiskFull => vm.Disks.Select(d => d.Storage).Where(s => s is not null && directories.Storages.ContainsKey(s)).Prepend(null).Distinct().Select(MissingSpace).FirstOrDefault(s => s is not null),
+                GuestState.DiskFull => _store.Of(vm).Reachable.Select(d => d.Spec.Storage).Distinct().Select(MissingSpace).FirstOrDefault(s => s is not null),
                 GuestState.Panicked => $"the guest's kernel panicked (kctl console vm {vm.Name} --log; kctl restart vm {vm.Name} --force)",
                 _ => report.Detail ?? "its hypervisor has paused it",
             };
@@ -337,7 +351,7 @@ internal sealed partial class VmSupervision(
             {
                 if (report.State == GuestState.Waiting && monitor is QmpMonitor qemu)
                 {
-                    await DiskStamp.BeginAsync(qemu, SourceDisk.All(vm, directories), time.GetUtcNow(), token);
+                    await DiskStamp.BeginAsync(qemu, _store.Of(vm).Reachable, time.GetUtcNow(), token);
                 }
 
                 await monitor.ContinueAsync(token);
@@ -363,34 +377,23 @@ internal sealed partial class VmSupervision(
         {
             await CloseAsync();
             _silentSince ??= Now;
-            return Now - _silentSince < Patience
+            return Now - _silentSince < Timeout
                 ? before with { State = before.State == VmState.Running ? VmState.Running : VmState.Starting }
                 : before with { State = VmState.Running, Reason = $"its hypervisor does not answer: {e.Message}" };
         }
     }
 
-    private async Task<IVmMonitor> ConnectAsync(VmRecord vm, CancellationToken token)
+    private async Task ClearAsync(VmRecord vm, IVmMonitor monitor, CancellationToken token)
     {
-        IVmMonitor monitor = await VmMonitors.ConnectAsync(vm.Hypervisor, _files.Control, time, token);
-        try
+        if (monitor is QmpMonitor qemu && !_isCleared)
         {
-            if (monitor is QmpMonitor qemu && !_isCleared)
-            {
-                // A restart of the daemon may have interrupted a backup. The agent must be asked to thaw, and the temporary file would grow.
-                await local.Agent.ForgetAsync();
-                await new DiskPoint(qemu, _files, local.Agent, [.. SourceDisk.Further(vm.Name, vm.Disks, directories)]).EndAsync(token);
+            // A restart of the daemon may have interrupted a backup. The agent must be asked to thaw, and the temporary file would grow.
+            await local.Agent.ForgetAsync();
+            await new DiskPoint(qemu, _files, local.Agent, _store.Of(vm).Reachable).EndAsync(token);
 
-                // An interrupted copy of a protected VM leaves an export too, which would prevent enlarging the disk.
-                await new DiskExports(qemu, _files).RemoveAllAsync(token);
-                _isCleared = true;
-            }
-
-            return monitor;
-        }
-        catch
-        {
-            await monitor.DisposeAsync();
-            throw;
+            // An interrupted copy of a protected VM leaves an export too, which would prevent enlarging the disk.
+            await new DiskExports(qemu, _files).RemoveAllAsync(token);
+            _isCleared = true;
         }
     }
 
@@ -398,10 +401,10 @@ internal sealed partial class VmSupervision(
     /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
     private string? MissingSpace(string? storage)
     {
-        string directory = new DiskFiles(directories).RootOf(storage);
-        var disk = new DriveInfo(storage is null ? _files.Directory : directory);
-        long needed = Math.Min(ComfortableSpace, disk.TotalSize / 10);
-        return disk.AvailableFreeSpace >= needed
+        string directory = _store.RootOf(storage);
+        var disk = Host.Files.SpaceOf(storage is null ? _files.Directory : directory);
+        long needed = Math.Min(ComfortableSpace, disk.Total / 10);
+        return disk.Free >= needed
             ? null
             : $"the disk of node {self.Name} is full; the VM continues when {needed >> 20} MiB are free below {directory}";
     }
@@ -420,9 +423,8 @@ internal sealed partial class VmSupervision(
     {
         if (local.Monitor is { } monitor)
         {
-            local.Monitor = null;
             _lastEnd = monitor.Ended.IsCompleted ? await monitor.Ended : GuestEnd.Unknown;
-            await monitor.DisposeAsync();
+            await local.CloseMonitorAsync();
         }
     }
 

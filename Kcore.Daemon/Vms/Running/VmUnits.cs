@@ -3,7 +3,9 @@ using System.Globalization;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 
 namespace Kcore.Daemon.Vms.Running;
 
@@ -15,9 +17,6 @@ namespace Kcore.Daemon.Vms.Running;
 /// <param name="Directories">The command lines of the units name these directories if they differ from the defaults.</param>
 internal sealed record VmUnits(string Daemon, VmDirectories Directories)
 {
-    /// <summary>The unprivileged user that owns the files of VMs and runs qemu-img. Without systemd, it also runs the hypervisors.</summary>
-    public const string User = "kcore-vm";
-
     /// <summary>Limits of systemd for a VM that keeps failing: the number of starts within a number of seconds.</summary>
     public const int MaxStarts = 5;
     public const int StartsWithinSeconds = 300;
@@ -75,9 +74,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             $"StartLimitBurst={MaxStarts}",
 
             // If the disk of the host is mounted late, the daemon starts the VM when it is there.
-            $"ConditionPathExists={UnitText.Words(Directories.Of(vm.Name).Disk)}",
-            .. vm.Disks.Where(d => !d.IsLeaving && (d.Storage is null || Directories.Storages.ContainsKey(d.Storage)))
-                .Select(d => $"ConditionPathExists={UnitText.Words(new DiskFiles(Directories).PathOf(vm.Name, d))}"),
+            .. new DiskStore(Directories).Of(vm).Attached.Reachable.Select(d => $"ConditionPathExists={UnitText.Words(d.Path)}"),
 
             // If the guest powers itself off while the daemon is down, the unit is still enabled at the next boot.
             .. vm.Restart == VmRestart.Always ? (string[])[] : [$"ConditionPathExists=!{UnitText.Words(Directories.Of(vm.Name).PoweredOff)}"],
@@ -86,7 +83,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         [
             // With a user of its own, a hypervisor cannot signal or trace the others, nor open their TAP devices and directories (GuestTaps, GuestFolders).
             "DynamicUser=yes",
-            $"SupplementaryGroups=kvm {User}",
+            $"SupplementaryGroups=kvm {HypervisorUser.Name}",
             "UMask=0007",
             $"RuntimeDirectory={UnitText.Quote($"kcore-vm/{vm.Name}")}",
             "RuntimeDirectoryMode=0750",
@@ -141,7 +138,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         VmFiles files = Directories.Of(vm.Name);
         return new ProgramDescription(NameOf(vm.Name), $"Kcore VM {vm.Name}", start?.Program ?? "", start?.Arguments ?? [])
         {
-            User = User,
+            User = HypervisorUser.Name,
             Output = files.HypervisorLog,
             Recognises = line => line.Length > 0 && !Path.GetFileName(line[0]).StartsWith("setpriv", StringComparison.Ordinal)
                 && Array.Exists(line, a => a.Contains(files.Control, StringComparison.Ordinal)),

@@ -8,6 +8,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
 
@@ -82,7 +83,7 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
                     Count = (int?)made["backups"] ?? 0,
                     TotalBytes = (long?)made["totalBytes"] ?? 0,
                     Failed = warning is null ? null : ended,
-                    Failure = warning is null ? null : VmFacts.Shortened(warning),
+                    Failure = warning is null ? null : FactText.Shortened(warning),
                     Remedy = null,
                 };
             }
@@ -93,7 +94,7 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
         }
 
         Problem problem = end.Problem;
-        return fact => fact with { Failed = ended, Failure = VmFacts.Shortened(problem.Message), Remedy = problem.Next is { Length: <= 120 } next ? next : null };
+        return fact => fact with { Failed = ended, Failure = FactText.Shortened(problem.Message), Remedy = problem.Next is { Length: <= 120 } next ? next : null };
     }
 
     /// <summary>

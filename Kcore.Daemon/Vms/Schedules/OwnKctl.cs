@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Images;
 
@@ -21,7 +22,7 @@ internal sealed class OwnKctl(NodeOptions options, TimeProvider time)
     {
         // Both programs are in one directory unless the package has installed them.
         string beside = Path.Combine(Path.GetDirectoryName(Environment.ProcessPath) ?? "/", "kctl"), output = "";
-        string[] command = [File.Exists(beside) ? beside : ProgramPath.Find("kctl") ?? "kctl", .. words, "--output", "json", "--socket", options.Socket];
+        string[] command = [Host.Files.Exists(beside) ? beside : ProgramPath.Find("kctl") ?? "kctl", .. words, "--output", "json", "--socket", options.Socket];
         try
         {
             ProgramEnd end = await ImageProgram.RunAsync(command, Longest, async (stream, silence) => output = await ImageProgram.TextAsync(stream, AnswerMax, silence), time, token);

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Platform;
 
 namespace Kcore.Daemon.Vms.Seed;
 
@@ -38,9 +38,9 @@ internal static class SeedImage
     public static void Write(string path, SeedText seed)
     {
         byte[] content = Encode(seed);
-        if (!File.Exists(path) || !File.ReadAllBytes(path).AsSpan().SequenceEqual(content))
+        if (!Host.Files.Exists(path) || !Host.Files.ReadAllBytes(path).AsSpan().SequenceEqual(content))
         {
-            DurableFile.Write(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            Host.Files.WriteDurably(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite);
         }
     }
 

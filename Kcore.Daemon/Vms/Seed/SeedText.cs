@@ -11,7 +11,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
 {
     /// <param name="instanceId">
     /// If this id changes, cloud-init configures the guest like a new one, with new SSH host keys. A new address needs no new id, because
-    /// <see cref="Seed.VendorData"/> has the network configured at every boot.
+    /// <see cref="VendorData"/> has the network configured at every boot.
     /// </param>
     /// <param name="sshKeys">Public keys for the default user of the image. Ignored if there is user data.</param>
     /// <param name="userData">The result of <see cref="Seed.UserData.Check"/>. If null, the seed contains a cloud-config with the keys.</param>
@@ -96,7 +96,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     }
 
     /// <summary>
-    /// Keeps the default route and the DNS servers of the first NIC. NetworkManager and ifupdown get only the metric, so <see cref="Seed.VendorData"/> does the
+    /// Keeps the default route and the DNS servers of the first NIC. NetworkManager and ifupdown get only the metric, so <see cref="VendorData"/> does the
     /// rest for them.
     /// </summary>
     private static string[] Dhcp(int nic, bool hasIpv6) =>

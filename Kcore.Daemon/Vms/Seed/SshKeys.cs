@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
 
 namespace Kcore.Daemon.Vms.Seed;
 
@@ -68,7 +69,7 @@ internal static partial class SshKeys
     {
         try
         {
-            return File.Exists(path) ? Parse(TextDecoder.Decode(File.ReadAllBytes(path)), path) : [];
+            return Host.Files.Exists(path) ? Parse(TextDecoder.Decode(Host.Files.ReadAllBytes(path)), path) : [];
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {

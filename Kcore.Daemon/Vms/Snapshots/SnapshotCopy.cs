@@ -1,12 +1,12 @@
-using System.Collections.Immutable;
-using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Programs;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms.Snapshots;
@@ -15,26 +15,21 @@ namespace Kcore.Daemon.Vms.Snapshots;
 /// Copies the disks of a VM to a snapshot and back. On file systems whose files can share blocks (XFS, btrfs), a copy takes no time or space. On others, it has only the
 /// parts with data, and the guest goes on meanwhile.
 /// </summary>
-internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories, TimeProvider time)
+internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, VmDirectories directories, TimeProvider time)
 {
     private static readonly TimeSpan SpaceLook = TimeSpan.FromSeconds(1);
 
-    private readonly DiskFiles _files = new(directories);
-    private readonly SnapshotDisks _further = new(directories);
+    private readonly DiskStore _files = new(directories);
+    private readonly SnapshotDisks _snapshots = new(directories);
 
     /// <summary>Copies all disks, as they are at one moment, to the unfinished files of a snapshot.</summary>
     /// <exception cref="RefusedException">A disk cannot be read, or there is not enough space.</exception>
     /// <exception cref="IOException">The copy has failed.</exception>
     public async Task TakeAsync(VmRecord vm, LocalVm local, SnapshotFiles snapshot, Action<TransferProgress> report, CancellationToken token)
     {
+        DiskSet disks = _files.AttachedOf(vm);
         using var copies = new DiskPairs();
-        copies.Add(VmDisk.Boot, snapshot.Vm.Disk, snapshot.Unfinished);
-        VmDisk[] further = [.. vm.Disks.Where(d => !d.IsLeaving)];
-        if (further.Length > 0)
-        {
-            _further.Write(snapshot, new SnapshotList(further));
-            Array.ForEach(further, d => copies.Add(d.Name, _files.PathOf(vm.Name, d), _further.PathOf(snapshot, d)));
-        }
+        copies.Open(disks, fresh => _snapshots.Create(snapshot, disks.Select(d => d.Spec), fresh));
 
         if (!await TryShareAsync(local, snapshot.Vm, copies, token))
         {
@@ -53,26 +48,26 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
         snapshot.KeepFirmwareVariables();
     }
 
-    /// <summary>Copies a snapshot to the files that <see cref="VmRollback.Replace"/> expects.</summary>
-    /// <param name="further">The further disks of the snapshot.</param>
+    /// <summary>Copies a snapshot to the files that <see cref="SnapshotDisks.Replace"/> expects.</summary>
     /// <exception cref="RefusedException">There is not enough space.</exception>
     /// <exception cref="IOException">The copy has failed.</exception>
-    public async Task PrepareRollbackAsync(SnapshotFiles snapshot, ImmutableArray<VmDisk> further, Action<TransferProgress> report, CancellationToken token)
+    public async Task PrepareRollbackAsync(SnapshotFiles snapshot, Action<TransferProgress> report, CancellationToken token)
     {
+        DiskSet disks = _snapshots.SetOf(snapshot), targets = new(disks.Select(d => _files.Of(snapshot.Vm.Name, d.Spec)));
         using var copies = new DiskPairs();
-        copies.Add(VmDisk.Boot, snapshot.Disk, VmRollback.PendingOf(snapshot.Vm.Disk));
-        foreach (VmDisk disk in further)
+        copies.Open(disks, fresh =>
         {
-            copies.Add(disk.Name, _further.PathOf(snapshot, disk), VmRollback.PendingOf(_files.PathOf(snapshot.Vm.Name, disk)));
-        }
+            fresh.AddRange(targets);
+            return targets;
+        });
 
-        DiskPair[] unshared = [.. copies.Where(c => !DiskCopy.TryShare(c.From.SafeFileHandle, c.To))];
+        DiskPair[] unshared = [.. copies.Where(c => !DiskCopy.TryShare(c.From, c.To))];
         CheckSpace(unshared, isBegun: false);
         long done = 0, total = unshared.Sum(c => c.DataBytes);
         foreach (DiskPair copy in unshared)
         {
             await DiskCopy.CopyDataAsync(
-                copy.From.SafeFileHandle,
+                copy.From,
                 copy.To,
                 p =>
                 {
@@ -85,14 +80,14 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
         }
 
         copies.Flush();
-        SnapshotFiles.CopyFirmwareVariables(snapshot.FirmwareVariables, VmRollback.PendingOf(snapshot.Vm.FirmwareVariables));
+        SnapshotFiles.CopyFirmwareVariables(snapshot.FirmwareVariables, Disk.PendingOf(snapshot.Vm.FirmwareVariables));
     }
 
     /// <summary>Makes the copies share the blocks of the disks.</summary>
     /// <returns>False if a file system cannot do this, or if the guest may write to one disk while another one is copied.</returns>
     private static async Task<bool> TryShareAsync(LocalVm local, VmFiles files, IReadOnlyCollection<DiskPair> copies, CancellationToken token)
     {
-        if (!copies.All(c => DiskCopy.TryShare(c.From.SafeFileHandle, c.To)))
+        if (!copies.All(c => DiskCopy.TryShare(c.From, c.To)))
         {
             return false;
         }
@@ -107,7 +102,7 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
         foreach (DiskPair copy in copies)
         {
             copy.To.Clear();
-            if (!DiskCopy.TryShare(copy.From.SafeFileHandle, copy.To))
+            if (!DiskCopy.TryShare(copy.From, copy.To))
             {
                 throw new IOException("the file system shares no blocks any more");
             }
@@ -170,11 +165,7 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
     internal async Task CopyAsync(DiskMoment moment, string disk, string target, string socket, Action<double> report, CancellationToken token)
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
-        using var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        OwnFiles.Delete(socket);
-        listener.Bind(new UnixDomainSocketEndPoint(socket));
-        SystemUser.Find(VmUnits.User)?.Give(socket);
-        listener.Listen(1);
+        using IListener listener = HypervisorUser.Listen(socket);
         Task copy = Task.CompletedTask;
         try
         {
@@ -182,10 +173,10 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
                 disk,
                 async () =>
                 {
-                    copy = new QemuImg(time).CopyAsync(socket, NbdClient.ExportOf(disk), target, report, ended.Token);
-                    Task<Socket> client = listener.AcceptAsync(ended.Token).AsTask();
+                    copy = programs.CopyAsync(socket, NbdClient.ExportOf(disk), target, report, ended.Token);
+                    Task<Stream> client = listener.AcceptAsync(ended.Token);
                     await await Task.WhenAny(copy, client);
-                    return new NetworkStream(await client, ownsSocket: true);
+                    return await client;
                 },
                 ended.Token);
 
@@ -224,39 +215,33 @@ internal sealed class SnapshotCopy(DiskReader reader, VmDirectories directories,
     }
 
     /// <summary>A disk and its copy.</summary>
-    /// <param name="Name">As <see cref="SourceDisk.Name"/>.</param>
+    /// <param name="Name">As <see cref="Disks.Disk.Name"/>.</param>
     /// <param name="Path">Path of the copy.</param>
-    private sealed record DiskPair(string Name, FileStream From, SparseFile To, string Path)
+    private sealed record DiskPair(string Name, HostFile From, SparseFile To, string Path)
     {
         /// <summary>Number of bytes of the disk that are not holes.</summary>
-        public long DataBytes { get; } = DiskCopy.DataOf(From.SafeFileHandle).Sum(p => p.To - p.From);
+        public long DataBytes { get; } = From.DataRanges().Sum(p => p.To - p.From);
     }
 
     private sealed class DiskPairs : List<DiskPair>, IDisposable
     {
-        /// <summary>Opens a disk and creates the file for its copy.</summary>
-        /// <exception cref="IOException">The disk is missing, or the file exists.</exception>
-        public void Add(string name, string from, string to)
+        private readonly NewDisks _fresh = new();
+        private readonly List<HostFile> _sources = [];
+
+        /// <summary>Opens the disks before it creates their copies, so that nothing is created in a storage that is not mounted.</summary>
+        /// <exception cref="IOException">A disk is missing.</exception>
+        public void Open(DiskSet disks, Func<NewDisks, DiskSet> create)
         {
-            FileStream disk = HypervisorFile.OpenRead(from) ?? throw new FileNotFoundException($"{from} does not exist");
-            try
-            {
-                Add(new DiskPair(name, disk, new SparseFile(HypervisorFile.OpenNew(to).SafeFileHandle), to));
-                SystemUser.Find(VmUnits.User)?.Give(to);
-            }
-            catch
-            {
-                disk.Dispose();
-                throw;
-            }
+            _sources.AddRange(disks.Select(d => Host.Files.Open(d.Path, OpenMode.Read)));
+            AddRange(create(_fresh).Select((copy, i) => new DiskPair(copy.Name, _sources[i], _fresh.Files[i].File, copy.Pending)));
         }
 
-        public void Flush() => ForEach(p => p.To.Flush());
+        public void Flush() => _fresh.Flush();
 
-        public void Dispose() => ForEach(p =>
+        public void Dispose()
         {
-            p.From.Dispose();
-            p.To.Dispose();
-        });
+            _sources.ForEach(source => source.Dispose());
+            _fresh.Dispose();
+        }
     }
 }

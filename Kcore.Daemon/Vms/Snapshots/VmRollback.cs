@@ -1,8 +1,10 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Storage;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms.Snapshots;
@@ -13,7 +15,7 @@ namespace Kcore.Daemon.Vms.Snapshots;
 /// </summary>
 internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRunner runner, ConsoleHub consoles, TimeProvider time)
 {
-    private readonly SnapshotDisks _further = new(directories);
+    private readonly SnapshotDisks _snapshots = new(directories);
 
     /// <summary>Shuts the guest down and replaces its disks. Afterwards the VM starts again if it is supposed to run.</summary>
     /// <param name="vm">A VM in the phase <see cref="VmPhase.RollingBack"/>.</param>
@@ -21,7 +23,7 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
     {
         VmFiles files = directories.Of(vm.Name);
         local.Report(s => s with { State = VmState.Stopping, Reason = null });
-        if (File.Exists(files.Start))
+        if (Host.Files.Exists(files.Start))
         {
             await runner.HoldAsync(vm, files, "its disk is being replaced by that of a snapshot", token);
         }
@@ -30,9 +32,9 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
         consoles.Forget(vm.Name);
         await local.CloseMonitorAsync();
         var before = new SnapshotFiles(files, vm.RollbackSnapshot!);
-        _further.CheckMounted(before);
-        Replace(files, before, time.GetUtcNow(), _further);
-        long bytes = new FileInfo(files.Disk).Length;
+        _snapshots.CheckMounted(before);
+        _snapshots.Replace(before, time.GetUtcNow());
+        long bytes = Host.Files.LengthOf(files.Disk);
         local.Report(_ => new VmStatus(VmState.Stopped));
         ImmutableArray<VmDisk> disks = SnapshotDisks.After(vm.Disks, before);
         table.Change(vm, v => v.Phase == VmPhase.RollingBack
@@ -49,34 +51,5 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
             : v);
         local.Event("VmRolledBack", $" has the disk of a snapshot; the disk as it was before is the snapshot {vm.RollbackSnapshot}");
         return TimeSpan.Zero;
-    }
-
-    /// <summary>Returns where the copy of a file of a snapshot must be before <see cref="Replace"/>.</summary>
-    public static string PendingOf(string file) => file + ".part";
-
-    /// <summary>Makes the present disks a snapshot, and the copies the disks of the VM. Idempotent. After a crash at any step, the next call does the rest.</summary>
-    public static void Replace(VmFiles files, SnapshotFiles before, DateTimeOffset now, SnapshotDisks further)
-    {
-        if (!File.Exists(PendingOf(files.Disk)))
-        {
-            return;
-        }
-
-        if (!File.Exists(before.Disk))
-        {
-            before.KeepFirmwareVariables();
-            SnapshotFiles.Date(files.Disk, now);
-            File.Move(files.Disk, before.Disk);
-            DirectorySync.Flush(files.Directory);
-        }
-
-        if (File.Exists(PendingOf(files.FirmwareVariables)))
-        {
-            File.Move(PendingOf(files.FirmwareVariables), files.FirmwareVariables, overwrite: true);
-        }
-
-        further.Replace(before);
-        File.Move(PendingOf(files.Disk), files.Disk);
-        DirectorySync.Flush(files.Directory);
     }
 }

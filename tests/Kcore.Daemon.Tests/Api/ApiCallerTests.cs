@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using Kcore.Daemon.Api;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

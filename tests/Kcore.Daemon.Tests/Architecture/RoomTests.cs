@@ -13,7 +13,8 @@ public sealed partial class RoomTests
     /// <summary>All rooms, in the order of their dependencies. A room may use the rooms before it. The last room connects the others.</summary>
     private static readonly string[] BottomToTop =
     [
-        "Reconciliation", "Storage", "Programs", "Hosting", "Cluster", "Catalog", "Ledger", "Attachments", "Dataplane", "Nics", "Dhcp", "Vms", "Api", "Rooms",
+        "Reconciliation", "Storage", "Programs", "Platform", "Hosting", "Cluster", "Catalog", "Ledger", "Attachments", "Dataplane", "Nics", "Dhcp",
+        "Vms", "Api", "Rooms",
     ];
 
     private static readonly Assembly Assembly = typeof(DaemonOptions).Assembly;

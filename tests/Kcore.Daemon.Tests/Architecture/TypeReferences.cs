@@ -33,7 +33,7 @@ internal static class TypeReferences
             {
                 AddAll(found, body.LocalVariables.Select(l => l.LocalType));
                 AddAll(found, body.ExceptionHandlingClauses.Where(c => c.Flags == ExceptionHandlingClauseOptions.Clause).Select(c => c.CatchType));
-                AddCode(found, method, body.GetILAsByteArray()!);
+                Array.ForEach([.. MembersIn(method)], member => AddMember(found, member));
             }
         }
 
@@ -41,9 +41,13 @@ internal static class TypeReferences
         return found;
     }
 
+    /// <summary>Returns the members of any assembly that the code of a type uses.</summary>
+    public static IEnumerable<MemberInfo> MembersOf(Type type) => type.GetMembers(Declared).OfType<MethodBase>().SelectMany(MembersIn);
+
     // ECMA-335, partition III: an opcode has one byte, or two bytes beginning with FE. It determines the size of the operand.
-    private static void AddCode(HashSet<Type> found, MethodBase method, byte[] code)
+    private static IEnumerable<MemberInfo> MembersIn(MethodBase method)
     {
+        byte[] code = method.GetMethodBody()?.GetILAsByteArray() ?? [];
         Type[] typeArguments = method.DeclaringType!.GetGenericArguments();
         Type[] methodArguments = method.IsGenericMethodDefinition ? method.GetGenericArguments() : [];
         for (int at = 0; at < code.Length;)
@@ -54,7 +58,7 @@ internal static class TypeReferences
             switch (opcode.OperandType)
             {
                 case OperandType.InlineType or OperandType.InlineMethod or OperandType.InlineField or OperandType.InlineTok:
-                    AddMember(found, method.Module.ResolveMember(BitConverter.ToInt32(code, at), typeArguments, methodArguments)!);
+                    yield return method.Module.ResolveMember(BitConverter.ToInt32(code, at), typeArguments, methodArguments)!;
                     at += 4;
                     break;
                 case OperandType.InlineSwitch:

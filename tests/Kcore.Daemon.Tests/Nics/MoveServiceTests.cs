@@ -36,7 +36,7 @@ public sealed class MoveServiceTests
         await node.Proposals.ProposeAsync(nic, Patience, default);
         AttachmentTable table = node.Get<AttachmentTable>();
         table.Change(_ => AttachmentTableTests.Record(nic.Attachment.Value, nic.NicName) with { NetworkName = "private" });
-        var moves = new MoveService(node.Self, node.Catalog, table, node.Proposals, node.Quorum, null!, node.Ledger, node.Events, TimeProvider.System);
+        var moves = new MoveService(node.Self, node.Catalog, table, node.Proposals, node.Quorum, null!, node.Events, TimeProvider.System);
         MoveId first = await BeginAsync();
 
         Assert.True(await moves.AbortAsync(first, "nic-1", "private", default));

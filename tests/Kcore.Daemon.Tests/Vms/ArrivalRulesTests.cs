@@ -1,8 +1,8 @@
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
@@ -25,7 +25,7 @@ public sealed class ArrivalRulesTests
 
     [Fact]
     public void Nothing_is_decided_before_the_catalog_can_have_followed() =>
-        Assert.Equal(ArrivalFate.Wait, Judge(isWhole: true, VmState.Stopped, silence: ArrivalRules.Patience - TimeSpan.FromSeconds(1)));
+        Assert.Equal(ArrivalFate.Wait, Judge(isWhole: true, VmState.Stopped, silence: ArrivalRules.Timeout - TimeSpan.FromSeconds(1)));
 
     [Theory]
     [InlineData(true, (int)ArrivalFate.Keep)]
@@ -54,7 +54,7 @@ public sealed class ArrivalRulesTests
     {
         var nic = new AttachmentRecord { Id = new AttachmentId(1), Network = new NetworkUid(5), NetworkName = "prod", Name = "web-01", Mac = Mac(1), Device = "tap-1", PreparedFor = new MoveId(70) };
         CatalogView view = CatalogViewBuilder.Build([Move(70, 5, begun: 10), Vm(A, VmFact(7, "web-01", VmState.Running))]);
-        Assert.Equal((ArrivalFate)fate, ArrivalRules.JudgeLive(Arriving, view, B, nic, (Received)received, isHeard: _ => true, ArrivalRules.Patience));
+        Assert.Equal((ArrivalFate)fate, ArrivalRules.JudgeLive(Arriving, view, B, nic, (Received)received, isHeard: _ => true, ArrivalRules.Timeout));
     }
 
     [Theory]
@@ -79,7 +79,7 @@ public sealed class ArrivalRulesTests
     {
         CatalogEntry[] removal = isRemoved ? [Removed(A, NodeId.Raft)] : [];
         CatalogView view = CatalogViewBuilder.Build([Vm(A, VmFact(7, "web-01", (VmState)there)), .. removal]);
-        Assert.Equal((ArrivalFate)fate, ArrivalRules.JudgeLive(Arriving, view, B, nic: null, Received.Guest, isHeard: _ => true, ArrivalRules.Patience));
+        Assert.Equal((ArrivalFate)fate, ArrivalRules.JudgeLive(Arriving, view, B, nic: null, Received.Guest, isHeard: _ => true, ArrivalRules.Timeout));
     }
 
     /// <summary>The move to this node had failed while it could not be reached, so it has a copy. Then the VM moved to a third node.</summary>
@@ -93,7 +93,7 @@ public sealed class ArrivalRulesTests
     {
         CatalogEntry[] removal = isRemoved ? [Removed(C, NodeId.Raft)] : [];
         CatalogView view = CatalogViewBuilder.Build([Vm(C, VmFact(7, "web-01", (VmState)there, 1)), Lease(1, 5, "10.250.0.2", isOwner ? C : B), .. removal]);
-        Assert.Equal((ArrivalFate)fate, ArrivalRules.Judge(Arriving, view, B, n => n == A || isHeard, isWhole: true, ArrivalRules.Patience));
+        Assert.Equal((ArrivalFate)fate, ArrivalRules.Judge(Arriving, view, B, n => n == A || isHeard, isWhole: true, ArrivalRules.Timeout));
     }
 
     /// <summary>The other node may have an old copy, and then this one has the last present disk.</summary>
@@ -101,7 +101,7 @@ public sealed class ArrivalRulesTests
     public void The_disk_stays_if_the_VM_has_no_NICs_on_another_node()
     {
         CatalogView view = CatalogViewBuilder.Build([Vm(C, VmFact(7, "web-01", VmState.Failed)), Removed(A, NodeId.Raft)]);
-        Assert.Equal(ArrivalFate.Wait, ArrivalRules.Judge(Arriving, view, B, _ => true, isWhole: true, ArrivalRules.Patience));
+        Assert.Equal(ArrivalFate.Wait, ArrivalRules.Judge(Arriving, view, B, _ => true, isWhole: true, ArrivalRules.Timeout));
     }
 
     [Fact]
@@ -110,6 +110,6 @@ public sealed class ArrivalRulesTests
     private static ArrivalFate Judge(bool isWhole, VmState? there, bool isHeard = true, TimeSpan? silence = null)
     {
         CatalogEntry[] stated = there is { } state ? [Vm(A, VmFact(7, "web-01", state))] : [];
-        return ArrivalRules.Judge(Arriving, CatalogViewBuilder.Build(stated), B, _ => isHeard, isWhole, silence ?? ArrivalRules.Patience);
+        return ArrivalRules.Judge(Arriving, CatalogViewBuilder.Build(stated), B, _ => isHeard, isWhole, silence ?? ArrivalRules.Timeout);
     }
 }

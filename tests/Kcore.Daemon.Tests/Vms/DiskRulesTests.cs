@@ -1,4 +1,5 @@
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
-using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Tests.Vms;
 
@@ -20,7 +20,7 @@ public sealed class DiskStreamTests : IDisposable
         Assert.Equal(Hash("variables"), Hash("received-variables"));
         Assert.Equal(Size, new FileInfo(PathOf("received")).Length);
         Assert.InRange(stream.Length, 1, Size / 4);
-        Assert.InRange(DiskStream.DataBytes(PathOf("received")), 1, Size / 4);
+        Assert.InRange(VmSample.DisksAt(PathOf("received")).Boot.DataBytes(), 1, Size / 4);
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class DiskStreamTests : IDisposable
         await SentAsync(withVariables: false);
         await File.WriteAllTextAsync(PathOf("log"), "booted");
         using var sent = new MemoryStream();
-        await DiskStream.SendAsync(PathOf("disk"), PathOf("variables"), sent, _ => { }, CancellationToken.None, [PathOf("missing"), PathOf("log")], isEmpty: true);
+        await DiskStream.SendAsync(VmSample.DisksAt(PathOf("disk")), PathOf("variables"), sent, _ => { }, CancellationToken.None, [PathOf("missing"), PathOf("log")], isEmpty: true);
         Assert.InRange(sent.Length, 1, 1000);
 
         using var disk = new SparseFile(PathOf("received"));
@@ -70,7 +70,7 @@ public sealed class DiskStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task Further_disks_arrive_in_their_order_with_their_sizes()
+    public async Task Data_disks_arrive_in_their_order_with_their_sizes()
     {
         await SentAsync(withVariables: false);
         string[] further = [PathOf("data"), PathOf("log")];
@@ -78,8 +78,9 @@ public sealed class DiskStreamTests : IDisposable
         await File.WriteAllBytesAsync(further[1], RandomNumberGenerator.GetBytes(70_000));
         long reported = 0;
         using var sent = new MemoryStream();
-        await DiskStream.SendAsync(PathOf("disk"), PathOf("variables"), sent, bytes => reported = bytes, CancellationToken.None, further: further);
-        Assert.Equal(further.Append(PathOf("disk")).Sum(DiskStream.DataBytes), reported);
+        await DiskStream.SendAsync(
+            VmSample.DisksAt([PathOf("disk"), .. further]), PathOf("variables"), sent, bytes => reported = bytes, CancellationToken.None);
+        Assert.Equal(VmSample.DisksAt([PathOf("disk"), .. further]).Sum(d => d.DataBytes()), reported);
 
         Task ReceiveAllAsync(params (string Name, long Bytes)[] expected) => WithFilesAsync(expected, async (disks, variables) =>
             await DiskStream.ReceiveAsync(new MemoryStream(sent.ToArray()), disks, variables, [], CancellationToken.None));
@@ -112,7 +113,7 @@ public sealed class DiskStreamTests : IDisposable
         }
 
         using var sent = new MemoryStream();
-        await DiskStream.SendAsync(PathOf("disk"), PathOf("variables"), sent, _ => { }, CancellationToken.None);
+        await DiskStream.SendAsync(VmSample.DisksAt(PathOf("disk")), PathOf("variables"), sent, _ => { }, CancellationToken.None);
         return sent.ToArray();
     }
 

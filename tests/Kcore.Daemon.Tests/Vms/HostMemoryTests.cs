@@ -1,4 +1,4 @@
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Platform;
 
 namespace Kcore.Daemon.Tests.Vms;
 

@@ -1,7 +1,6 @@
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Programs;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
 
 namespace Kcore.Daemon.Tests.Vms;

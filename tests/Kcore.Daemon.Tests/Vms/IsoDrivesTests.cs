@@ -4,10 +4,11 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tests.Vms.Images;
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms;

@@ -2,7 +2,8 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms;

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Networking;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms;
 
@@ -50,7 +48,7 @@ public sealed class RollbackDisksTests
     [Fact]
     public void A_VM_without_a_free_port_does_not_get_a_disk_again()
     {
-        ImmutableArray<VmDisk> present = [.. Enumerable.Range(0, HotPlug.Ports).Select(i => new VmDisk($"disk{i + 1}", 1, i))];
+        ImmutableArray<VmDisk> present = [.. Enumerable.Range(0, VmRecord.Ports).Select(i => new VmDisk($"disk{i + 1}", 1, i))];
         Assert.True(Assert.Single(Of(present, _data).Next).IsLeaving);
     }
 

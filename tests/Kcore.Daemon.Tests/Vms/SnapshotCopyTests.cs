@@ -1,6 +1,7 @@
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
-using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Snapshots;
 
 namespace Kcore.Daemon.Tests.Vms;
@@ -20,7 +21,7 @@ public sealed class SnapshotCopyTests : IDisposable
         File.SetUnixFileMode(_directory, File.GetUnixFileMode(_directory) | UnixFileMode.OtherExecute);
         using var ended = new CancellationTokenSource();
         var moment = new DiskMoment(
-            [new SourceDisk(VmDisk.Boot, "unread.raw")],
+            VmSample.DisksAt("unread.raw"),
             async (_, accept, _) =>
             {
                 await using Stream client = await accept();
@@ -28,7 +29,8 @@ public sealed class SnapshotCopyTests : IDisposable
             },
             ended.Token);
 
-        await Assert.ThrowsAsync<OperationCanceledException>(() => new SnapshotCopy(null!, VmDirectories.Usual, TimeProvider.System).CopyAsync(
+        await Assert.ThrowsAsync<OperationCanceledException>(() => new SnapshotCopy(
+            null!, new DiskPrograms(null!, TimeProvider.System), VmDirectories.Usual, TimeProvider.System).CopyAsync(
             moment, VmDisk.Boot, Path.Combine(_directory, "copy.raw"), Path.Combine(_directory, "copying"), _ => { }, CancellationToken.None));
     }
 }

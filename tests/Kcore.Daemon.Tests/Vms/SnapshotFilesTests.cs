@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms;
 
@@ -13,7 +13,7 @@ public sealed class SnapshotFilesTests : IDisposable
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-snapshots-").FullName;
     private readonly VmDirectories _directories;
     private readonly VmFiles _files;
-    private readonly DiskFiles _further;
+    private readonly DiskStore _further;
     private readonly SnapshotDisks _disks;
 
     public SnapshotFilesTests()
@@ -24,7 +24,7 @@ public sealed class SnapshotFilesTests : IDisposable
             Storages = ImmutableSortedDictionary<string, string>.Empty.Add("fast", fast),
         };
         _files = _directories.Of("web-01");
-        _further = new DiskFiles(_directories);
+        _further = new DiskStore(_directories);
         _disks = new SnapshotDisks(_directories);
         VmDisks.MakeDirectory(_files);
         VmDisks.MakeDirectory(VmDirectories.InStorage(fast, "web-01"));
@@ -41,7 +41,7 @@ public sealed class SnapshotFilesTests : IDisposable
     public void A_roll_back_is_completed_after_a_crash_at_each_step(int done)
     {
         var before = new SnapshotFiles(_files, "before-rollback");
-        string nextDisk = VmRollback.PendingOf(_files.Disk), nextVariables = VmRollback.PendingOf(_files.FirmwareVariables);
+        string nextDisk = Disk.PendingOf(_files.Disk), nextVariables = Disk.PendingOf(_files.FirmwareVariables);
         File.WriteAllText(_files.Disk, "new");
         File.WriteAllText(_files.FirmwareVariables, "new variables");
         File.WriteAllText(nextDisk, "old");
@@ -55,8 +55,8 @@ public sealed class SnapshotFilesTests : IDisposable
         ];
         Array.ForEach(steps[..done], step => step());
 
-        VmRollback.Replace(_files, before, _now, _disks);
-        VmRollback.Replace(_files, before, _now, _disks);
+        _disks.Replace(before, _now);
+        _disks.Replace(before, _now);
 
         Assert.Equal(["old", "old variables", "new", "new variables"], new[] { _files.Disk, _files.FirmwareVariables, before.Disk, before.FirmwareVariables }.Select(File.ReadAllText));
         Assert.Equal(4, Directory.GetFiles(_files.Directory).Length);
@@ -77,7 +77,7 @@ public sealed class SnapshotFilesTests : IDisposable
         var before = new SnapshotFiles(_files, "before-rollback");
         VmDisk data = new("data", 1, 0), log = new("log", 1, 1) { Storage = "fast" }, back = new("back", 1, 2), other = new("other", 1, 3) { KeptAs = "web-01-other" };
         VmDisk[] all = [data, log, back, other];
-        string[] next = [VmRollback.PendingOf(_files.Disk), .. all.Select(d => VmRollback.PendingOf(_further.PathOf("web-01", d)))];
+        string[] next = [Disk.PendingOf(_files.Disk), .. all.Select(d => Disk.PendingOf(_further.PathOf("web-01", d)))];
         Array.ForEach(next, f => File.WriteAllText(f, "old"));
         foreach (string present in (string[])[_files.Disk, .. all.Where(d => d != back).Select(d => _further.PathOf("web-01", d))])
         {
@@ -93,12 +93,12 @@ public sealed class SnapshotFilesTests : IDisposable
             () => File.Move(_further.PathOf("web-01", log), _disks.PathOf(before, log)),
             () => File.Move(next[2], _further.PathOf("web-01", log)),
             () => File.Move(next[3], _further.PathOf("web-01", back)),
-            () => _further.Keep(new DiskFile("other", null, next[4]), "web-01-other"),
+            () => _further.Kept.Keep(new DiskFile("other", null, next[4]), "web-01-other"),
         ];
         Array.ForEach(steps[..done], step => step());
 
-        VmRollback.Replace(_files, before, _now, _disks);
-        VmRollback.Replace(_files, before, _now, _disks);
+        _disks.Replace(before, _now);
+        _disks.Replace(before, _now);
 
         Assert.Equal(
             ["old", "old", "old", "old", "new", "new", "new", "new"],
@@ -107,7 +107,7 @@ public sealed class SnapshotFilesTests : IDisposable
                 _files.Disk, _further.PathOf("web-01", data), _further.PathOf("web-01", log), _further.PathOf("web-01", back),
                 before.Disk, _disks.PathOf(before, data), _disks.PathOf(before, log), _further.PathOf("web-01", other),
             }.Select(File.ReadAllText));
-        DiskFile kept = Assert.Single(_further.Kept());
+        DiskFile kept = Assert.Single(_further.Kept.All());
         Assert.Equal(("web-01-other", "old"), (kept.Name, File.ReadAllText(kept.Path)));
         Assert.Equal([data, log], SnapshotDisks.Of(before).ToArray());
         _disks.DeleteUnfinished(_files);
@@ -115,19 +115,19 @@ public sealed class SnapshotFilesTests : IDisposable
     }
 
     [Fact]
-    public void A_roll_back_waits_for_the_file_system_of_a_further_disk()
+    public void A_roll_back_waits_for_the_file_system_of_a_data_disk()
     {
         var before = new SnapshotFiles(_files, "before-rollback");
         VmDisk log = new("log", 1, 1) { Storage = "fast" };
         _disks.Write(before, new SnapshotList([log], [log]));
         Assert.Throws<IOException>(() => _disks.CheckMounted(before));
 
-        File.WriteAllText(VmRollback.PendingOf(_further.PathOf("web-01", log)), "old");
+        File.WriteAllText(Disk.PendingOf(_further.PathOf("web-01", log)), "old");
         _disks.CheckMounted(before);
     }
 
     [Fact]
-    public void The_copies_of_further_disks_are_deleted_only_with_their_snapshot()
+    public void The_copies_of_data_disks_are_deleted_only_with_their_snapshot()
     {
         VmDisk log = new("log", 1, 1) { Storage = "fast" };
         File.WriteAllText(_files.Disk, "x");
@@ -152,7 +152,7 @@ public sealed class SnapshotFilesTests : IDisposable
         string interrupted = Copy("interrupted", s => s.Unfinished);
         new VmDisks(_directories).Remove(VmSample.Record);
         Assert.Equal([false, false, true], new[] { whole, interrupted, moved }.Select(File.Exists));
-        Assert.Equal("web-01-log", Assert.Single(_further.Kept()).Name);
+        Assert.Equal("web-01-log", Assert.Single(_further.Kept.All()).Name);
     }
 
     [Fact]
@@ -161,7 +161,7 @@ public sealed class SnapshotFilesTests : IDisposable
         var whole = new SnapshotFiles(_files, "whole");
         var half = new SnapshotFiles(_files, "half");
         string[] wanted = [_files.Disk, _files.FirmwareVariables, whole.Disk, whole.FirmwareVariables, Path.Combine(_files.Directory, "copy.raw.part")];
-        string[] left = [half.Unfinished, half.FirmwareVariables, VmRollback.PendingOf(_files.Disk), VmRollback.PendingOf(_files.FirmwareVariables)];
+        string[] left = [half.Unfinished, half.FirmwareVariables, Disk.PendingOf(_files.Disk), Disk.PendingOf(_files.FirmwareVariables)];
         Array.ForEach([.. wanted, .. left], f => File.WriteAllText(f, "x"));
 
         Assert.Equal([whole.Disk], SnapshotFiles.Of(_files).Select(s => s.Disk));

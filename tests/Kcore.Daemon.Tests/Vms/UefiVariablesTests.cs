@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Tests.Vms;
 

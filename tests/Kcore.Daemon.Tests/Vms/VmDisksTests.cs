@@ -5,8 +5,10 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
-using Kcore.Daemon.Vms.Snapshots;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Vms;

@@ -2,11 +2,8 @@ using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 
 namespace Kcore.Daemon.Tests.Vms;
 

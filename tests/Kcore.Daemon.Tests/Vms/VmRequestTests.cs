@@ -1,9 +1,8 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 
 namespace Kcore.Daemon.Tests.Vms;
 
@@ -60,7 +59,7 @@ public sealed class VmRequestTests
     }
 
     [Fact]
-    public void Further_disks_have_names_and_ports_of_their_own_and_a_manifest_has_them()
+    public void Data_disks_have_names_and_ports_of_their_own_and_a_manifest_has_them()
     {
         CreateVmRequest asked = VmSample.Request with { Disks = [VmSample.Request.Disks!.Value[0], new VmDiskRequest { SizeBytes = 1 << 30 }, new VmDiskRequest { Name = "log", SizeBytes = 2 << 20, StorageName = "Fast" }] };
         var request = VmRequest.Check(asked, null);

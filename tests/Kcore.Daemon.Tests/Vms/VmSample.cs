@@ -1,9 +1,10 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Contracts;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms;
 
@@ -27,4 +28,12 @@ internal static class VmSample
         Phase = VmPhase.Ready,
         CreatedAt = DateTimeOffset.UnixEpoch,
     };
+
+    public static Disk DiskAt(string name, string path) => new(new VmDisk(name, 0, 0), path);
+
+    /// <summary>Returns the disks with these files. The first one is the boot disk.</summary>
+    public static DiskSet DisksAt(params IEnumerable<string> paths) => new(paths.Select((path, i) => DiskAt($"disk{i}", path)));
+
+    public static LocalVms OwnerOf(VmTable table) =>
+        new(table, new VmJobs(TimeProvider.System), null!, null!, null!, TimeProvider.System, NullLogger.Instance);
 }

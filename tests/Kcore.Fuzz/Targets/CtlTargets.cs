@@ -13,8 +13,8 @@ using Kcore.Daemon.Api;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Fuzz.Mutators;
 
 namespace Kcore.Fuzz.Targets;

@@ -1,12 +1,13 @@
 using System.Security.Cryptography;
 using System.Text;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
-using Kcore.Daemon.Vms.Snapshots;
 using Kcore.Fuzz.Mutators;
 using Microsoft.Win32.SafeHandles;
 
@@ -89,7 +90,8 @@ internal static class VmTargets
 
         // The fuzzer is synchronous, and this program has no other work for the thread.
         using var sent = new MemoryStream();
-        DiskStream.SendAsync(source, variables, sent, _ => { }, CancellationToken.None, further: [source]).GetAwaiter().GetResult();
+        var disks = new DiskSet(new Disk(VmDisk.ForBoot(0), source), new Disk(new VmDisk("data", 0, 0), source));
+        DiskStream.SendAsync(disks, variables, sent, _ => { }, CancellationToken.None).GetAwaiter().GetResult();
 
         // The open files remain usable after they are deleted.
         var disk = new SparseFile(Path.Combine(directory.FullName, "disk"));
@@ -149,13 +151,13 @@ internal static class VmTargets
             [
                 [.. flags, .. "IHAVEOPT"u8, 0, 0, 0, 8, 0, 0, 0, 0, .. go, .. Request(CopyCommand.Write, 4096, 5), 1, 2, 3, 4, 5, .. Request(CopyCommand.Flush, 0, 0), .. Request(CopyCommand.Disconnect, 0, 0)],
                 [.. flags, .. go, .. Request(CopyCommand.Read, 0, 512), .. Request(CopyCommand.WriteZeroes, Size - 5, 5), .. Request(CopyCommand.Trim, 0, 4096)],
-                [.. flags, .. go, .. Request(CopyCommand.Mark, 0, 8), .. "mirror.1"u8, .. Request(CopyCommand.Disconnect, 0, 0)],
+                [.. flags, .. go, .. Request(CopyCommand.Checkpoint, 0, 8), .. "mirror.1"u8, .. Request(CopyCommand.Disconnect, 0, 0)],
             ],
             bytes =>
             {
                 // The fuzzer is synchronous, and this program has no other work for the thread.
                 using var client = new RecordedClient(bytes);
-                new CopyServer(disk, Size, isSound: true).ServeAsync(client, CancellationToken.None).GetAwaiter().GetResult();
+                new CopyServer(new LinuxFile(disk), Size, isSound: true).ServeAsync(client, CancellationToken.None).GetAwaiter().GetResult();
                 return RandomAccess.GetLength(disk) == Size ? "served" : throw new FuzzFailureException("The size of the disk has changed.", bytes);
             })
         {

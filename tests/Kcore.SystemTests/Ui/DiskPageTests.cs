@@ -6,7 +6,7 @@ namespace Kcore.SystemTests.Ui;
 public sealed class DiskPageTests
 {
     [SkippableFact]
-    public async Task Further_disks_are_attached_enlarged_and_detached()
+    public async Task Data_disks_are_attached_enlarged_and_detached()
     {
         Browser.Require();
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
@@ -100,7 +100,7 @@ public sealed class DiskPageTests
     }
 
     [SkippableFact]
-    public async Task A_VM_is_created_from_ISO_files_with_further_disks()
+    public async Task A_VM_is_created_from_ISO_files_with_data_disks()
     {
         Browser.Require();
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(1, 1);
@@ -114,12 +114,12 @@ public sealed class DiskPageTests
         browser.Fill("os", "windows");
         await browser.SeesAsync("swtpm");
         browser.Fill("firmware", "uefi");
-        browser.Press("Add a further disk");
-        browser.Press("Add a further disk");
+        browser.Press("Add a data disk");
+        browser.Press("Add a data disk");
         browser.Fill("diskSize1", "1");
         browser.Fill("diskName2", "data");
         browser.Fill("diskSize2", "2");
-        browser.Click("[aria-label='Remove further disk 1']");
+        browser.Click("[aria-label='Remove data disk 1']");
         await browser.FitsAsync(390, "create-from-iso");
         browser.Submit();
         await ChangedAsync(

@@ -29,7 +29,7 @@ public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Fill("os", "windows");
         page.Fill("firmware", "uefi");
         page.Fill("memory", "0.25");
-        page.Press("Add a further disk");
+        page.Press("Add a data disk");
         page.Fill("diskName1", "data");
         page.Fill("diskSize1", "1");
         page.Submit();
@@ -46,7 +46,7 @@ public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         await page.SeesAsync("of 2.0 GiB used, Attached", Long);
         page.Click("#detach-data");
         page.Submit();
-        await page.SeesAsync("There are no further disks.", Long);
+        await page.SeesAsync("There are no data disks.", Long);
         page.Press("Attach a disk");
         await page.FindsAsync("dialog[open]");
         page.Fill("from", $"{Name}-data");
@@ -63,7 +63,7 @@ public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Submit();
         await page.FindsAsync("[id='do-Eject']", Long);
 
-        // The deletion of the VM keeps its further disk, and shows where it is.
+        // The deletion of the VM keeps its data disk, and shows where it is.
         page.Press("Delete");
         page.Submit();
         await page.FindsAsync("#kept", Long);

@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
-/// <summary>A snapshot of a VM with a further disk, whose content the guest sees afterwards.</summary>
+/// <summary>A snapshot of a VM with a data disk, whose content the guest sees afterwards.</summary>
 public sealed class SeveralDisksTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
     private static readonly TimeSpan Patience = Until.Patience;

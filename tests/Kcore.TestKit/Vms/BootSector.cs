@@ -97,6 +97,70 @@ public static class BootSector
         0xeb, 0xf7,             //       jmp  next
     ]);
 
+    /// <summary>
+    /// Writes six records a second until the power button is pressed. A record has a number of 2 bytes, which continues that in sector 1, and 4 random
+    /// bytes. It goes to page 1 + number % 4096 of the disk, to sector 1, and then to the console as 12 letters. QEMU flushes each write, because the BIOS
+    /// does not ask for a write cache.
+    /// </summary>
+    public static byte[] WritesRecords { get; } = Make(
+    [
+        0x31, 0xc0,                   //       xor ax, ax
+        0x8e, 0xd8,                   //       mov ds, ax
+        0xba, 0x02, 0x06,             //       mov dx, 0x602
+        0xb8, 0x00, 0x01,             //       mov ax, 0x100
+        0xef,                         //       out dx, ax
+        0xfb,                         // next: sti
+        0xf4,                         //       hlt
+        0xf4,                         //       hlt
+        0xf4,                         //       hlt
+        0xba, 0x00, 0x06,             //       mov dx, 0x600
+        0xed,                         //       in ax, dx
+        0xf6, 0xc4, 0x01,             //       test ah, 1
+        0x75, 0x6c,                   //       jnz off
+        0xb4, 0x42,                   //       mov ah, 0x42
+        0xbb, 0x01, 0x00,             //       mov bx, 1
+        0xe8, 0x42, 0x00,             //       call disk
+        0x72, 0xe9,                   //       jc next
+        0xff, 0x06, 0x00, 0x80,       //       inc word [0x8000]
+        0x0f, 0x31,                   //       rdtsc
+        0x66, 0xa3, 0x02, 0x80,       //       mov [0x8002], eax
+        0x8b, 0x1e, 0x00, 0x80,       //       mov bx, [0x8000]
+        0x80, 0xe7, 0x0f,             //       and bh, 0x0f
+        0x43,                         //       inc bx
+        0xc1, 0xe3, 0x03,             //       shl bx, 3
+        0xb4, 0x43,                   //       mov ah, 0x43
+        0xe8, 0x26, 0x00,             //       call disk
+        0x72, 0xcd,                   //       jc next
+        0xb4, 0x43,                   //       mov ah, 0x43
+        0xbb, 0x01, 0x00,             //       mov bx, 1
+        0xe8, 0x1c, 0x00,             //       call disk
+        0x72, 0xc3,                   //       jc next
+        0xba, 0xf8, 0x03,             //       mov dx, 0x3f8
+        0xbe, 0x00, 0x80,             //       mov si, 0x8000
+        0xb9, 0x06, 0x00,             //       mov cx, 6
+        0xac,                         // say:  lodsb
+        0xd4, 0x10,                   //       aam 16
+        0x05, 0x61, 0x61,             //       add ax, 0x6161
+        0xee,                         //       out dx, al
+        0x88, 0xe0,                   //       mov al, ah
+        0xee,                         //       out dx, al
+        0xe2, 0xf4,                   //       loop say
+        0xb0, 0x0a,                   //       mov al, 10
+        0xee,                         //       out dx, al
+        0xeb, 0xa9,                   //       jmp next
+        0xbe, 0x74, 0x7c,             // disk: mov si, pack
+        0x89, 0x5c, 0x08,             //       mov [si+8], bx
+        0xc7, 0x44, 0x02, 0x01, 0x00, //       mov word [si+2], 1
+        0xb0, 0x00,                   //       mov al, 0
+        0xb2, 0x80,                   //       mov dl, 0x80
+        0xcd, 0x13,                   //       int 0x13
+        0xc3,                         //       ret
+
+        // pack: its size, one sector, at 0000:8000, the number of the sector
+        0x10, 0x00, 0x01, 0x00, 0x00, 0x80, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
+        .. PowerOff,                  // off:
+    ]);
+
     /// <summary>Writes a disk image of 1 MiB, from which a VM boots in a fraction of a second.</summary>
     /// <param name="sector">Null for <see cref="ObeysPowerButton"/>.</param>
     /// <returns>The path.</returns>

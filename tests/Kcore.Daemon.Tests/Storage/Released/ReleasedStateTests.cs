@@ -13,19 +13,18 @@ using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.RaftLog;
 using Kcore.Daemon.Tests.Ledger.State;
 using Kcore.Daemon.Tests.Vms.Seed;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Daemon.Vms.Schedules;
-using Kcore.Daemon.Vms.Snapshots;
-using Kcore.Daemon.Vms.Starting;
 using Kcore.Gossip;
 using Kcore.Raft;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using Microsoft.Extensions.Logging.Abstractions;
-
-using SnapshotFiles = Kcore.Daemon.Vms.Snapshots.SnapshotFiles;
+using SnapshotFiles = Kcore.Daemon.Vms.Files.SnapshotFiles;
 
 namespace Kcore.Daemon.Tests.Storage.Released;
 
@@ -156,9 +155,9 @@ public sealed class ReleasedStateTests : IDisposable
     {
         VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values];
         var directories = new VmDirectories(Path.Combine(Root, node, "state-vm"), Root);
-        var disks = new DiskFiles(directories);
+        var disks = new DiskStore(directories);
         Assert.Equal(node == "n2" ? ["off-2"] : [], vms.Where(v => v.Protection is not null).Select(v => v.Name));
-        Assert.Equal(node == "n2" ? ["off-2-old"] : [], disks.Kept().Select(k => k.Name));
+        Assert.Equal(node == "n2" ? ["off-2-old"] : [], disks.Kept.All().Select(k => k.Name));
         Assert.Equal(
             node == "n1" ? ["data 4194304"] : [],
             vms.SelectMany(v => v.Disks.Select(d => $"{d.Name} {new FileInfo(disks.PathOf(v.Name, d)).Length}")));

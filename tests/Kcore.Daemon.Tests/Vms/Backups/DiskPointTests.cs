@@ -4,12 +4,14 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Ctl.Backups;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Backups;
@@ -57,7 +59,7 @@ public sealed class DiskPointTests : IDisposable
             Series series = all[random.Next(all.Length)];
             (bool isBusy, bool isInterrupted) = (random.Next(2) == 0, random.Next(3) == 0);
             string id = $"{series.Id}.{Guid.NewGuid():n}";
-            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System));
+            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System), VmSample.DisksAt(files.Disk));
             await point.EndAsync(CancellationToken.None);
 
             // Writes around the moment may be in the backup or not. If one were lost, a later backup would differ.
@@ -65,7 +67,7 @@ public sealed class DiskPointTests : IDisposable
             await point.BeginAsync(new PointName(id, series.Last), CancellationToken.None);
             byte[] expected = [.. disk.Content];
             writing = isBusy ? writing : disk.WriteAsync(30);
-            using (NetworkStream stream = await VmMonitors.OpenAsync(files.Reading, CancellationToken.None))
+            using (Stream stream = await Host.Current.ConnectAsync(files.Reading, CancellationToken.None))
             {
                 incremental += await Task.Run(() => series.BackUp(new NbdClient(stream, DiskPoint.Export, series.Last), id, isInterrupted)) ? 1 : 0;
             }
@@ -83,10 +85,10 @@ public sealed class DiskPointTests : IDisposable
         foreach (Series series in all)
         {
             string id = $"{series.Id}.{Guid.NewGuid():n}";
-            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System));
+            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System), VmSample.DisksAt(files.Disk));
             await point.EndAsync(CancellationToken.None);
             await point.BeginAsync(new PointName(id, series.Last), CancellationToken.None);
-            using (NetworkStream stream = await VmMonitors.OpenAsync(files.Reading, CancellationToken.None))
+            using (Stream stream = await Host.Current.ConnectAsync(files.Reading, CancellationToken.None))
             {
                 Assert.True(series.BackUp(new NbdClient(stream, DiskPoint.Export, series.Last), id, isInterrupted: false));
             }
@@ -105,13 +107,13 @@ public sealed class DiskPointTests : IDisposable
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton);
         await using var monitor = (QmpMonitor)await guest.ConnectAsync();
         var exports = new DiskExports(monitor, new VmFiles(_directory, _directory));
-        await new DiskMarks(monitor).AddAsync("changes", 65536, isRecording: false, CancellationToken.None);
+        await new DirtyBitmaps(monitor).AddAsync("changes", 65536, isRecording: false, CancellationToken.None);
         await exports.AddAsync("left", QemuCommand.DiskNode, "left", null, "changes", CancellationToken.None);
 
-        await Assert.ThrowsAsync<MonitorRefusedException>(() => monitor.ResizeDiskAsync(2 * QemuGuest.DiskBytes, CancellationToken.None));
+        await Assert.ThrowsAsync<MonitorRefusedException>(() => monitor.ResizeDiskAsync(VmDisk.Boot, 2 * QemuGuest.DiskBytes, CancellationToken.None));
 
         await exports.RemoveAllAsync(CancellationToken.None);
-        await monitor.ResizeDiskAsync(2 * QemuGuest.DiskBytes, CancellationToken.None);
+        await monitor.ResizeDiskAsync(VmDisk.Boot, 2 * QemuGuest.DiskBytes, CancellationToken.None);
         Assert.Equal(2 * QemuGuest.DiskBytes, new FileInfo(guest.Launch.Disk).Length);
     }
 
@@ -119,7 +121,7 @@ public sealed class DiskPointTests : IDisposable
     public async Task Two_disks_are_read_as_they_are_at_the_same_moment()
     {
         var files = new VmFiles(_directory, _directory);
-        SourceDisk boot = new(VmDisk.Boot, files.Disk), data = new("data", Path.Combine(_directory, "attached-data.raw"));
+        Disk boot = VmSample.DiskAt(VmDisk.Boot, files.Disk), data = VmSample.DiskAt("data", Path.Combine(_directory, "attached-data.raw"));
         using (FileStream file = File.Create(data.Path))
         {
             file.SetLength(DiskBytes);
@@ -128,7 +130,7 @@ public sealed class DiskPointTests : IDisposable
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton, launch =>
         {
             File.Move(launch.Disk, files.Disk);
-            return launch with { Disk = files.Disk, HasPorts = true, PluggedDisks = [GuestDisks.Of(data.Path, new VmDisk(data.Name, DiskBytes, 0))] };
+            return launch with { Disk = files.Disk, HasPorts = true, PluggedDisks = [GuestDisks.Of(data)] };
         });
         await using var monitor = (QmpMonitor)await guest.ConnectAsync();
         await using var writer = (QmpMonitor)await guest.ConnectAsync(VmSockets.Power);
@@ -141,7 +143,7 @@ public sealed class DiskPointTests : IDisposable
             while (!ended.IsCancellationRequested)
             {
                 last = (last % 255) + 1;
-                foreach (SourceDisk disk in (SourceDisk[])[boot, data])
+                foreach (Disk disk in (Disk[])[boot, data])
                 {
                     string command = string.Create(CultureInfo.InvariantCulture, $"qemu-io -d /machine/peripheral/{disk.Node}/virtio-backend \"write -q -P {last} 65536 512\"");
                     Assert.Equal("", (await writer.ExecuteAsync("human-monitor-command", new JsonObject { ["command-line"] = command }, CancellationToken.None)).ToString());
@@ -154,13 +156,13 @@ public sealed class DiskPointTests : IDisposable
         string? since = null;
         for (int round = 0; round < 10; round++)
         {
-            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System), data, new SourceDisk("unplugged", data.Path));
+            var point = new DiskPoint(monitor, files, new GuestAgent(TimeProvider.System), new DiskSet(boot, data, VmSample.DiskAt("unplugged", data.Path)));
             string id = $"{series}.{Guid.NewGuid():n}";
             Assert.Equal([boot, data], (await point.BeginAsync(new PointName(id, since), CancellationToken.None)).ToArray());
             byte[] read = new byte[2];
-            foreach ((SourceDisk disk, int i) in new[] { boot, data }.Select((d, i) => (d, i)))
+            foreach ((Disk disk, int i) in new[] { boot, data }.Select((d, i) => (d, i)))
             {
-                using NetworkStream stream = await VmMonitors.OpenAsync(files.Reading, CancellationToken.None);
+                using Stream stream = await Host.Current.ConnectAsync(files.Reading, CancellationToken.None);
                 await Task.Run(() =>
                 {
                     var client = new NbdClient(stream, disk.Export, since);

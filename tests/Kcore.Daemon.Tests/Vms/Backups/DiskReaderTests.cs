@@ -3,10 +3,11 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Backups;
 
@@ -18,14 +19,16 @@ public sealed class DiskReaderTests : IAsyncLifetime
     private readonly SteppedTime _time = new();
     private readonly VmRecord _vm = VmSample.Record with { Phase = VmPhase.Ready };
     private readonly DiskReader _reader;
+    private readonly VmJobs _jobs;
 
     public DiskReaderTests()
     {
         var table = new VmTable(_database.Database);
         table.Change(_ => _vm);
-        var loop = new VmLoop(table, null!, null!, null!, null!, null!, null!, null!, _node.Self, _node.Events, _time, NullLogger.Instance);
-        loop.Of(_vm).Report(s => s with { State = VmState.Stopped });
-        _reader = new DiskReader(_node.Self, loop, VmDirectories.Usual, _time);
+        _jobs = new VmJobs(_time);
+        LocalVms locals = VmSample.OwnerOf(table);
+        locals.Of(_vm).Report(s => s with { State = VmState.Stopped });
+        _reader = new DiskReader(_node.Self, locals, _jobs, null!, VmDirectories.Usual, _time);
     }
 
     public Task InitializeAsync() => Task.CompletedTask;
@@ -42,20 +45,20 @@ public sealed class DiskReaderTests : IAsyncLifetime
         var read = new TaskCompletionSource();
         Task reading = _reader.ReadAsync(_vm, null, null, _ => read.Task, CancellationToken.None);
 
-        Problem refusal = await RefusalAsync(_reader.ReserveForResizeAsync(_vm, CancellationToken.None));
+        Problem refusal = await RefusalAsync(_jobs.BeginAsync(_vm.Name, Job.Resize, CancellationToken.None));
 
         Assert.Contains("cannot be enlarged while they are read", refusal.Message, StringComparison.Ordinal);
         Assert.Equal((ErrorCode.FailedPrecondition, "kctl describe vm web-01"), (refusal.Code, refusal.Next));
         read.SetResult();
         await reading;
-        using IDisposable resize = await _reader.ReserveForResizeAsync(_vm, CancellationToken.None);
+        using IDisposable resize = await _jobs.BeginAsync(_vm.Name, Job.Resize, CancellationToken.None);
     }
 
     [Fact]
     public async Task A_backup_does_not_begin_during_a_resize()
     {
         int begun = 0;
-        using (await _reader.ReserveForResizeAsync(_vm, CancellationToken.None))
+        using (await _jobs.BeginAsync(_vm.Name, Job.Resize, CancellationToken.None))
         {
             Assert.Contains("is being enlarged", (await RefusalAsync(ReadAsync())).Message, StringComparison.Ordinal);
         }

@@ -2,10 +2,11 @@ using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms.Backups;
 
@@ -20,7 +21,7 @@ public sealed class DiskWriterTests : IAsyncLifetime
     private readonly VmTable _table;
     private readonly VmFiles _files;
     private readonly DiskWriter _writer;
-    private readonly DiskFiles _further;
+    private readonly DiskStore _further;
 
     public DiskWriterTests()
     {
@@ -29,10 +30,10 @@ public sealed class DiskWriterTests : IAsyncLifetime
         {
             Storages = ImmutableSortedDictionary<string, string>.Empty.Add("fast", fast),
         };
-        _further = new DiskFiles(directories);
+        _further = new DiskStore(directories);
         _table = new VmTable(_database.Database);
         _files = directories.Of(VmSample.Record.Name);
-        _writer = new DiskWriter(_node.Self, _table, directories, new VmDisks(directories), null!, TimeProvider.System);
+        _writer = new DiskWriter(_node.Self, _table, new VmJobs(TimeProvider.System), directories, new VmDisks(directories), null!, TimeProvider.System);
         VmDisks.MakeDirectory(_files);
         new DiskLabel(0xa1.ToString("x32", null), DateTimeOffset.UnixEpoch).Write(_files.Label);
         File.WriteAllText(_files.Disk + ".part", "restored");
@@ -105,7 +106,7 @@ public sealed class DiskWriterTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Further_disks_are_deleted_after_a_failure_but_not_one_that_was_there_before(bool hasOther)
+    public void Data_disks_are_deleted_after_a_failure_but_not_one_that_was_there_before(bool hasOther)
     {
         VmDisk[] disks = [new VmDisk("data", 1, 0), new VmDisk("log", 1, 1) { Storage = "fast" }];
         string[] paths = [.. disks.Select(d => _further.PathOf(VmSample.Record.Name, d))];
@@ -115,7 +116,7 @@ public sealed class DiskWriterTests : IAsyncLifetime
             File.WriteAllText(path + ".part", "restored");
         }
 
-        (DiskLabel.Read(_files.Label)! with { Further = disks }).Write(_files.Label);
+        (DiskLabel.Read(_files.Label)! with { DataDisks = disks }).Write(_files.Label);
         if (hasOther)
         {
             File.WriteAllText(paths[1], "payroll");
@@ -145,7 +146,7 @@ public sealed class DiskWriterTests : IAsyncLifetime
         VmDisks.MakeDirectory(Path.GetDirectoryName(further)!);
         File.WriteAllText(further + ".part", "restored");
         File.WriteAllText(other, "payroll");
-        (DiskLabel.Read(_files.Label)! with { IsRestored = isRestored, Further = [disk] }).Write(_files.Label);
+        (DiskLabel.Read(_files.Label)! with { IsRestored = isRestored, DataDisks = [disk] }).Write(_files.Label);
         if (isVm)
         {
             _table.Change(_ => VmSample.Record);

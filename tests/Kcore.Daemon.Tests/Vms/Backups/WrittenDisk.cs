@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Backups;
 
@@ -45,7 +46,7 @@ internal sealed class WrittenDisk(QmpMonitor guest, byte[] content, Random rando
             file.SetLength(longer.Length);
         }
 
-        await monitor.ResizeDiskAsync(longer.Length, CancellationToken.None);
+        await monitor.ResizeDiskAsync(VmDisk.Boot, longer.Length, CancellationToken.None);
         Content = longer;
     }
 }

@@ -26,7 +26,7 @@ public sealed class DiskCommandTests
     }
 
     [SkippableFact]
-    public async Task A_further_disk_outlives_its_VM_and_serves_another_one_until_it_is_deleted_by_name()
+    public async Task A_data_disk_outlives_its_VM_and_serves_another_one_until_it_is_deleted_by_name()
     {
         await using VmBench bench = await VmBench.StartAsync();
         await bench.CreateAsync("db", "--stopped");

@@ -1,6 +1,6 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;

@@ -4,7 +4,7 @@ using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
-/// <summary>Snapshots of a VM with a further disk.</summary>
+/// <summary>Snapshots of a VM with a data disk.</summary>
 public sealed class SnapshotCommandTests
 {
     [SkippableTheory]

@@ -10,8 +10,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Rooms;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Dataplane;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Netlink.Namespaces;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -61,7 +60,7 @@ internal sealed class VmBench : IAsyncDisposable
     public static async Task<VmBench> StartAsync()
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
-        Skip.If(SystemUser.Find(VmUnits.User) is not null, "the package is installed, and its user cannot open the devices of another namespace");
+        Skip.If(HypervisorUser.Find() is not null, "the package is installed, and its user cannot open the devices of another namespace");
         VmBench bench = new();
         try
         {

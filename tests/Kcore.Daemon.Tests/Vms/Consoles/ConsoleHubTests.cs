@@ -148,7 +148,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
         Assert.Throws<IOException>(() => new ConsoleLog(LogPath).OpenCurrent());
     }
 
-    private ConsoleLine Line() => Assert.IsType<ConsoleLine>(_hub.Find(Vm));
+    private ConsoleConnection Line() => Assert.IsType<ConsoleConnection>(_hub.Find(Vm));
 
     private void Listen()
     {
@@ -186,7 +186,7 @@ public sealed class ConsoleHubTests : IAsyncLifetime
         private readonly Task _reading;
 
         /// <param name="takes">The number of bytes to read, or null to read everything.</param>
-        public User(ConsoleLine line, int? takes = null)
+        public User(ConsoleConnection line, int? takes = null)
         {
             using var door = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
             door.Bind(new System.Net.IPEndPoint(System.Net.IPAddress.Loopback, 0));

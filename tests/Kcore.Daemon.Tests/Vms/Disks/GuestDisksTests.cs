@@ -2,14 +2,16 @@ using System.Collections.Immutable;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit.Vms;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Disks;
 
-/// <summary>Further disks of a real QEMU, whose guest has no operating system and therefore releases none.</summary>
+/// <summary>Data disks of a real QEMU, whose guest has no operating system and therefore releases none.</summary>
 public sealed class GuestDisksTests : IAsyncLifetime
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-plug-").FullName;
@@ -17,7 +19,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
     private readonly TestDatabase _database = new();
     private readonly VmTable _table;
     private readonly LocalVm _vm;
-    private readonly DiskFiles _files;
+    private readonly DiskStore _files;
     private GuestDisks? _disks;
 
     public GuestDisksTests()
@@ -25,7 +27,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
         _table = new VmTable(_database.Database);
         _table.Change(_ => VmSample.Record);
         _vm = new LocalVm(VmSample.Record, _table, _node.Self, _node.Events, TimeProvider.System, NullLogger.Instance);
-        _files = new DiskFiles(new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run")));
+        _files = new DiskStore(new VmDirectories(Path.Combine(_directory, "data"), Path.Combine(_directory, "run")));
     }
 
     private VmRecord Record => _table.Current.Current.Find(VmSample.Record.Name)!;
@@ -47,7 +49,8 @@ public sealed class GuestDisksTests : IAsyncLifetime
     {
         await using (QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton, launch => launch with { HasPorts = true }))
         {
-            _vm.Monitor = await guest.ConnectAsync();
+            await (await guest.ConnectAsync()).DisposeAsync();
+            await _vm.ConnectQemuAsync(new VmFiles("", guest.Launch.Sockets), default);
             Attach();
             await TurnAsync(guest);
             Assert.Empty(Waiting);
@@ -60,19 +63,20 @@ public sealed class GuestDisksTests : IAsyncLifetime
             _table.Change(VmSample.Record, v => v with { Disks = [v.Disks[0] with { KeptAs = "web-01-data" }] });
             await TurnAsync(guest);
             Assert.Contains("has not released it", Waiting["data"], StringComparison.Ordinal);
-            Assert.Empty(_files.Kept());
+            Assert.Empty(_files.Kept.All());
         }
 
         await new GuestDisks(_vm, _table, _files, TimeProvider.System).TurnAsync(Record, process: null, CancellationToken.None);
         Assert.Empty(Record.Disks);
-        Assert.Equal("web-01-data", Assert.Single(_files.Kept()).Name);
+        Assert.Equal("web-01-data", Assert.Single(_files.Kept.All()).Name);
     }
 
     [SkippableFact]
     public async Task A_guest_that_was_started_without_ports_gets_the_disk_at_its_next_start()
     {
         await using QemuGuest guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton);
-        _vm.Monitor = await guest.ConnectAsync();
+        await (await guest.ConnectAsync()).DisposeAsync();
+        await _vm.ConnectQemuAsync(new VmFiles("", guest.Launch.Sockets), default);
         Attach();
         await TurnAsync(guest);
         Assert.Contains("started before", Waiting["data"], StringComparison.Ordinal);
@@ -81,7 +85,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
         _table.Change(VmSample.Record, v => v with { Disks = [v.Disks[0] with { KeptAs = "web-01-data" }] });
         await TurnAsync(guest);
         Assert.Empty(Record.Disks);
-        Assert.Single(_files.Kept());
+        Assert.Single(_files.Kept.All());
     }
 
     [Fact]

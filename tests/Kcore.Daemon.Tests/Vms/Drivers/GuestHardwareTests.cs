@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
@@ -95,7 +97,7 @@ public sealed class GuestHardwareTests
         ImmutableArray<string> started = QemuCommand.For(Installed, Launches.Full).Arguments, empty = QemuCommand.For(Installed with { Isos = [] }, Launches.Full).Arguments;
 
         Assert.False(started.SequenceEqual(empty));
-        Assert.Equal(empty.AsEnumerable(), LiveGuest.Of("7.2.22", "pc-q35-7.1", ["qemu", .. started], new VmFiles("/a", "/b"), null, null).Arguments);
+        Assert.Equal(empty.AsEnumerable(), LiveGuests.Of("7.2.22", "pc-q35-7.1", ["qemu", .. started], new VmFiles("/a", "/b"), null, null).Arguments);
     }
 
     [Fact]

@@ -1,7 +1,6 @@
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;

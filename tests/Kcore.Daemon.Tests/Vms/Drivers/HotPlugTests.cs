@@ -1,6 +1,7 @@
 using System.Net.NetworkInformation;
 using System.Text.Json;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
@@ -30,14 +31,14 @@ public sealed class HotPlugTests
     }
 
     [Fact]
-    public void Ports_and_further_disks_follow_all_other_devices_at_fixed_addresses()
+    public void Ports_and_data_disks_follow_all_other_devices_at_fixed_addresses()
     {
         VmCommand plain = QemuCommand.For(Launches.Web, Launches.Full);
         VmCommand command = QemuCommand.For(Launches.Web with { HasPorts = true, PluggedDisks = [Data] }, Launches.Full);
 
         Assert.Equal<string>(plain.Arguments, command.Arguments[..plain.Arguments.Length]);
         string[] added = command.After("-device")[plain.After("-device").Length..];
-        Assert.Equal(HotPlug.Ports + 1, added.Length);
+        Assert.Equal(VmRecord.Ports + 1, added.Length);
         Assert.Equal("pcie-root-port,id=port0,bus=pcie.0,addr=0x18.0,multifunction=on,chassis=1,io-reserve=0", added[0]);
         Assert.Equal("pcie-root-port,id=port15,bus=pcie.0,addr=0x19.7,multifunction=on,chassis=16,io-reserve=0", added[15]);
         Assert.Equal("virtio-blk-pci,bus=port3,drive=disk-data,id=disk-data,serial=data,werror=enospc,rerror=report", added[16]);

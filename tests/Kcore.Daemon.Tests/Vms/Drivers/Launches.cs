@@ -1,5 +1,6 @@
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 

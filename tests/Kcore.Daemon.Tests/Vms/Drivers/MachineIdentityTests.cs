@@ -1,9 +1,11 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;

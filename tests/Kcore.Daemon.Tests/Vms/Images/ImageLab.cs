@@ -5,6 +5,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit.Processes;
 using Microsoft.Extensions.Logging.Abstractions;
 

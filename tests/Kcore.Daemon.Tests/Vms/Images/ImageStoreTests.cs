@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using static Kcore.Daemon.Tests.Vms.Images.Refusals;

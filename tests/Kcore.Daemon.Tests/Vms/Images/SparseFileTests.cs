@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Tests.Vms.Images;
@@ -15,8 +16,9 @@ public sealed class SparseFileTests
         {
             File.WriteAllText(path, "payroll");
             using SafeFileHandle file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
-            Assert.Contains("can only grow", Assert.Throws<RefusedException>(() => SparseFile.SetLength(file, 3)).Message, StringComparison.Ordinal);
-            SparseFile.SetLength(file, 10);
+            Assert.Contains(
+                "can only grow", Assert.Throws<RefusedException>(() => SparseFile.SetLength(new LinuxFile(file), 3)).Message, StringComparison.Ordinal);
+            SparseFile.SetLength(new LinuxFile(file), 10);
             Assert.Equal(10, RandomAccess.GetLength(file));
         }
         finally
@@ -33,7 +35,7 @@ public sealed class SparseFileTests
         {
             Skip.If(new DriveInfo(path).DriveFormat == "tmpfs", "tmpfs supports every length");
             using SafeFileHandle file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
-            RefusedException refused = Assert.Throws<RefusedException>(() => SparseFile.SetLength(file, long.MaxValue));
+            RefusedException refused = Assert.Throws<RefusedException>(() => SparseFile.SetLength(new LinuxFile(file), long.MaxValue));
             Assert.Equal(ErrorCode.InvalidArgument, refused.Problem.Code);
             Assert.Contains("8388608 TiB", refused.Message, StringComparison.Ordinal);
         }

@@ -1,6 +1,8 @@
 using Kcore.Daemon.Tests.Vms.Drivers;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Monitors;
 
@@ -49,7 +51,7 @@ public sealed class CloudHypervisorMonitorTests : IDisposable
         await using CloudHypervisorMock mock = await CloudHypervisorMock.StartAsync(Command);
         await using IVmMonitor monitor = await ConnectAsync();
 
-        await monitor.ResizeDiskAsync(40L << 30, CancellationToken.None);
+        await monitor.ResizeDiskAsync(VmDisk.Boot, 40L << 30, CancellationToken.None);
         Assert.Equal(40L << 30, mock.Disks["disk0"]);
         Assert.Equal(0, mock.Disks["seed"]);
     }

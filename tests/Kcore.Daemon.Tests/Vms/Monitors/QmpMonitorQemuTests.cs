@@ -1,7 +1,9 @@
 using System.Text;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;
 
@@ -79,10 +81,11 @@ public sealed class QmpMonitorQemuTests : IDisposable
             disk.SetLength(2 * QemuGuest.DiskBytes);
         }
 
-        await monitor.ResizeDiskAsync(2 * QemuGuest.DiskBytes, CancellationToken.None);
+        await monitor.ResizeDiskAsync(VmDisk.Boot, 2 * QemuGuest.DiskBytes, CancellationToken.None);
 
         Assert.Equal(2 * QemuGuest.DiskBytes, new FileInfo(guest.Launch.Disk).Length);
-        MonitorRefusedException refusal = await Assert.ThrowsAsync<MonitorRefusedException>(() => monitor.ResizeDiskAsync(-1, CancellationToken.None));
+        MonitorRefusedException refusal =
+            await Assert.ThrowsAsync<MonitorRefusedException>(() => monitor.ResizeDiskAsync(VmDisk.Boot, -1, CancellationToken.None));
         Assert.Contains("QEMU refused", refusal.Message, StringComparison.Ordinal);
         guest.End();
         Assert.Equal(GuestEnd.Stopped, await monitor.Ended);

@@ -1,10 +1,11 @@
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tests.Vms.Drivers;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms.Moves;
 
@@ -14,7 +15,7 @@ public sealed class LiveGuestTests
     private static readonly VmFiles Here = new("/var/lib/kcore-vm/web-01", "/run/kcore-vm/web-01");
     private static readonly VmFiles There = new("/srv/vms/web-01", "/run/other-vm/web-01");
     private static readonly VmCommand Command = QemuCommand.For(Launches.Web, Launches.Full);
-    private static readonly LiveGuest Guest = LiveGuest.Of("7.2.22", "pc-q35-7.1", [Command.Program, .. Command.Arguments], Here, new HostProcessor("a", ["x"], 1), DateTimeOffset.UnixEpoch);
+    private static readonly LiveGuest Guest = LiveGuests.Of("7.2.22", "pc-q35-7.1", [Command.Program, .. Command.Arguments], Here, new HostProcessor("a", ["x"], 1), DateTimeOffset.UnixEpoch);
 
     [Fact]
     public void The_new_hypervisor_has_the_same_hardware_with_the_paths_and_devices_of_its_node()
@@ -39,15 +40,15 @@ public sealed class LiveGuestTests
         Assert.Equal(("/opt/qemu", 512L << 20), (start.Program, start.MemoryBytes));
 
         // A guest that has moved before runs with the options of an arriving one.
-        Assert.Equal<string>(start.Arguments, LiveGuest.Of("10.0", "pc-q35-7.1", [start.Program, .. start.Arguments], There, null, null).StartOn(VmSample.Record, There, host, ["tap-new"], hasDirectIo: false, []).Arguments);
+        Assert.Equal<string>(start.Arguments, LiveGuests.Of("10.0", "pc-q35-7.1", [start.Program, .. start.Arguments], There, null, null).StartOn(VmSample.Record, There, host, ["tap-new"], hasDirectIo: false, []).Arguments);
     }
 
     [Fact]
-    public void The_new_hypervisor_has_the_further_disks_of_its_node()
+    public void The_new_hypervisor_has_the_data_disks_of_its_node()
     {
         PluggedDisk data = new("disk-data", 3, "/srv/b/attached-data.raw", "data", HasDirectIo: false);
         VmCommand present = QemuCommand.For(Launches.Web with { HasPorts = true, PluggedDisks = [data with { Path = "/srv/a/attached-data.raw" }] }, Launches.Full);
-        VmStart start = LiveGuest.Of("7.2.22", "pc-q35-7.1", [present.Program, .. present.Arguments], Here, null, null).StartOn(VmSample.Record, There, Launches.Full, ["tap-new"], hasDirectIo: true, [data]);
+        VmStart start = LiveGuests.Of("7.2.22", "pc-q35-7.1", [present.Program, .. present.Arguments], Here, null, null).StartOn(VmSample.Record, There, Launches.Full, ["tap-new"], hasDirectIo: true, [data]);
 
         Assert.Equal([data.Path], start.Files.Skip(2));
         Assert.Equal<string>([.. HotPlug.Arguments(data), "-incoming", "defer", "-S"], start.Arguments[^7..]);
@@ -61,7 +62,7 @@ public sealed class LiveGuestTests
         VmLaunchNic got = new("tap-got", PhysicalAddress.Parse("52:54:00:00:00:02"), 1450) { Port = 9, Id = "nic-got" };
         VmLaunch launch = Launches.Web with { HasPorts = true, Nics = [lost, .. Launches.Web.Nics] };
         string[] running = [Command.Program, .. QemuCommand.For(launch, Launches.Full).Arguments];
-        LiveGuest guest = LiveGuest.Of("7.2.22", "pc-q35-7.1", running, Here, null, null, got);
+        LiveGuest guest = LiveGuests.Of("7.2.22", "pc-q35-7.1", running, Here, null, null, got);
 
         Assert.Equal<string>(["52:54:00:0b:9d:9f", "52:54:00:00:00:02"], guest.Macs);
         VmStart start = guest.StartOn(VmSample.Record, There, Launches.Full, ["tap-first", "tap-second"], hasDirectIo: true, []);
@@ -100,7 +101,7 @@ public sealed class LiveGuestTests
         Assert.Equal((HypervisorKind.QemuKvm, HypervisorKind.QemuTcg), (LiveGuest.KindOf(Command.Arguments), LiveGuest.KindOf(emulated.Arguments)));
 
         // An older node with KVM names its processor, which does not concern this guest.
-        LiveGuest guest = LiveGuest.Of("7.2.22", "pc-q35-7.1", [emulated.Program, .. emulated.Arguments], Here, Guest.Processor, null);
+        LiveGuest guest = LiveGuests.Of("7.2.22", "pc-q35-7.1", [emulated.Program, .. emulated.Arguments], Here, Guest.Processor, null);
         guest.Check(arrived, "node-b", Launches.Full with { KvmFault = "no device" }, new HostProcessor("other", [], 0));
         Assert.Equal(HypervisorKind.QemuTcg, guest.StartOn(arrived, There, Launches.Full, ["tap-new"], hasDirectIo: false, []).Hypervisor);
     }

@@ -1,9 +1,8 @@
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;
 
@@ -36,8 +35,8 @@ public sealed class MemoryPassesTests : IDisposable
             "migrate-set-parameters", MemoryPasses.For(HypervisorKind.QemuTcg, from.Version, new MoveLimits(1_000_000, null)).Parameters(), default);
         await from.ExecuteAsync("migrate", new JsonObject { ["uri"] = line }, default);
         using var limit = new CancellationTokenSource(_patience);
-        await from.UntilAsync("query-migrate", m => GuestTransfer.HasReached(m, "completed"), limit.Token);
-        await to.UntilAsync("query-migrate", m => GuestTransfer.HasReached(m, "completed"), limit.Token);
+        await from.UntilAsync("query-migrate", m => QemuMigration.HasReached(m, "completed"), limit.Token);
+        await to.UntilAsync("query-migrate", m => QemuMigration.HasReached(m, "completed"), limit.Token);
 
         Assert.Equal(await PagesAsync(from), await PagesAsync(to));
     }
@@ -109,7 +108,7 @@ public sealed class MemoryPassesTests : IDisposable
         await using QmpMonitor guest = await QmpMonitor.ConnectAsync(control, TimeProvider.System, default);
 
         Assert.Contains("slowed by 99 %",
-            await GuestTransfer.MakePassesAsync(guest, "memory", _kvm, shown.Add, time, default).WaitAsync(_patience), StringComparison.Ordinal);
+            await guest.Migration.MakePassesAsync("memory", _kvm, shown.Add, time, default).WaitAsync(_patience), StringComparison.Ordinal);
         Assert.Equal([300, 500, 1000, 2000, 4000], downtimes);
         Assert.Equal("memory: 5 of 9 B, pass 2, guest slowed by 99 %", shown[1].Text());
     }

@@ -1,7 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Vms.Moves;

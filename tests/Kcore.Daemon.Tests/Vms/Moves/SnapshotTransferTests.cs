@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Snapshots;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Moves;
 
@@ -47,7 +47,7 @@ public sealed class SnapshotTransferTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Further_disks_arrive_in_their_storage_if_the_node_has_it(bool hasStorage)
+    public async Task Data_disks_arrive_in_their_storage_if_the_node_has_it(bool hasStorage)
     {
         AddDisks();
         VmDirectories target = Node("b", hasStorage);

@@ -8,12 +8,13 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -40,7 +41,7 @@ public sealed class VmMoveTests : IAsyncLifetime
         _table = new VmTable(_database.Database);
         _disks = new VmDisks(_directories);
         _runner = new VmRunner(
-            new ChildSupervisor(new HomeNamespace(null), TimeProvider.System), new VmUnits("/usr/sbin/kcored", _directories), new UnitCommands(TimeProvider.System), TimeProvider.System);
+            new ChildSupervisor(new HomeNamespace(null), TimeProvider.System), new VmUnits("/usr/sbin/kcored", _directories), TimeProvider.System);
     }
 
     public Task InitializeAsync() => Task.CompletedTask;
@@ -87,7 +88,7 @@ public sealed class VmMoveTests : IAsyncLifetime
 
         await Departure(null!).TurnAsync(vm, Local(vm), default);
 
-        Assert.Equal(["later"], new DiskFiles(_directories).Kept().Select(k => File.ReadAllText(k.Path)));
+        Assert.Equal(["later"], new DiskStore(_directories).Kept.All().Select(k => File.ReadAllText(k.Path)));
         Assert.Contains("it is not the disk that has moved", Assert.Single(Disposal.Findings).Text, StringComparison.Ordinal);
     }
 
@@ -190,7 +191,7 @@ public sealed class VmMoveTests : IAsyncLifetime
         using HypervisorHost hypervisors = await HypervisorsAsync();
         using VmArrivals arrivals = Arrivals(hypervisors);
         _node.Catalog.Current.Replace(TestFacts.Snapshot([]));
-        var files = new DiskFiles(_directories);
+        var files = new DiskStore(_directories);
         VmRecord vm = VmSample.Record with
         {
             MemoryBytes = 1,
@@ -211,15 +212,15 @@ public sealed class VmMoveTests : IAsyncLifetime
                 return path;
             })];
             using var stream = new MemoryStream();
-            await DiskStream.SendAsync(sent[0], Path.Combine(_directory, "no-variables"), stream, _ => { }, default, further: sent[1..]);
+            await DiskStream.SendAsync(VmSample.DisksAt(sent), Path.Combine(_directory, "no-variables"), stream, _ => { }, default);
             stream.Position = 0;
             await arrivals.ReceiveAsync(vm.Id, stream, default);
 
-            Assert.Equal(content, ((string[])[_directories.Of(vm.Name).Disk, .. files.AllOf(arriving)]).Select(File.ReadAllText));
+            Assert.Equal(content, files.AllOf(arriving).Select(d => File.ReadAllText(d.Path)));
         }
 
-        Assert.Empty(files.Kept());
-        Assert.StartsWith(_directories.Storages["fast"], files.AllOf(arriving)[0], StringComparison.Ordinal);
+        Assert.Empty(files.Kept.All());
+        Assert.StartsWith(_directories.Storages["fast"], files.AllOf(arriving)[1].Path, StringComparison.Ordinal);
 
         // Each disk alone has enough space, but the storage is on the same file system as the usual directory.
         long most = new DriveInfo(_directory).AvailableFreeSpace / 3 * 2;
@@ -228,7 +229,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Only_a_VM_that_was_off_returns_to_its_node_while_the_file_system_of_a_further_disk_is_not_mounted()
+    public async Task Only_a_VM_that_was_off_returns_to_its_node_while_the_file_system_of_a_data_disk_is_not_mounted()
     {
         using HypervisorHost hypervisors = await HypervisorsAsync();
         using VmArrivals arrivals = Arrivals(hypervisors);
@@ -255,9 +256,11 @@ public sealed class VmMoveTests : IAsyncLifetime
     private LocalVm Local(VmRecord vm) => new(vm, _table, _node.Self, _node.Events, TimeProvider.System, NullLogger.Instance);
 
     private VmArrivals Arrivals(HypervisorHost hypervisors) => new(
-        _node.Self, _node.Identity, _node.Catalog, _table, _directories, _disks, Disposal, new HeldCopy(_directories, _disks, Disposal),
+        _node.Self, _node.Identity, _node.Catalog, _table, new VmJobs(TimeProvider.System),
+        _directories, _disks, Disposal, new HeldCopy(_directories, _disks, Disposal),
         new CopyStore(_node.Self, _node.Catalog, _table, _directories, TimeProvider.System), Ownership, _runner, hypervisors,
-        new GuestReceiver(_node.Self, _directories, _runner, hypervisors, null!, TimeProvider.System), new AttachmentTable(_database.Database), null!,
+        new GuestReceiver(_node.Self, VmSample.OwnerOf(_table), _directories, _runner, hypervisors, null!, null!, TimeProvider.System),
+        new AttachmentTable(_database.Database), null!,
         _node.Events, TimeProvider.System);
 
     private async Task<HypervisorHost> HypervisorsAsync()
@@ -281,7 +284,7 @@ public sealed class VmMoveTests : IAsyncLifetime
 
         public Task StartGuestAsync(NodeId node, UInt128 vm, CancellationToken token) => throw Refusal();
 
-        public Task<GuestLine> ConnectAsync(NodeId node, UInt128 vm, string line, CancellationToken token) => throw Refusal();
+        public Task<PeerConnection> ConnectAsync(NodeId node, UInt128 vm, string line, CancellationToken token) => throw Refusal();
 
         public Task<VmReceipt> TakeOverAsync(NodeId node, UInt128 vm, UInt128 attempt, CancellationToken token) => throw Refusal();
 

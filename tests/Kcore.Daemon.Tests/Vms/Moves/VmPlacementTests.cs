@@ -2,10 +2,8 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
@@ -58,17 +56,17 @@ public sealed class VmPlacementTests
     }
 
     [Fact]
-    public void A_VM_with_further_disks_moves_only_to_a_node_whose_version_takes_them()
+    public void A_VM_with_data_disks_moves_only_to_a_node_whose_version_takes_them()
     {
         VmRecord vm = Vm with { Disks = [new VmDisk("data", 1 << 20, 0)] };
-        NodeFact newer = Now([]).View.Nodes[C] with { Level = VmMove.FurtherDisksLevel };
+        NodeFact newer = Now([]).View.Nodes[C] with { Level = VmMove.DataDisksLevel };
         CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
 
         VmPlacement placement = VmPlacement.Of(vm, A, Free, now);
 
         Assert.Equal([C], placement.Nodes.ToArray());
         Problem refusal = Assert.Single(placement.Refusing).Problem;
-        Assert.Equal("node node-b runs version 0.1.0 of Kcore, which cannot take the further disks of VM 'web-01'", refusal.Message);
+        Assert.Equal("node node-b runs version 0.1.0 of Kcore, which cannot take the data disks of VM 'web-01'", refusal.Message);
         Assert.Contains("it can after an upgrade of kcored on node-b", refusal.Details);
     }
 

@@ -1,9 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
-using Kcore.Daemon.Vms.Networking;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms.Networking;
 

@@ -7,12 +7,12 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 
@@ -41,21 +41,22 @@ internal sealed class CopyNode : IAsyncDisposable
         {
             Storages = ImmutableSortedDictionary<string, string>.Empty.Add("fast", Directory.CreateDirectory(Path.Combine(_directory, "fast")).FullName),
         };
-        (Files, Disks, Table) = (new DiskFiles(Directories), new VmDisks(Directories), new VmTable(_database.Database));
+        (Files, Disks, Table) = (new DiskStore(Directories), new VmDisks(Directories), new VmTable(_database.Database));
         string qemu = Path.Combine(_directory, "qemu");
         File.WriteAllText(
             qemu, "#!/bin/sh\n[ $1 = --version ] && echo QEMU emulator version 7.2.22 || echo 'q35 PC (alias of pc-q35-7.2)\nvirt ARM (alias of virt-7.2)'\n");
         File.SetUnixFileMode(qemu, UnixFileMode.UserRead | UnixFileMode.UserExecute);
         _hypervisors = new HypervisorHost(new CapabilityProbe(new VmOptions { Qemu = qemu }, time), time);
         var runner = new VmRunner(
-            new ChildSupervisor(new HomeNamespace(null), time), new VmUnits("/usr/sbin/kcored", Directories), new UnitCommands(time), time);
+            new ChildSupervisor(new HomeNamespace(null), time), new VmUnits("/usr/sbin/kcored", Directories), time);
         Disposal = new DiskDisposal(_node.Self, Directories, Disks, _node.Events);
         Store = new CopyStore(_node.Self, _node.Catalog, Table, Directories, time);
         Held = new HeldCopy(Directories, Disks, Disposal);
         Arrivals = new VmArrivals(
-            _node.Self, _node.Identity, _node.Catalog, Table, Directories, Disks, Disposal, Held, Store,
+            _node.Self, _node.Identity, _node.Catalog, Table, new VmJobs(time), Directories, Disks, Disposal, Held, Store,
             new VmOwnership(_node.Self, _node.Catalog, Table, Directories, Disks, null!, null!, null!, time), runner, _hypervisors,
-            new GuestReceiver(_node.Self, Directories, runner, _hypervisors, null!, time), new AttachmentTable(_database.Database), null!, _node.Events, time);
+            new GuestReceiver(_node.Self, VmSample.OwnerOf(Table), Directories, runner, _hypervisors, null!, null!, time),
+            new AttachmentTable(_database.Database), null!, _node.Events, time);
         _intake = new CopyIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
         var row = new ProtectionFact(Vm.Id, Vm.Name, TestFacts.B, _node.Self.Id, false, false);
         _node.Catalog.Current.Replace(
@@ -64,7 +65,7 @@ internal sealed class CopyNode : IAsyncDisposable
 
     public VmDirectories Directories { get; }
 
-    public DiskFiles Files { get; }
+    public DiskStore Files { get; }
 
     public VmDisks Disks { get; }
 
@@ -85,7 +86,7 @@ internal sealed class CopyNode : IAsyncDisposable
 
     public bool IsSound => Store.IsSound(Record);
 
-    public string[] Kept => [.. Files.Kept().Select(k => File.ReadAllText(k.Path)).Order(StringComparer.Ordinal)];
+    public string[] Kept => [.. Files.Kept.All().Select(k => File.ReadAllText(k.Path)).Order(StringComparer.Ordinal)];
 
     public string[] PathsOf(VmRecord vm) => [Directories.Of(vm.Name).Disk, .. vm.Disks.Select(d => Files.PathOf(vm.Name, d))];
 
@@ -125,7 +126,8 @@ internal sealed class CopyNode : IAsyncDisposable
         await using (var stream = new NetworkStream(socket, ownsSocket: true))
         {
             await (serving.IsCompleted ? serving : Task.CompletedTask);
-            await StoppedDisk.CopyAsync(new SourceDisk(name, source), StampOf(content), new GuestLine(stream, stream), _ => { }, TimeProvider.System, default);
+            await StoppedDisk.CopyAsync(
+                VmSample.DiskAt(name, source), StampOf(content), new PeerConnection(stream, stream), _ => { }, TimeProvider.System, default);
         }
 
         await serving;

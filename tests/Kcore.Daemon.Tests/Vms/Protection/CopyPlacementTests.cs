@@ -1,10 +1,9 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
-
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;

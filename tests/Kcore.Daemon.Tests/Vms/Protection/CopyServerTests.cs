@@ -30,7 +30,7 @@ public sealed class CopyServerTests : IAsyncLifetime
         byte[] expected = new byte[Size];
         for (int connections = 0; connections < 3; connections++)
         {
-            await using GuestLine line = await _copy.ConnectAsync(CancellationToken.None);
+            await using PeerConnection line = await _copy.ConnectAsync(CancellationToken.None);
             CopyClient client = await CopyClient.ConnectAsync(line.Stream, CancellationToken.None);
             Assert.Equal(Size, client.Bytes);
             for (int i = 0; i < 200; i++)
@@ -40,7 +40,7 @@ public sealed class CopyServerTests : IAsyncLifetime
                 switch (random.Next(8))
                 {
                     case 0:
-                        await client.MarkAsync("first", CancellationToken.None);
+                        await client.CheckpointAsync("first", CancellationToken.None);
                         continue;
                     case < 3:
                         await client.WriteZeroesAsync(at, length, CancellationToken.None);
@@ -66,7 +66,7 @@ public sealed class CopyServerTests : IAsyncLifetime
     [InlineData(Size - 4, 5)]
     public async Task A_request_beyond_the_disk_ends_the_connection(long at, int length)
     {
-        await using GuestLine line = await _copy.ConnectAsync(CancellationToken.None);
+        await using PeerConnection line = await _copy.ConnectAsync(CancellationToken.None);
         CopyClient client = await CopyClient.ConnectAsync(line.Stream, CancellationToken.None);
         await Assert.ThrowsAnyAsync<IOException>(async () =>
         {
@@ -81,7 +81,7 @@ public sealed class CopyServerTests : IAsyncLifetime
     public async Task A_failed_write_is_not_answered_and_reported_to_the_caller()
     {
         _copy.IsBroken = true;
-        await using GuestLine line = await _copy.ConnectAsync(CancellationToken.None);
+        await using PeerConnection line = await _copy.ConnectAsync(CancellationToken.None);
         CopyClient client = await CopyClient.ConnectAsync(line.Stream, CancellationToken.None);
         await client.WriteAsync(0, new byte[] { 1 }, CancellationToken.None);
         await Assert.ThrowsAnyAsync<IOException>(() => client.SettleAsync(CancellationToken.None));

@@ -2,10 +2,10 @@ using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tests.Catalog;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 using static Kcore.Daemon.Tests.Vms.Protection.CopyNode;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -117,7 +117,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
 
         Assert.Equal(Content, _node.Kept);
         Assert.Contains("may have the only copy of some data", Assert.Single(_node.Disposal.Findings).Text, StringComparison.Ordinal);
-        Array.ForEach([.. _node.Files.Kept()], disk => OwnFiles.Delete(disk, DiskWarrant.Named));
+        Array.ForEach([.. _node.Files.Kept.All()], disk => OwnFiles.Delete(disk, DiskWarrant.Named));
         Assert.Empty(_node.Disposal.Findings);
         Assert.Empty(Directory.GetFiles(_node.Directories.Kept));
     }
@@ -199,7 +199,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
         await _node.Arrivals.AnnounceAsync(TestFacts.B, moving, [1, 1, 1], RuntimeInformation.OSArchitecture, default);
         string[] sources = [.. Content.Select(text => Source(text.ToUpperInvariant()))];
         using var body = new MemoryStream();
-        await DiskStream.SendAsync(sources[0], "/nonexistent", body, _ => { }, default, further: sources[1..]);
+        await DiskStream.SendAsync(VmSample.DisksAt(sources), "/nonexistent", body, _ => { }, default);
         body.Position = 0;
         await _node.Arrivals.ReceiveAsync(Vm.Id, body, default);
 

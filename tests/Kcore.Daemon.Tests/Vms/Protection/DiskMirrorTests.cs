@@ -1,14 +1,14 @@
 using System.Diagnostics;
-using System.Net.Sockets;
 using Kcore.Contracts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Tests.Vms.Backups;
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
@@ -48,7 +48,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
             }
 
             File.Copy(_files.Disk, DataPath);
-            return launch with { Disk = _files.Disk, HasPorts = true, PluggedDisks = [GuestDisks.Of(DataPath, _data)] };
+            return launch with { Disk = _files.Disk, HasPorts = true, PluggedDisks = [GuestDisks.Of(new Disk(_data, DataPath))] };
         });
         _monitor = (QmpMonitor)await _guest.ConnectAsync();
         _writer = (QmpMonitor)await _guest.ConnectAsync(VmSockets.Power);
@@ -184,7 +184,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         await _monitor.DisposeAsync();
 
         TaskCompletionSource answered = new();
-        Task refusing = MirrorRelay.RefuseUntilAsync(_files.Mirror, DiskBytes, answered.Task, TimeProvider.System);
+        Task refusing = MirrorRelay.RefuseUntilAsync(_files.MirrorOf(VmDisk.ForBoot(DiskBytes)), DiskBytes, answered.Task, TimeProvider.System);
         await Until.SeenAsync(TimeSpan.FromMinutes(2), "QEMU answers", async () =>
         {
             try
@@ -269,7 +269,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         _copy.Base = DiskStamp.Of(_files.Disk, isExact);
 
         await DiskStamp.BeginAsync(
-            _monitor, [new SourceDisk(VmDisk.Boot, _files.Disk), new SourceDisk("unplugged", DataPath)], DateTimeOffset.UnixEpoch, default);
+            _monitor, [VmSample.DiskAt(VmDisk.Boot, _files.Disk), VmSample.DiskAt("unplugged", DataPath)], DateTimeOffset.UnixEpoch, default);
         Assert.False(DiskStamp.IsSameFile(_copy.Base, DiskStamp.Of(_files.Disk)));
         await disk.WriteAsync(2);
         await SynchronizeAsync(disk);
@@ -390,9 +390,9 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     private DiskMirror New(ServedCopy? second = null)
     {
         _second = second;
-        return new DiskMirror(_monitor, 7, [Mirrored(new SourceDisk(VmDisk.Boot, _files.Disk), _files.Mirror, _copy), .. second is null ? [] : new[] { Mirrored(new SourceDisk(_data.Name, DataPath), _files.MirrorOf(0), second) }], TimeProvider.System);
+        return new DiskMirror(_monitor, 7, [Mirrored(VmSample.DiskAt(VmDisk.Boot, _files.Disk), _copy), .. second is null ? [] : new[] { Mirrored(VmSample.DiskAt(_data.Name, DataPath), second) }], TimeProvider.System);
 
-        MirroredDisk Mirrored(SourceDisk disk, string socket, ServedCopy copy) => new(_monitor, _files, 7, disk, socket, null, copy.ConnectAsync, TimeProvider.System);
+        MirroredDisk Mirrored(Disk disk, ServedCopy copy) => new(_monitor, _files, 7, disk, copy.ConnectAsync, TimeProvider.System);
     }
 
     private async Task<WrittenDisk> DiskAsync(int seed) => new(_writer, await File.ReadAllBytesAsync(_files.Disk), new Random(seed));
@@ -418,11 +418,11 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     private async Task BackUpAsync(WrittenDisk disk, Task writing, Func<Task> meanwhile)
     {
         await writing;
-        var point = new DiskPoint(_monitor, _files, new GuestAgent(TimeProvider.System));
+        var point = new DiskPoint(_monitor, _files, new GuestAgent(TimeProvider.System), VmSample.DisksAt(_files.Disk));
         await point.BeginAsync(null, CancellationToken.None);
         byte[] expected = [.. disk.Content], found = new byte[expected.Length];
         Task other = meanwhile();
-        using (NetworkStream stream = await VmMonitors.OpenAsync(_files.Reading, CancellationToken.None))
+        using (Stream stream = await Host.Current.ConnectAsync(_files.Reading, CancellationToken.None))
         {
             await Task.Run(() =>
             {

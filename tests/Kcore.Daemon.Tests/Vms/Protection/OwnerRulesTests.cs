@@ -1,8 +1,8 @@
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 

@@ -1,7 +1,8 @@
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Storage;
-using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
@@ -12,13 +13,14 @@ public sealed class ProtectionServiceTests : IDisposable
 
     private readonly TestDatabase _database = new();
     private readonly ProtectedVms _vms = new();
+    private readonly VmJobs _jobs = new(TimeProvider.System);
     private readonly ProtectionService _service;
 
     public ProtectionServiceTests()
     {
         var table = new VmTable(_database.Database);
         table.Change(_ => Vm);
-        _service = new ProtectionService(null!, table, null!, _vms, null!, null!, TimeProvider.System);
+        _service = new ProtectionService(null!, table, VmSample.OwnerOf(table), _jobs, _vms, null!, null!, TimeProvider.System);
     }
 
     public void Dispose() => _database.Dispose();
@@ -26,48 +28,30 @@ public sealed class ProtectionServiceTests : IDisposable
     [Fact]
     public async Task The_disks_change_only_after_the_end_of_a_copy_that_was_being_made()
     {
-        bool isReading = true, isChanged = false;
-        Task copying = _vms.Of(Vm).CopyAsync(
-            async token =>
-            {
-                try
-                {
-                    await Task.Delay(Timeout.Infinite, token);
-                }
-                finally
-                {
-                    await Task.Yield();
-                    isReading = false;
-                }
-            },
-            CancellationToken.None);
+        Task changing;
+        using (RunningJob copy = _jobs.Begin(Vm.Name, Job.Copy, default))
+        {
+            changing = _service.ChangeDisksAsync(Vm, vm => vm, () => Task.CompletedTask, default);
+            Assert.Equal((true, false), (copy.Token.IsCancellationRequested, changing.IsCompleted));
+            Assert.Null(_jobs.TryBegin(Vm.Name, Job.Copy, default));
+        }
 
-        await _service.WithoutCopyAsync(
-            Vm,
-            async () =>
-            {
-                Assert.False(isReading);
-                await _vms.Of(Vm).CopyAsync(_ => throw new InvalidOperationException("no copy may begin now"), CancellationToken.None);
-                isChanged = true;
-            },
-            CancellationToken.None);
-        await copying;
-        Assert.True(isChanged);
+        await changing;
     }
 
     [Fact]
-    public async Task No_copy_begins_until_the_last_of_two_commands_has_ended()
+    public async Task No_copy_begins_during_the_second_of_two_commands()
     {
-        bool isSuspended = false;
-        await _service.WithoutCopyAsync(
-            Vm,
-            async () =>
-            {
-                await _service.WithoutCopyAsync(Vm, () => Task.CompletedTask, CancellationToken.None);
-                isSuspended = _vms.Of(Vm).IsSuspended;
-            },
-            CancellationToken.None);
-        Assert.Equal((true, false), (isSuspended, _vms.Of(Vm).IsSuspended));
+        TaskCompletionSource first = new(), second = new();
+        Task[] commands = [.. new[] { first, second }.Select(end => _service.ChangeDisksAsync(Vm, vm => vm, () => end.Task, default))];
+        first.SetResult();
+        await commands[0];
+        await _jobs.Current.WhenAsync(jobs => !jobs.IsEmpty, default);
+        Assert.Null(_jobs.TryBegin(Vm.Name, Job.Copy, default));
+
+        second.SetResult();
+        await commands[1];
+        Assert.NotNull(_jobs.TryBegin(Vm.Name, Job.Copy, default));
     }
 
     [Fact]
@@ -75,8 +59,9 @@ public sealed class ProtectionServiceTests : IDisposable
     {
         bool isChanged = false;
         _vms.Of(Vm).Mirror = (new RunningProcess(int.MaxValue, 1), MirrorState.Whole);
-        await _service.WithoutCopyAsync(
+        await _service.ChangeDisksAsync(
             Vm,
+            vm => vm,
             () =>
             {
                 isChanged = true;

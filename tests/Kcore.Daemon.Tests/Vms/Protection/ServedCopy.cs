@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 using Microsoft.Win32.SafeHandles;
@@ -38,7 +39,7 @@ internal sealed class ServedCopy : IAsyncDisposable
 
     public long Received => Interlocked.Read(ref _received) + (_connection?.Received ?? 0);
 
-    public async Task<GuestLine> ConnectAsync(CancellationToken token)
+    public async Task<PeerConnection> ConnectAsync(CancellationToken token)
     {
         if (!IsReachable)
         {
@@ -57,7 +58,7 @@ internal sealed class ServedCopy : IAsyncDisposable
         _end = new CancellationTokenSource();
         _serving = ServeAsync(_connection, _end.Token);
         var stream = new NetworkStream(client, ownsSocket: true);
-        return new GuestLine(stream, stream);
+        return new PeerConnection(stream, stream);
     }
 
     /// <summary>Ends the present connection.</summary>
@@ -99,7 +100,8 @@ internal sealed class ServedCopy : IAsyncDisposable
             using SafeFileHandle disk = File.OpenHandle(Path, FileMode.Open, IsBroken ? FileAccess.Read : FileAccess.ReadWrite, FileShare.ReadWrite);
             try
             {
-                await new CopyServer(disk, RandomAccess.GetLength(disk), IsSound) { AfterFlush = state => Base = state }.ServeAsync(connection, token);
+                var server = new CopyServer(new LinuxFile(disk), RandomAccess.GetLength(disk), IsSound) { AfterFlush = state => Base = state };
+                await server.ServeAsync(connection, token);
             }
             catch (Exception e) when (e is IOException or OperationCanceledException)
             {

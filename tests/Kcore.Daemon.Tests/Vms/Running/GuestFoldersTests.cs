@@ -1,6 +1,6 @@
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Starting;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Tests.Vms.Running;
 

@@ -1,7 +1,6 @@
 using Kcore.Daemon.Tests.Vms.Monitors;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;

@@ -1,5 +1,5 @@
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit.Processes;
 

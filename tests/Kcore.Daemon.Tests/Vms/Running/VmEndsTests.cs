@@ -1,7 +1,7 @@
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms.Running;

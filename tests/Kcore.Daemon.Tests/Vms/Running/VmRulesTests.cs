@@ -1,5 +1,5 @@
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms.Running;

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Tests.Vms.Running;

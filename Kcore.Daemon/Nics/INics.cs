@@ -1,0 +1,34 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.View;
+
+namespace Kcore.Daemon.Nics;
+
+/// <summary>The NICs of this node, as far as VMs and their moves need them.</summary>
+internal interface INics
+{
+    /// <inheritdoc cref="NicService.AttachAsync"/>
+    Task<NicInfo> AttachAsync(AttachNicRequest body, CancellationToken token);
+
+    /// <inheritdoc cref="NicService.DetachAsync"/>
+    Task<ChangeReceipt> DetachAsync(string networkName, string nicName, bool keep, CancellationToken token);
+
+    /// <inheritdoc cref="NicService.Own(string)"/>
+    ImmutableArray<NicInfo> Own(string name);
+
+    /// <inheritdoc cref="NicService.Describe(HostedNic, CatalogSnapshot)"/>
+    NicInfo Describe(HostedNic nic, CatalogSnapshot now);
+
+    /// <inheritdoc cref="NicService.QueuesOf"/>
+    int QueuesOf(string device);
+
+    /// <inheritdoc cref="NicService.SetQueuesAsync"/>
+    Task SetQueuesAsync(string device, int queues, CancellationToken token);
+
+    /// <inheritdoc cref="NicService.OpenedAsync"/>
+    Task<bool> OpenedAsync(string name, TimeSpan limit, CancellationToken token);
+
+    /// <inheritdoc cref="NicService.NoteStart"/>
+    void NoteStart(string name);
+}

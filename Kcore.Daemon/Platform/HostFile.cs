@@ -1,0 +1,64 @@
+namespace Kcore.Daemon.Platform;
+
+/// <summary>An open regular file without a buffer. Its content survives a power cut only after <see cref="Sync"/>.</summary>
+internal abstract class HostFile : Stream
+{
+    public override bool CanRead => true;
+
+    public override bool CanSeek => true;
+
+    public override bool CanWrite => true;
+
+    public override long Position { get; set; }
+
+    /// <returns>The number of bytes, which is 0 at the end of the file.</returns>
+    public abstract int ReadAt(Span<byte> buffer, long at);
+
+    /// <inheritdoc cref="ReadAt"/>
+    public abstract ValueTask<int> ReadAtAsync(Memory<byte> buffer, long at, CancellationToken token);
+
+    public abstract void WriteAt(ReadOnlySpan<byte> buffer, long at);
+
+    /// <summary>Replaces a part of the file by zeros that occupy no space. Returns false if the file system cannot do this.</summary>
+    public abstract bool TryClear(long at, long bytes);
+
+    /// <summary>Makes this file share all blocks of another one, as they are at one moment. Returns false if the file system cannot do this.</summary>
+    public abstract bool TryShare(HostFile source);
+
+    /// <summary>Returns the ranges that are not holes.</summary>
+    public abstract List<(long From, long To)> DataRanges();
+
+    public abstract void SetLastWrite(DateTime utc);
+
+    /// <param name="isDataOnly">Whether the time of the last write may be lost.</param>
+    /// <exception cref="IOException">Writes may be lost. A retry proves nothing, because Linux reports the error once.</exception>
+    public abstract void Sync(bool isDataOnly = false);
+
+    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+    public override int Read(Span<byte> buffer) => Advance(ReadAt(buffer, Position));
+
+    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
+        Advance(await ReadAtAsync(buffer, Position, cancellationToken));
+
+    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
+
+    public override void Write(ReadOnlySpan<byte> buffer)
+    {
+        WriteAt(buffer, Position);
+        Advance(buffer.Length);
+    }
+
+    public override long Seek(long offset, SeekOrigin origin) =>
+        Position = offset + (origin == SeekOrigin.Begin ? 0 : origin == SeekOrigin.Current ? Position : Length);
+
+    public override void Flush()
+    {
+    }
+
+    private int Advance(int bytes)
+    {
+        Position += bytes;
+        return bytes;
+    }
+}

@@ -1,0 +1,93 @@
+using System.Runtime.InteropServices;
+using Kcore.Contracts;
+using Microsoft.Win32.SafeHandles;
+
+namespace Kcore.Daemon.Platform;
+
+/// <param name="file">Closed with this object.</param>
+internal sealed class LinuxFile(SafeFileHandle file) : HostFile
+{
+    // FICLONE in linux/fs.h: _IOW(0x94, 9, int)
+    private const nuint ShareBlocks = 0x40049409;
+
+    // SEEK_DATA and SEEK_HOLE in unistd.h
+    private const int SeekData = 3;
+
+    private const int SeekHole = 4;
+
+    /// <summary>FALLOC_FL_KEEP_SIZE and FALLOC_FL_PUNCH_HOLE for fallocate(2).</summary>
+    private const int MakeHole = 1 | 2;
+
+    public override long Length => RandomAccess.GetLength(file);
+
+    private int Descriptor => (int)file.DangerousGetHandle();
+
+    public override void SetLength(long value) => RandomAccess.SetLength(file, value);
+
+    public override int ReadAt(Span<byte> buffer, long at) => RandomAccess.Read(file, buffer, at);
+
+    public override ValueTask<int> ReadAtAsync(Memory<byte> buffer, long at, CancellationToken token) => RandomAccess.ReadAsync(file, buffer, at, token);
+
+    public override void WriteAt(ReadOnlySpan<byte> buffer, long at) => RandomAccess.Write(file, buffer, at);
+
+    public override bool TryClear(long at, long bytes) => bytes == 0 || Allocate(file, MakeHole, at, bytes) == 0;
+
+    public override bool TryShare(HostFile source) => Control(file, ShareBlocks, ((LinuxFile)source).Descriptor) == 0;
+
+    public override List<(long From, long To)> DataRanges()
+    {
+        const int NoDevice = 6; // ENXIO: there is no data behind the offset.
+        long length = RandomAccess.GetLength(file);
+        List<(long From, long To)> parts = [];
+        for (long at = 0; at < length;)
+        {
+            long from = Seek(file, at, SeekData);
+            if (from < 0)
+            {
+                if (Marshal.GetLastPInvokeError() == NoDevice)
+                {
+                    break;
+                }
+
+                // The file system does not support the query, so treat the whole file as data.
+                return [(0, length)];
+            }
+
+            at = Seek(file, from, SeekHole);
+            parts.Add((from, at < 0 ? length : at));
+            at = at < 0 ? length : at;
+        }
+
+        return parts;
+    }
+
+    public override void SetLastWrite(DateTime utc) => File.SetLastWriteTimeUtc(file, utc);
+
+    public override void Sync(bool isDataOnly = false)
+    {
+        if (isDataOnly)
+        {
+            FileSync.FlushData(file);
+        }
+        else
+        {
+            FileSync.Flush(file);
+        }
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        file.Dispose();
+        base.Dispose(disposing);
+    }
+
+    // LibraryImport would generate unsafe code, which only Kcore.Netlink may contain. Marshalling these parameters is trivial.
+    [DllImport("libc", EntryPoint = "ioctl", SetLastError = true)]
+    private static extern int Control(SafeFileHandle file, nuint request, int argument);
+
+    [DllImport("libc", EntryPoint = "lseek", SetLastError = true)]
+    private static extern long Seek(SafeFileHandle file, long offset, int whence);
+
+    [DllImport("libc", EntryPoint = "fallocate", SetLastError = true)]
+    private static extern int Allocate(SafeFileHandle file, int mode, long at, long bytes);
+}

@@ -1,0 +1,200 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Running;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>Attaches, enlarges and detaches data disks of this node's VMs, and deletes kept disks, at the request of users.</summary>
+internal sealed class DiskService(
+    LocalNode self, VmTable table, LocalVms locals, VmJobs jobs, VmReports reports, ProtectionService protection, VmDisks disks, VmDirectories directories,
+    TimeProvider time)
+{
+    /// <summary>How long a command waits for the guest. <see cref="GuestDisks"/> continues afterwards.</summary>
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(12);
+
+    private readonly DiskStore _files = new(directories);
+
+    /// <summary>Returns the disks of this node.</summary>
+    public ImmutableArray<DiskInfo> List() =>
+    [
+        .. table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Phase: not VmPhase.Unreadable }).SelectMany(v => reports.DisksOf(v)),
+        .. _files.Kept.All().Select(Describe),
+    ];
+
+    public async Task<DiskInfo> AttachAsync(string name, AttachDiskRequest request, CancellationToken token)
+    {
+        VmRecord vm = locals.FindReady(name);
+        DiskFile? kept = string.IsNullOrWhiteSpace(request.From) ? null : _files.Kept.Find(request.From);
+        long bytes = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl attach disk {name} --size 100G") ?? (kept is null ? 0 : Host.Files.LengthOf(kept.Path));
+        string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
+        if (bytes == 0)
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "a new disk needs a size", [], $"kctl attach disk {name} --size 100G");
+        }
+
+        if (kept is not null && storage != kept.Storage)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"disk '{kept.Name}' is in {(kept.Storage is null ? "the usual directory" : $"storage '{kept.Storage}'")} and stays there", [], $"kctl attach disk {name} --from {kept.Name}");
+        }
+
+        disks.CheckMounted(table.Current.Current);
+        _files.CheckStorage(storage, table.Current.Current);
+
+        // A disk that was missing may be back, for example with its file system. A new disk of the same name must not get its data.
+        await ChangeAsync(vm, _files.WithUnknown, token);
+        VmDisk? added = null;
+        await ChangeAsync(vm, v =>
+        {
+            VmDisk.CheckPossible(v);
+            added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.Nics) with { AttachedAt = time.GetUtcNow() };
+            if (kept is null)
+            {
+                _files.Create(name, added);
+            }
+            else
+            {
+                _files.Kept.Take(kept, name, added);
+            }
+
+            return v with { Disks = v.Disks.Add(added), HasPorts = true };
+        }, token);
+        LocalVm local = locals.Of(vm);
+        local.Event("VmDiskAttached", $" has a new disk {added!.Name}");
+        await TimeLimit.TryAsync(t => local.Status.WhenAsync(s => s.Disks?.Wanted.Contains(added) == true, t), Timeout, time, token);
+        return Describe(vm, added.Name);
+    }
+
+    /// <summary>Detaches a disk, which becomes a kept one as soon as the guest has released it.</summary>
+    /// <returns>The kept disk, the disk of the VM if the guest still has it, or a lost one if its file was missing.</returns>
+    public async Task<DiskInfo> DetachAsync(string name, string disk, CancellationToken token)
+    {
+        VmRecord vm = locals.FindReady(name);
+        VmDisk found = Find(vm, disk);
+        string kept = found.KeptAs ?? _files.Kept.NameFor(name, disk);
+        if (vm.Protection is not null && _files.Of(name).All(f => (f.Name, f.Storage) != (disk, found.Storage)))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"the file of disk '{disk}' is missing, and the other node would delete the copy of the disk, because VM '{name}' is protected",
+                ["the file system of the disk is probably not mounted"],
+                $"kctl describe vm {name}");
+        }
+
+        await ChangeAsync(vm, v => v with { Disks = [.. v.Disks.Select(d => d.Name == disk ? d with { KeptAs = d.KeptAs ?? kept } : d)] }, token);
+        await TimeLimit.TryAsync(t => table.Current.WhenAsync(s => s.Find(name)?.Disks.Any(d => d.Name == disk) != true, t), Timeout, time, token);
+        return reports.DisksOf(locals.Find(name)).FirstOrDefault(d => d.Name == disk)
+            ?? (_files.Kept.All().FirstOrDefault(k => k.Name == kept) is { } file ? Describe(file) : new DiskInfo(disk, null, self.Name, "Lost", found.Bytes, 0, "") { StorageName = found.Storage });
+    }
+
+    /// <summary>Enlarges a disk, and tells a running guest.</summary>
+    public async Task<DiskInfo> SetAsync(string name, string disk, SetDiskRequest request, CancellationToken token)
+    {
+        VmRecord vm = locals.FindReady(name);
+        VmDisk found = Find(vm, disk);
+        long bytes = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl get disks {name}")
+            ?? throw new RefusedException(ErrorCode.InvalidArgument, "the new size is missing", next: $"kctl set disk {name} {disk} --size 200G");
+        using RunningJob job = await jobs.BeginAsync(name, Job.Resize, token);
+        string? cause = await GrowAsync(vm, found, bytes, token);
+        DiskInfo changed = Describe(vm, disk);
+        return cause is null ? changed : changed with { Reason = $"the running guest sees the new size after its next start ({cause})" };
+    }
+
+    /// <summary>Enlarges the boot disk or a data disk. The caller has begun a <see cref="Job.Resize"/>.</summary>
+    /// <returns>Why a running guest does not see the new size. Null if it does, or if none runs.</returns>
+    public async Task<string?> GrowAsync(VmRecord vm, VmDisk disk, long bytes, CancellationToken token)
+    {
+        string? cause = null;
+        await ChangeAsync(vm, Grow, token, TellAsync);
+        return cause;
+
+        VmRecord Grow(VmRecord present)
+        {
+            DiskStore.Grow(_files.PathOf(vm.Name, disk), bytes);
+            return present.Resized(disk.Name, bytes);
+        }
+
+        async Task TellAsync()
+        {
+            try
+            {
+                if (Describe(vm, disk.Name).State == "Attached" && locals.Of(vm).Monitor is { } guest)
+                {
+                    await guest.ResizeDiskAsync(disk.Id, bytes, token);
+                }
+            }
+            catch (IOException e)
+            {
+                cause = e.Message;
+            }
+        }
+    }
+
+    /// <summary>Deletes a disk that belongs to no VM.</summary>
+    public ChangeReceipt Delete(string name)
+    {
+        DiskFile kept = _files.Kept.Find(name);
+        Checked(() =>
+        {
+            OwnFiles.Delete(kept, DiskWarrant.Named);
+            return true;
+        });
+        return new ChangeReceipt("deleted", "Disk", kept.Name, self.Name);
+    }
+
+    /// <summary>Attaches the disks of a manifest that the VM lacks, and enlarges others. Disks that the manifest does not mention stay.</summary>
+    /// <param name="receipt">The result of all other changes.</param>
+    public async Task<VmReceipt> AddMissingAsync(VmRequest request, VmReceipt receipt, bool dryRun, CancellationToken token)
+    {
+        ImmutableArray<VmDisk> present = locals.Find(request.Name).Disks;
+        VmDisk[] different = [.. request.Disks.Where(d => present.FirstOrDefault(p => p.Name == d.Name)?.Bytes != d.Bytes)];
+        foreach (VmDisk disk in dryRun ? [] : different)
+        {
+            await (present.Any(p => p.Name == disk.Name)
+                ? SetAsync(request.Name, disk.Name, new SetDiskRequest { SizeBytes = disk.Bytes }, token)
+                : AttachAsync(request.Name, new AttachDiskRequest { Name = disk.Name, SizeBytes = disk.Bytes, StorageName = disk.Storage }, token));
+        }
+
+        return different.Length == 0 ? receipt : receipt with { Verb = "updated", Fields = [.. receipt.Fields, "disks"] };
+    }
+
+    /// <summary>Checks whether the disks of a VM fit on this node before they are copied to it.</summary>
+    /// <param name="bytes">The data on each disk. The VM boots from the first one.</param>
+    /// <exception cref="RefusedException">ResourceExhausted, or NotFound: this node does not have the storage of a disk.</exception>
+    public void CheckSpace(VmRequest request, IEnumerable<long> bytes) => DiskSpace.Check(
+        request.Disks.Select(d => d.Storage).Prepend(null).Zip(bytes, (storage, data) => (_files.RootOf(storage), data)), $"the disks of VM '{request.Name}'", isForGuests: false);
+
+    private static VmDisk Find(VmRecord vm, string disk) =>
+        vm.Disks.FirstOrDefault(d => d.Name == disk)
+        ?? throw (disk == VmDisk.Boot
+            ? new RefusedException(ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk enlarges it"], $"kctl describe vm {vm.Name}")
+            : new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no disk '{disk}'", next: $"kctl get disks {vm.Name}"));
+
+    /// <param name="tell">Tells the guest about the change. Null if <see cref="GuestDisks"/> does this.</param>
+    private Task ChangeAsync(VmRecord vm, Func<VmRecord, VmRecord> change, CancellationToken token, Func<Task>? tell = null) =>
+        protection.ChangeDisksAsync(vm, v => Checked(() => change(v)), tell ?? (() => Task.CompletedTask), token);
+
+    private static T Checked<T>(Func<T> work)
+    {
+        try
+        {
+            return work();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"the disk cannot be changed: {e.Message}", next: "kctl get disks");
+        }
+    }
+
+    private DiskInfo Describe(VmRecord vm, string disk) => reports.DisksOf(locals.Find(vm.Name)).First(d => d.Name == disk);
+
+    private DiskInfo Describe(DiskFile kept) => new(kept.Name, null, self.Name, "Kept", Host.Files.LengthOf(kept.Path), Host.Files.UsedBytes(kept.Path), kept.Path) { StorageName = kept.Storage };
+}

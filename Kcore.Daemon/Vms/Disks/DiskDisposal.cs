@@ -1,0 +1,76 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>
+/// Removes disks that no VM of this node needs any more. They are deleted if <see cref="DiskRules"/> permits it. Otherwise they become kept disks, with an
+/// event and with a finding that lasts until a user has dealt with them.
+/// </summary>
+internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, VmDisks disks, EventLog events) : IFindingSource
+{
+    private readonly DiskStore _files = new(directories);
+
+    public IEnumerable<Finding> Findings
+    {
+        get
+        {
+            try
+            {
+                return
+                [
+                    .. from disk in _files.Kept.All()
+                       let note = KeptNote.Read(disk)
+                       where note is not null
+                       orderby disk.Name
+                       group disk.Name by (note.Vm, note.Reason) into kept
+                       select new Finding("vms", Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}", "kctl get disks"),
+                ];
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // The VMs that need this directory report the problem.
+                return [];
+            }
+        }
+    }
+
+    /// <summary>Removes all files of a VM that another node has, or that was deleted there. Idempotent.</summary>
+    /// <param name="warrant">Null if there is none.</param>
+    /// <param name="reason">Why the disks are kept if the warrant is not sufficient.</param>
+    public void Discard(VmRecord vm, DiskWarrant? warrant, string reason)
+    {
+        if (warrant is not null && disks.Permit(vm, warrant))
+        {
+            disks.RemoveCopy(vm, warrant);
+        }
+        else
+        {
+            Keep(vm, reason, () => disks.Remove(vm with { KeepDisk = true }));
+        }
+    }
+
+    /// <summary>Keeps whatever is in the directories of a VM, because the VM or its copy arrives from another node.</summary>
+    /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
+    public void SetAside(VmRecord vm) => Keep(vm, "the disk that arrived from another node does not provably descend from it", () => disks.SetAside(vm));
+
+    private void Keep(VmRecord vm, string reason, Action keep)
+    {
+        var note = new KeptNote(vm.Name.Split('.')[0], reason, DiskLabel.Read(directories.Of(vm.Name).Label));
+        ImmutableArray<DiskFile> before = _files.Kept.All();
+        keep();
+        DiskFile[] kept = [.. _files.Kept.All().Except(before)];
+        if (kept.Length > 0)
+        {
+            events.Add("VmCopyKept", $"VM {note.Vm}{Text(reason, kept.Select(k => k.Path))}", self.Id.ToString(), null, ("vm", note.Vm));
+            Array.ForEach(kept, note.Write);
+        }
+    }
+
+    private string Text(string reason, IEnumerable<string> kept) =>
+        $" has a kept disk on node {self.Name} that may have the only copy of some data, because {reason}: {string.Join(", ", kept)}";
+}

@@ -1,0 +1,71 @@
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>
+/// Reads and writes the labels of all disks of a VM. Each directory with disks has its own label, because the file systems of two storages can go back in
+/// time separately.
+/// </summary>
+internal sealed class DiskLabels(VmDirectories directories)
+{
+    /// <summary>Several loops change the labels of one VM. The locks are shared by a few VMs, so that a hanging disk does not stop all of them.</summary>
+    private static readonly Lock[] Turns = [.. Enumerable.Range(0, 64).Select(_ => new Lock())];
+
+    private readonly DiskStore _store = new(directories);
+
+    /// <summary>Returns the label of the boot disk. Null if there is none, or if it names another VM.</summary>
+    public DiskLabel? Of(VmRecord vm) => DiskLabel.Read(directories.Of(vm.Name).Label) is { } label && label.IsOf(vm.Id) ? label : null;
+
+    /// <summary>Returns the labels of the VM in its storages.</summary>
+    public IEnumerable<DiskLabel> InStorages(VmRecord vm) => _store.LabelsOf(vm).Select(DiskLabel.Read).OfType<DiskLabel>().Where(l => l.IsOf(vm.Id));
+
+    /// <summary>Returns the label that all directories of the VM have. Null if one of them has another label or none.</summary>
+    public DiskLabel? Common(VmRecord vm) => Of(vm) is { } label && _store.LabelsOf(vm).All(p => label.IsSame(DiskLabel.Read(p))) ? label : null;
+
+    /// <summary>Writes a label to all directories of the VM, and creates these if necessary.</summary>
+    public void Write(VmRecord vm, DiskLabel label)
+    {
+        foreach (string path in _store.LabelsOf(vm).Append(directories.Of(vm.Name).Label))
+        {
+            if (!Host.Files.DirectoryExists(Path.GetDirectoryName(path)!))
+            {
+                VmDisks.MakeDirectory(Path.GetDirectoryName(path)!);
+            }
+
+            Write(path, label);
+        }
+    }
+
+    /// <summary>Labels the disks as those of the VM itself. Disks without a history get a new one. Skips directories that are not there.</summary>
+    /// <param name="change">Receives the present history. Null keeps it.</param>
+    /// <returns>The history in the labels.</returns>
+    public DiskHistory Own(VmRecord vm, Func<DiskHistory, DiskHistory>? change = null)
+    {
+        lock (Turns[(int)(vm.Id % (uint)Turns.Length)])
+        {
+            DiskLabel? known = Of(vm);
+            DiskHistory history = known?.History ?? DiskHistory.New();
+            history = change?.Invoke(history) ?? history;
+            DiskLabel label = DiskLabel.Of(vm) with { Role = DiskRole.Disk, History = history };
+
+            // The label of the boot disk is written last, because it is the one that other nodes get.
+            IEnumerable<string> others = _store.LabelsOf(vm).Where(p => Host.Files.DirectoryExists(Path.GetDirectoryName(p)!));
+            foreach (string path in others.Append(directories.Of(vm.Name).Label))
+            {
+                Write(path, label);
+            }
+
+            return history;
+        }
+    }
+
+    private static void Write(string path, DiskLabel label)
+    {
+        if (!label.IsSame(DiskLabel.Read(path)))
+        {
+            label.Write(path);
+        }
+    }
+}

@@ -1,0 +1,195 @@
+using System.Collections.Immutable;
+using System.Text.RegularExpressions;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>Knows where the disks of VMs are. Each storage has one directory for each VM.</summary>
+internal sealed partial class DiskStore(VmDirectories directories)
+{
+    /// <summary>Precedes the name of a disk. Users are unlikely to choose such a name for a file of their own.</summary>
+    private const string Prefix = "attached-";
+    public const string Extension = ".raw";
+
+    /// <summary>Names the VM whose disks are in a directory of a storage, as <see cref="VmFiles.Label"/> does in the usual directory.</summary>
+    private const string Label = "disks.json";
+
+    public IEnumerable<string?> Storages => directories.Storages.Keys.Prepend<string?>(null);
+
+    public KeptDisks Kept => new(this, directories);
+
+    /// <exception cref="RefusedException">NotFound: the node does not have the storage.</exception>
+    public string PathOf(string vm, VmDisk disk) => disk.IsBoot ? directories.Of(vm).Disk : Path.Combine(FolderOf(vm, disk.Storage), FileNameOf(disk.Name));
+
+    /// <inheritdoc cref="PathOf"/>
+    public Disk Of(string vm, VmDisk disk) => new(disk, PathOf(vm, disk));
+
+    /// <summary>Returns all disks of a VM. A missing storage is no error, because a mirror must still end and the VM can still be deleted.</summary>
+    public DiskSet Of(VmRecord vm) => new(vm.AllDisks.Select(d => HasStorageOf(d) ? Of(vm.Name, d) : new Disk(d, "")));
+
+    /// <summary>Returns the disks with which a VM starts.</summary>
+    /// <inheritdoc cref="PathOf"/>
+    public DiskSet AttachedOf(VmRecord vm) => new(vm.AllDisks.Where(d => !d.IsLeaving).Select(d => Of(vm.Name, d)));
+
+    public bool HasStorageOf(VmDisk disk) => disk.Storage is null || directories.Storages.ContainsKey(disk.Storage);
+
+    /// <summary>Returns the data disks that are in the directories of a VM.</summary>
+    public ImmutableArray<DiskFile> Of(string vm) =>
+    [
+        .. from storage in Storages
+           from file in Host.Files.FilesIn(FolderOf(vm, storage))
+           let name = DiskName().Match(Path.GetFileName(file))
+           where name.Success
+           select new DiskFile(name.Groups["name"].Value, storage, file),
+    ];
+
+    /// <summary>Returns all disks of a VM that is to be copied.</summary>
+    /// <exception cref="RefusedException">A data disk is missing.</exception>
+    public DiskSet AllOf(VmRecord vm) => vm.Disks.Select(d => Of(vm.Name, d)).FirstOrDefault(d => !d.Exists) is not { } lost ? Of(vm)
+        : throw new RefusedException(
+            ErrorCode.FailedPrecondition,
+            $"disk '{lost.Name}' of VM '{vm.Name}' is missing: {lost.Path}",
+            ["without this disk, the VM can be copied"],
+            $"kctl detach disk {vm.Name} {lost.Name}");
+
+    /// <summary>Refuses a storage that is not there, because a new disk would be hidden as soon as its file system is mounted.</summary>
+    /// <param name="storage">Null for the usual directory, which <see cref="VmDisks.CheckMounted"/> checks.</param>
+    /// <exception cref="RefusedException">NotFound, or FailedPrecondition.</exception>
+    public void CheckStorage(string? storage, VmSet known)
+    {
+        string root = RootOf(storage);
+        string[] files = [.. from vm in known.Records.Values where vm.IsHere from disk in vm.Disks where disk.Storage == storage && !disk.IsLeaving select PathOf(vm.Name, disk)];
+        if (storage is not null && (!Host.Files.DirectoryExists(root) || (files.Length > 0 && !Array.Exists(files, Host.Files.Exists))))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"{root} {(Host.Files.DirectoryExists(root) ? "has none of the disks" : "does not exist, which is the directory")} of storage '{storage}', so its file system is probably not mounted",
+                next: $"df {root}");
+        }
+    }
+
+    /// <summary>Creates the directories in which a running hypervisor finds disks that are attached later. Skips storages that are not there.</summary>
+    public void MakeFolders(string vm)
+    {
+        foreach (string? storage in Storages.Where(
+            s => s is not null && Host.Files.DirectoryExists(RootOf(s)) && !Host.Files.DirectoryExists(FolderOf(vm, s))))
+        {
+            try
+            {
+                VmDisks.MakeDirectory(FolderOf(vm, storage));
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // The directory may be full or read-only, and the VM has no disk there.
+            }
+        }
+    }
+
+    /// <summary>Creates an empty disk. Idempotent.</summary>
+    /// <exception cref="RefusedException">The file system does not support the size.</exception>
+    public void Create(string vm, VmDisk disk)
+    {
+        string path = PathOf(vm, disk);
+        if (Host.Files.Exists(path))
+        {
+            Grow(path, disk.Bytes);
+            return;
+        }
+
+        NewDisks.CreateEmpty(Of(vm, disk));
+        NewDisks.Commit(Of(vm, disk));
+    }
+
+    /// <summary>Returns a disk of another node as it will be on this one.</summary>
+    public VmDisk Place(VmDisk disk)
+    {
+        string? chosen = disk.ChosenStorage;
+        bool isMissing = chosen is not null && !directories.Storages.ContainsKey(chosen);
+        return disk with { Storage = isMissing ? null : chosen, MissingStorage = isMissing ? chosen : null };
+    }
+
+    /// <summary>Returns the directories that a VM can have, beginning with the usual one.</summary>
+    public IEnumerable<string> FoldersOf(string vm) => Storages.Select(s => FolderOf(vm, s));
+
+    /// <summary>Whether a file is a data disk, or the label in a storage.</summary>
+    public static bool IsDiskOrLabel(string path) => Path.GetFileName(path) is var name && (name == Label || DiskName().IsMatch(name));
+
+    /// <summary>Returns the paths of the labels in the storages in which a VM has disks. Skips storages that this node does not have.</summary>
+    public IEnumerable<string> LabelsOf(VmRecord vm) =>
+        directories.Storages.Keys.Where(s => vm.Disks.Any(d => d.Storage == s)).Select(s => LabelOf(vm.Name, s));
+
+    /// <summary>
+    /// Whether the label in the directory of a disk names this VM. A file system that is mounted late may have that of an earlier VM of the same name.
+    /// </summary>
+    public bool IsClaimed(VmRecord vm, VmDisk disk) =>
+        HasStorageOf(disk) && DiskLabel.Read(LabelOf(vm.Name, disk.Storage))?.IsOf(vm.Id) == true;
+
+    /// <summary>Whether this node has the copy of a data disk of a VM on another node.</summary>
+    public bool HasCopy(VmRecord vm, VmDisk disk) => IsClaimed(vm, disk) && Host.Files.Exists(PathOf(vm.Name, disk));
+
+    /// <summary>
+    /// Deletes the data disks of a VM that another node has with all its disks. Leaves disks that the record does not name, and disks in a directory whose label does not name
+    /// this VM.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The warrant is not sufficient.</exception>
+    public void DeleteCopies(VmRecord vm, DiskWarrant warrant)
+    {
+        // A storage whose file system has failed must not prevent that other VMs leave this node.
+        foreach (string? storage in Storages.Where(s => vm.Disks.Any(d => d.Storage == s) && DiskLabel.Read(LabelOf(vm.Name, s))?.IsOf(vm.Id) == true))
+        {
+            foreach (VmDisk disk in vm.Disks.Where(d => d.Storage == storage))
+            {
+                OwnFiles.Delete(Of(vm.Name, disk).Pending);
+                OwnFiles.Delete(new DiskFile(disk.Name, storage, PathOf(vm.Name, disk)), warrant, DiskLabel.Read(LabelOf(vm.Name, storage)));
+            }
+        }
+    }
+
+    /// <summary>Enlarges a disk. The VM may be running.</summary>
+    /// <exception cref="RefusedException">The disk is larger, or the file system does not support the size.</exception>
+    public static void Grow(string path, long bytes)
+    {
+        using HostFile file = Host.Files.Open(path, OpenMode.Write);
+        SparseFile.SetLength(file, bytes);
+        file.Sync();
+    }
+
+    /// <summary>
+    /// Returns the record of a VM with all disks in its directories. The daemon may have ended before it stored that a disk was attached, or an older copy of its database
+    /// was restored. A complete copy on another node has no such disk, and none was attached since.
+    /// </summary>
+    public VmRecord WithUnknown(VmRecord vm) => !VmDisk.IsPossible(vm) || vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm.Name), vm.Id) ? vm : Of(vm.Name)
+        .Where(f => vm.Disks.All(d => d.Name != f.Name))
+        .DistinctBy(f => f.Name)
+        .Aggregate(vm, (v, f) => v.FreePorts.IsEmpty ? v : v with { Disks = v.Disks.Add(VmDisk.New(v.Name, v.Disks, f.Name, Host.Files.LengthOf(f.Path), f.Storage, v.Nics)), HasPorts = true });
+
+    /// <summary>As <see cref="WithUnknown"/>, and with the sizes of files that the daemon has enlarged before it could store this.</summary>
+    public VmRecord AsFound(VmRecord vm) => vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm.Name), vm.Id) ? vm
+        : Of(vm).Where(d => d.Exists && Host.Files.LengthOf(d.Path) > d.Spec.Bytes)
+            .Aggregate(WithUnknown(vm), (found, d) => found.Resized(d.Name, Host.Files.LengthOf(d.Path)));
+
+    /// <summary>Returns the directory of a storage.</summary>
+    /// <exception cref="RefusedException">NotFound.</exception>
+    public string RootOf(string? storage) => storage is null ? directories.Data
+        : directories.Storages.TryGetValue(storage, out string? root) ? root
+        : throw new RefusedException(
+            ErrorCode.NotFound,
+            $"this node has no storage '{storage}'",
+            [
+                directories.Storages.IsEmpty ? "its configuration names none" : $"known: {string.Join(", ", directories.Storages.Keys)}",
+                "the section storage of /etc/kcore/kcored.yaml gives names to directories, such as fast: /srv/ssd",
+            ]);
+
+    private static string FileNameOf(string disk) => Prefix + disk + Extension;
+
+    public string FolderOf(string vm, string? storage) => storage is null ? directories.Of(vm).Directory : VmDirectories.InStorage(RootOf(storage), vm);
+
+    public string LabelOf(string vm, string? storage) => storage is null ? directories.Of(vm).Label : Path.Combine(FolderOf(vm, storage), Label);
+
+    [GeneratedRegex(@"^attached-(?<name>[0-9A-Za-z_-]{1,63})\.raw\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    private static partial Regex DiskName();
+}

@@ -1,0 +1,103 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>
+/// Disks without a VM. A data disk that a VM loses in any way becomes a kept disk, and only a user deletes it. Each storage has a directory for them, so a
+/// disk changes its owner without being copied.
+/// </summary>
+internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
+{
+    private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+
+    /// <summary>Returns the disks that belong to no VM.</summary>
+    public ImmutableArray<DiskFile> All() =>
+    [
+        .. from storage in store.Storages
+           from file in Host.Files.FilesIn(KeptIn(storage))
+           where file.EndsWith(DiskStore.Extension, StringComparison.Ordinal)
+           select new DiskFile(Path.GetFileNameWithoutExtension(file), storage, file),
+    ];
+
+    /// <summary>Returns the kept disks whose names show that a VM had them.</summary>
+    /// <param name="known">The VMs of this node. A disk counts for the longest name with which it begins.</param>
+    public IEnumerable<DiskFile> Of(string vm, VmSet known) =>
+        All().Where(k => known.Records.Keys.Append(vm).Where(v => k.Name.StartsWith(v + "-", StringComparison.Ordinal)).MaxBy(v => v.Length) == vm);
+
+    /// <exception cref="RefusedException">NotFound, or FailedPrecondition: two storages have a disk of this name, because one of them was not mounted for a while.</exception>
+    public DiskFile Find(string name) => All().Where(k => k.Name == name.Trim()).ToArray() switch
+    {
+        [var found] => found,
+        [] => throw new RefusedException(ErrorCode.NotFound, $"this node has no kept disk '{name.Trim()}'", next: "kctl get disks"),
+        [var first, ..] several => throw new RefusedException(
+            ErrorCode.FailedPrecondition,
+            $"this node has {several.Length} kept disks '{name.Trim()}'",
+            [.. several.Select(d => d.Path), "another name for one of the files tells them apart"],
+            $"mv {first.Path} {Path.ChangeExtension(first.Path, null)}-other{DiskStore.Extension}"),
+    };
+
+    /// <summary>Returns the name that a disk of a VM gets when it is kept.</summary>
+    public string NameFor(string vm, string disk)
+    {
+        ImmutableArray<DiskFile> kept = All();
+        return Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? $"{vm}-{disk}" : $"{vm}-{disk}-{i}").First(n => kept.All(k => k.Name != n));
+    }
+
+    /// <summary>Gives a kept disk to a VM.</summary>
+    /// <exception cref="RefusedException">As for <see cref="DiskStore.Grow"/>. The disk stays a kept one.</exception>
+    public void Take(DiskFile kept, string vm, VmDisk disk)
+    {
+        DiskStore.Grow(kept.Path, disk.Bytes);
+        VmDisks.MakeDirectory(store.FolderOf(vm, disk.Storage));
+        HypervisorUser.Give(kept.Path);
+        Move(kept.Path, store.PathOf(vm, disk));
+        OwnFiles.DeleteNote(kept);
+    }
+
+    /// <summary>Makes a disk of a VM a kept one.</summary>
+    /// <param name="name">The wanted name. A later kept disk may have taken it meanwhile.</param>
+    /// <returns>The name that it got.</returns>
+    public string Keep(DiskFile disk, string name)
+    {
+        string folder = KeptIn(disk.Storage), free = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? name : $"{name}-{i}").First(n => All().All(k => k.Name != n));
+        Host.Files.CreateDirectory(folder, Owner);
+        Move(disk.Path, Path.Combine(folder, free + DiskStore.Extension));
+        return free;
+    }
+
+    /// <summary>Keeps all data disks of a VM that is deleted.</summary>
+    public void KeepAll(string vm)
+    {
+        foreach (DiskFile disk in store.Of(vm))
+        {
+            Keep(disk, NameFor(vm, disk.Name));
+        }
+
+        foreach (string? storage in store.Storages.Where(s => s is not null))
+        {
+            try
+            {
+                OwnFiles.Delete(store.LabelOf(vm, storage));
+                OwnFiles.DeleteEmpty(store.FolderOf(vm, storage));
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // The file system is read-only. An empty directory does not matter.
+            }
+        }
+    }
+
+    private string KeptIn(string? storage) => storage is null ? directories.Kept : Path.Combine(store.RootOf(storage), "kept");
+
+    private static void Move(string from, string to)
+    {
+        Host.Files.Move(from, to);
+        Host.Files.FlushDirectory(Path.GetDirectoryName(to)!);
+        Host.Files.FlushDirectory(Path.GetDirectoryName(from)!);
+    }
+}

@@ -1,0 +1,54 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>
+/// Decides what a roll back does with the data disks of a VM. Only disks that have been attached since the snapshot was made get its content. A disk that has the name of
+/// another one by now becomes a kept disk, and disks that were attached later stay as they are. Pure.
+/// </summary>
+/// <param name="Replaced">The present disks whose content becomes part of the snapshot with the disks as they were before.</param>
+/// <param name="Next">The disks of the snapshot. <see cref="VmDisk.KeptAs"/> is set for those that the VM does not get.</param>
+/// <param name="Warnings">What a user may not expect.</param>
+internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableArray<VmDisk> Next, ImmutableArray<string> Warnings)
+{
+    /// <param name="snapshot">The data disks of the snapshot.</param>
+    /// <param name="keptName">Returns the name that a disk gets if it is kept.</param>
+    public static RollbackDisks Of(VmRecord vm, ImmutableArray<VmDisk> snapshot, Func<VmDisk, string> keptName)
+    {
+        var replaced = ImmutableArray.CreateBuilder<VmDisk>();
+        var next = ImmutableArray.CreateBuilder<VmDisk>();
+        var warnings = ImmutableArray.CreateBuilder<string>();
+        Queue<int> ports = new(vm.FreePorts);
+        foreach (VmDisk disk in snapshot)
+        {
+            VmDisk? present = vm.Disks.FirstOrDefault(d => d.Name == disk.Name);
+            if (present is { IsLeaving: false } && (present.AttachedAt, present.Storage) == (disk.AttachedAt, disk.Storage))
+            {
+                replaced.Add(present);
+                next.Add(disk with { Port = present.Port });
+            }
+            else if (present is null && VmDisk.IsPossible(vm) && ports.TryDequeue(out int port))
+            {
+                next.Add(disk with { Port = port });
+                warnings.Add($"disk '{disk.Name}', which was detached after the snapshot, is attached again with its content of that time");
+            }
+            else
+            {
+                string kept = keptName(disk), reason = present is null ? "the VM can have no more disks" : "the VM has another disk of this name";
+                next.Add(disk with { KeptAs = kept });
+                warnings.Add($"disk '{disk.Name}' of the snapshot is kept as '{kept}', because {reason} (kctl get disks)");
+            }
+        }
+
+        warnings.AddRange(vm.Disks.Except(replaced).Where(d => !d.IsLeaving).Select(d => $"disk '{d.Name}' was attached after the snapshot and stays as it is"));
+        return new RollbackDisks(replaced.ToImmutable(), next.ToImmutable(), warnings.ToImmutable());
+    }
+
+    /// <summary>Returns the data disks of the VM after the roll back. Idempotent.</summary>
+    public static ImmutableArray<VmDisk> After(ImmutableArray<VmDisk> present, IReadOnlyCollection<VmDisk> next)
+    {
+        VmDisk[] got = [.. next.Where(n => !n.IsLeaving)];
+        return got.Length == 0 ? present : [.. present.Where(d => got.All(g => g.Name != d.Name)), .. got];
+    }
+}

@@ -1,0 +1,309 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text;
+using System.Text.RegularExpressions;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>
+/// Decides to which VM the disks of this node belong. A disk without a VM is one that a user kept, or one that survived the loss of the daemon's database. Before
+/// the record of a new VM is stored, such a disk is either given to the VM or moved to the kept disks.
+/// </summary>
+internal sealed partial class VmDisks(VmDirectories directories)
+{
+    private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+    private const UnixFileMode OwnerAndGroup = Owner | UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute;
+
+    private readonly DiskStore _store = new(directories);
+    private readonly DiskLabels _labels = new(directories);
+    private readonly SnapshotDisks _snapshots = new(directories);
+
+    /// <summary>
+    /// Refuses to create files while the disks of all known VMs are missing. Their file system is then probably not mounted, and it would hide the new files later.
+    /// </summary>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public void CheckMounted(VmSet known)
+    {
+        VmRecord[] made = [.. known.Records.Values.Where(v => v.Phase is VmPhase.Ready or VmPhase.Leaving)];
+        if (made.Length > 0 && Array.TrueForAll(made, v => !Host.Files.Exists(directories.Of(v.Name).Disk)))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"{directories.Data} has none of the disks of this node's VMs, so its file system is probably not mounted",
+                ["the VMs start by themselves when it is mounted", $"if the disks are lost, the VMs can be deleted: {string.Join(", ", made.Select(v => v.Name))}"],
+                $"df {directories.Data}");
+        }
+    }
+
+    /// <summary>Whether the disk in the directory of the VM is its own. True if there is none.</summary>
+    public bool Owns(VmRecord vm) => OwnFiles.Owns(directories.Of(vm.Name), vm.Id);
+
+    /// <summary>Returns the path to which <see cref="Remove"/> moves a disk that the user wants to keep.</summary>
+    public string KeptPathOf(VmRecord vm) => KeptPath(vm.Name, DiskLabel.Of(vm));
+
+    /// <summary>
+    /// Prepares the directory of a new VM. A disk that is there belongs to a VM that was never deleted, for example before the host was installed again. The new VM
+    /// continues with this disk if it is created like the old one. Otherwise the disk is kept.
+    /// </summary>
+    /// <param name="dryRun">Whether to return the same result without any change.</param>
+    /// <returns>The record to store, and what the user should know.</returns>
+    /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
+    public (VmRecord Vm, ImmutableArray<string> Warnings) Settle(VmRecord vm, bool dryRun = false) => Checked(vm, () =>
+    {
+        VmFiles files = directories.Of(vm.Name);
+        ImmutableArray<DiskFile> dataDisks = _store.Of(vm.Name);
+        ImmutableArray<string> Kept() => dataDisks.IsEmpty ? [] : [$"data disks of an earlier VM '{vm.Name}' are kept (kctl get disks): {string.Join(", ", dataDisks.Select(f => f.Name))}"];
+        if (!OwnFiles.HasData(files))
+        {
+            if (!dryRun)
+            {
+                // What an earlier VM has left is of no use without its disk.
+                _store.Kept.KeepAll(vm.Name);
+                OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
+            }
+
+            return (vm, Kept());
+        }
+
+        DiskLabel? known = DiskLabel.Read(files.Label);
+        DiskLabel label = known ?? Unlabelled(files.Disk);
+        if (!Continues(vm.Name, vm.Image, vm.DiskBytes))
+        {
+            string kept = KeptPath(vm.Name, label), snapshots = SnapshotFiles.Of(files).IsEmpty ? "" : ", and its snapshots are beside it";
+            if (!dryRun)
+            {
+                Keep(vm.Name, files, label);
+                _store.Kept.KeepAll(vm.Name);
+                OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
+            }
+
+            return (vm, [$"VM '{vm.Name}' has a new disk; the disk of an earlier VM '{vm.Name}' is kept as {kept}{snapshots}", .. Kept()]);
+        }
+
+        if (known is null && !dryRun)
+        {
+            // With the label of another VM, the disk stays if the creation is refused.
+            label.Write(files.Label);
+        }
+
+        // Otherwise the VM would start without them, and nobody would notice.
+        bool keepsDataDisks = !VmDisk.IsPossible(vm);
+        if (keepsDataDisks && !dryRun)
+        {
+            _store.Kept.KeepAll(vm.Name);
+        }
+
+        string? instance = InstanceOf(files.Seed);
+        VmRecord continued = vm with
+        {
+            // A guest keeps its UUID, or the older hardware without one. A copy has no instance id, and is a new machine.
+            Identity = label.Uuid is { } uuid ? MachineIdentity.Of(uuid) : instance is null ? vm.Identity : null,
+            DiskBytes = Math.Max(Host.Files.LengthOf(files.Disk), vm.DiskBytes ?? 0),
+            CreatedAt = label.CreatedAt,
+            Image = vm.Image with { Sha256 = label.Sha256 ?? vm.Image.Sha256, Source = label.Source ?? vm.Image.Source },
+            InstanceId = instance,
+            Disks = keepsDataDisks
+                ? []
+                : [.. dataDisks.Select(ExistingOf).Concat(vm.Disks).DistinctBy(d => d.Name).Select((disk, port) => disk with { Port = port })],
+        };
+        string created = label.CreatedAt.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture);
+        ImmutableArray<string> warnings = label.IsRestored == true ? [] : [$"VM '{vm.Name}' continues with its disk of {created} UTC, which was still on this node; kctl delete vm {vm.Name} deletes it"];
+        return (continued, [.. warnings, .. keepsDataDisks ? Kept() : []]);
+    });
+
+    /// <summary>Whether a new VM continues with the disk that is in its directory.</summary>
+    /// <param name="bytes">The size that the user asks for.</param>
+    public bool Continues(string name, VmImage image, long? bytes)
+    {
+        VmFiles files = directories.Of(name);
+
+        // Older versions wrote no labels. They left only the disk if the user kept it, and a backup names the exact size of the disk.
+        DiskLabel? known = DiskLabel.Read(files.Label);
+        return Host.Files.Exists(files.Disk) && known?.Role is not (DiskRole.OutdatedCopy or DiskRole.Arriving)
+            && (known is not null
+                ? known.Image == image.Asked || (known.Sha256 is { } sha && sha == image.Sha256)
+                : Host.Files.Exists(files.Start) && Host.Files.LengthOf(files.Disk) == bytes);
+    }
+
+    /// <summary>Moves a disk without a VM to the kept disks, because a VM of the same name arrives with a disk of its own.</summary>
+    /// <exception cref="RefusedException">The files cannot be read or moved.</exception>
+    public void SetAside(VmRecord vm) => Checked(vm, () =>
+    {
+        VmFiles files = directories.Of(vm.Name);
+        _store.Kept.KeepAll(vm.Name);
+        if (OwnFiles.HasData(files))
+        {
+            Keep(vm.Name, files, DiskLabel.Read(files.Label) ?? Unlabelled(files.Disk));
+        }
+
+        OwnFiles.Delete(files, vm.Id, DiskWarrant.Unused);
+        return true;
+    });
+
+    public static void MakeDirectory(VmFiles files) => MakeDirectory(files.Directory);
+
+    /// <summary>
+    /// Creates the directory of a VM. Only root and the owner of the files may enter it, until a hypervisor gets it (<see
+    /// cref="Drivers.GuestFolders"/>).
+    /// </summary>
+    public static void MakeDirectory(string directory)
+    {
+        string parent = Path.GetDirectoryName(directory)!;
+        Host.Files.CreateDirectory(directory);
+        Host.Files.SetMode(directory, OwnerAndGroup);
+        HypervisorUser.Give(directory);
+        Host.Files.FlushDirectory(parent);
+        Host.Files.FlushDirectory(Path.GetDirectoryName(parent)!);
+    }
+
+    /// <summary>Makes a VM the owner of the disks in its directories. From then on, the boot disk is deleted with the VM.</summary>
+    /// <returns>The history of the disks.</returns>
+    public DiskHistory Claim(VmRecord vm) => _labels.Own(vm);
+
+    /// <summary>Returns why the VM cannot run with the files of this node. Null if all its disks are there and are its own.</summary>
+    public string? FaultOf(VmRecord vm)
+    {
+        try
+        {
+            VmFiles files = directories.Of(vm.Name);
+            return _store.AttachedOf(vm).Select(d => FaultOf(d.Path)).FirstOrDefault(f => f is not null)
+                ?? (!Owns(vm) ? $"its disk {files.Disk} belongs to another VM"
+                    : _labels.Of(vm)?.Role is not (null or DiskRole.Disk) ? $"its disk {files.Disk} is labelled as a copy"
+                    : null);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or RefusedException)
+        {
+            return $"its disk cannot be read: {e.Message}";
+        }
+    }
+
+    /// <summary>Whether a warrant is sufficient to delete or overwrite all disks that this node has of a VM.</summary>
+    public bool Permit(VmRecord vm, DiskWarrant warrant)
+    {
+        VmFiles files = directories.Of(vm.Name);
+        bool wasStarted = OwnFiles.WasStarted(files);
+        return Owns(vm) && _labels.InStorages(vm).Append(DiskLabel.Read(files.Label)).All(label => DiskRules.Permit(warrant, label, wasStarted));
+    }
+
+    /// <summary>
+    /// Deletes the files of a VM that another node has. Keeps data disks that its record does not name, or whose label does not name the VM.
+    /// </summary>
+    /// <param name="warrant">One that <see cref="Permit"/> has accepted.</param>
+    public void RemoveCopy(VmRecord vm, DiskWarrant warrant)
+    {
+        _store.DeleteCopies(vm, warrant);
+        RemoveFiles(vm with { KeepDisk = false }, warrant);
+    }
+
+    /// <summary>
+    /// Deletes the files of a VM, except data disks, and a disk that the user wants to keep, with its snapshots. Does nothing if the files belong to another VM.
+    /// </summary>
+    public void Remove(VmRecord vm) => RemoveFiles(vm, DiskWarrant.Named);
+
+    private void RemoveFiles(VmRecord vm, DiskWarrant warrant)
+    {
+        VmFiles files = directories.Of(vm.Name);
+        if (Owns(vm))
+        {
+            if (vm.RollbackSnapshot is { } before && Host.Files.Exists(new SnapshotFiles(files, before).Disk))
+            {
+                // Complete an interrupted roll back, because some data disks may have neither their old name nor their new one.
+                _snapshots.Replace(new SnapshotFiles(files, before), vm.CreatedAt);
+            }
+
+            // Also in storages, where nothing else would find what an interrupted snapshot or roll back has left.
+            _snapshots.DeleteUnfinished(files);
+            if (vm.KeepDisk && OwnFiles.HasData(files))
+            {
+                Keep(vm.Name, files, DiskLabel.Of(vm));
+            }
+
+            _snapshots.DeleteAll(files);
+            _store.Kept.KeepAll(vm.Name);
+        }
+
+        OwnFiles.Delete(files, vm.Id, warrant);
+    }
+
+    /// <summary>Moves the snapshots of a VM that runs on another node to the kept disks. The rest of its files is only a copy, which Kcore may delete.</summary>
+    /// <returns>The new paths.</returns>
+    public ImmutableArray<string> KeepSnapshots(VmRecord vm) => Owns(vm) ? KeepSnapshots(directories.Of(vm.Name), KeptPathOf(vm)) : [];
+
+    /// <summary>Moves a disk with its snapshots and its TPM to the directory of kept disks, which Kcore never deletes.</summary>
+    private void Keep(string name, VmFiles files, DiskLabel label)
+    {
+        string kept = KeptPath(name, label);
+        Host.Files.CreateDirectory(directories.Kept, Owner);
+        KeepSnapshots(files, kept);
+        if (Host.Files.Exists(files.Tpm))
+        {
+            // The TPM can have the key of the disk.
+            Host.Files.Move(files.Tpm, Path.ChangeExtension(kept, ".tpm"), overwrite: true);
+        }
+
+        if (Host.Files.Exists(files.Disk))
+        {
+            Host.Files.Move(files.Disk, kept);
+        }
+
+        Host.Files.FlushDirectory(directories.Data);
+        Host.Files.FlushDirectory(directories.Kept);
+        Host.Files.FlushDirectory(files.Directory);
+    }
+
+    /// <param name="disk">The path of the kept disk. Those of the snapshots begin like it.</param>
+    private ImmutableArray<string> KeepSnapshots(VmFiles files, string disk)
+    {
+        var kept = ImmutableArray.CreateBuilder<string>();
+        foreach (SnapshotFiles snapshot in SnapshotFiles.Of(files))
+        {
+            Host.Files.CreateDirectory(directories.Kept, Owner);
+            string path = Unused(Path.ChangeExtension(disk, null) + "-" + snapshot.Name);
+            _snapshots.Keep(snapshot, Path.GetFileNameWithoutExtension(path));
+            Host.Files.Move(snapshot.Disk, path);
+            kept.Add(path);
+        }
+
+        return kept.ToImmutable();
+    }
+
+    private string KeptPath(string name, DiskLabel label) => Unused(Path.Combine(directories.Kept, $"{name}-{label.ShortId}"));
+
+    /// <summary>Returns the path of a file that does not exist yet. A node may keep several disks of a protected VM, whose copy returns to it.</summary>
+    private static string Unused(string path) => Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? path + ".raw" : $"{path}-{i}.raw").First(p => !Host.Files.Exists(p));
+
+    private static string? FaultOf(string path)
+    {
+        using HostFile? disk = Host.Files.TryOpen(path, OpenMode.Read);
+        return disk is null ? $"its disk {path} is missing" : null;
+    }
+
+    private static VmDisk ExistingOf(DiskFile file) => new(file.Name, Host.Files.LengthOf(file.Path), Port: 0) { Storage = file.Storage };
+
+    private static DiskLabel Unlabelled(string disk) => new(Uid.NewRandom().ToString("x32", CultureInfo.InvariantCulture), new DateTimeOffset(Host.Files.LastWriteOf(disk)));
+
+    /// <summary>Returns the instance id in an existing seed. With the same id, cloud-init does not configure the guest again.</summary>
+    private static string? InstanceOf(string seed) =>
+        Host.Files.Exists(seed) && InstanceId().Match(Encoding.Latin1.GetString(Host.Files.ReadAllBytes(seed))) is { Success: true } found ? found.Groups["id"].Value : null;
+
+    private static T Checked<T>(VmRecord vm, Func<T> work)
+    {
+        try
+        {
+            return work();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}", ["another name is possible"], "kctl get vms");
+        }
+    }
+
+    [GeneratedRegex("instance-id: \"?(?<id>[0-9A-Za-z-]+)\"?\n", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    private static partial Regex InstanceId();
+}

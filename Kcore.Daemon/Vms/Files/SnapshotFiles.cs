@@ -1,0 +1,76 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Kcore.Contracts;
+using Kcore.Daemon.Platform;
+
+namespace Kcore.Daemon.Vms.Files;
+
+/// <summary>
+/// The files of a snapshot: the disk from which the VM boots, and its UEFI variables if it has any, at one moment. They are beside the disk of the VM. The snapshot exists as
+/// soon as its disk has the final name. The time of its last change is the time of the snapshot. <see cref="Disks.SnapshotDisks"/> has the data disks.
+/// </summary>
+internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
+{
+    public string Disk => Path.Combine(Vm.Directory, $"snapshot-{Name}.raw");
+
+    public string Unfinished => Disk + ".part";
+
+    public string FirmwareVariables => Path.ChangeExtension(Disk, ".fd");
+
+    /// <summary>Names the data disks (<see cref="SnapshotList"/>). Missing if there are none.</summary>
+    public string List => Path.ChangeExtension(Disk, ".json");
+
+    /// <summary>Socket from which the disk is read while the snapshot is made.</summary>
+    public string Socket => Path.Combine(Vm.Directory, "copying");
+
+    /// <summary>Returns the snapshots of a VM. The oldest comes first.</summary>
+    public static ImmutableArray<SnapshotFiles> Of(VmFiles vm) =>
+        [.. In(vm, ".raw").OrderBy(s => Host.Files.LastWriteOf(s.Disk)).ThenBy(s => s.Name, StringComparer.Ordinal)];
+
+    /// <summary>Returns the snapshots that have a <see cref="List"/>, also unfinished ones.</summary>
+    public static ImmutableArray<SnapshotFiles> Listed(VmFiles vm) => [.. In(vm, ".json")];
+
+    /// <summary>Returns a snapshot whose name is made from the time and free.</summary>
+    public static SnapshotFiles New(VmFiles vm, string prefix, DateTimeOffset now)
+    {
+        string name = prefix + now.UtcDateTime.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
+        return Enumerable.Range(1, int.MaxValue).Select(i => new SnapshotFiles(vm, i == 1 ? name : $"{name}-{i}")).First(s => !Host.Files.Exists(s.Disk));
+    }
+
+    /// <summary>Copies the present UEFI variables of the VM, if it has any.</summary>
+    public void KeepFirmwareVariables() => CopyFirmwareVariables(Vm.FirmwareVariables, FirmwareVariables);
+
+    public static void CopyFirmwareVariables(string from, string to)
+    {
+        using HostFile? source = Host.Files.TryOpen(from, OpenMode.Read);
+        if (source is not null)
+        {
+            using var content = new MemoryStream();
+            source.CopyTo(content);
+            Host.Files.WriteDurably(to, content.ToArray());
+        }
+    }
+
+    /// <summary>Sets the time of the last write of a disk, which is the time of a snapshot, and flushes the disk.</summary>
+    public static void Date(string path, DateTimeOffset time)
+    {
+        using HostFile disk = Host.Files.Open(path, OpenMode.Write);
+        disk.SetLastWrite(time.UtcDateTime);
+        disk.Sync();
+    }
+
+    /// <summary>Describes the snapshot without its data disks.</summary>
+    public SnapshotInfo DescribeBoot(string node) =>
+        new(Vm.Name, Name, node, new DateTimeOffset(Host.Files.LastWriteOf(Disk)), Host.Files.LengthOf(Disk), Host.Files.UsedBytes(Disk));
+
+    /// <param name="extension">That of the files by which snapshots are found.</param>
+    private static IEnumerable<SnapshotFiles> In(VmFiles vm, string extension) => Host.Files.FilesIn(vm.Directory)
+        .Where(f => Path.GetExtension(f) == extension)
+        .Select(f => DiskName().Match(Path.GetFileNameWithoutExtension(f)))
+        .Where(m => m.Success)
+        .Select(m => new SnapshotFiles(vm, m.Groups["name"].Value));
+
+    [GeneratedRegex(@"^snapshot-(?<name>[0-9A-Za-z_-]{1,63})\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    private static partial Regex DiskName();
+}

@@ -1,0 +1,101 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+
+namespace Kcore.Daemon.Vms.Files;
+
+/// <summary>Writes a file sequentially and leaves holes where the content is zero, because disk images are mostly empty.</summary>
+internal sealed class SparseFile : IDisposable
+{
+    /// <summary>Callers write blocks of this size, so that holes are aligned with the blocks of the file system.</summary>
+    public const int BlockBytes = 64 * 1024;
+
+    private readonly HostFile _file;
+    private bool _isClosed;
+
+    /// <summary>Opens or creates the file, and continues at its end.</summary>
+    public SparseFile(string path)
+        : this(Host.Files.Open(path, OpenMode.Create, followsLinks: true))
+    {
+    }
+
+    /// <param name="file">An open file, which this object closes.</param>
+    public SparseFile(HostFile file)
+    {
+        _file = file;
+        Length = file.Length;
+    }
+
+    public long Length { get; private set; }
+
+    public HostFile Handle => _file;
+
+    public void Write(ReadOnlySpan<byte> content)
+    {
+        if (content.ContainsAnyExcept((byte)0))
+        {
+            _file.WriteAt(content, Length);
+        }
+
+        Length += content.Length;
+    }
+
+    /// <summary>Leaves a hole of the given length.</summary>
+    public void Skip(long bytes) => Length += bytes;
+
+    public void Clear()
+    {
+        _file.SetLength(0);
+        Length = 0;
+    }
+
+    /// <exception cref="RefusedException">InvalidArgument: the disk would shrink. A user may also have replaced its file by a larger one.</exception>
+    public static void CheckGrowth(long length, long bytes)
+    {
+        if (bytes < length)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}", next: "kctl set vm --help");
+        }
+    }
+
+    /// <summary>Enlarges a file. The new part is a hole.</summary>
+    /// <exception cref="RefusedException">InvalidArgument: the file is longer, or the file system supports no file of this length.</exception>
+    public static void SetLength(HostFile file, long bytes)
+    {
+        CheckGrowth(file.Length, bytes);
+        try
+        {
+            file.SetLength(bytes);
+        }
+        catch (ArgumentException)
+        {
+            // .NET reports EFBIG of ftruncate(2) as a wrong argument.
+            throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                $"the file system of this node supports no disk of {DiskSpace.Text(bytes)}",
+                ["ext4 supports up to 16 TiB, and a bare number after --disk is GiB"],
+                "kctl create vm --help");
+        }
+    }
+
+    /// <summary>Sets the full length of the file and flushes it to disk.</summary>
+    public void Flush()
+    {
+        SetLength(_file, Length);
+        _file.Sync();
+    }
+
+    /// <summary>Sets the length, so that a hole at the end is kept and a download can continue there.</summary>
+    public void Dispose()
+    {
+        if (!_isClosed)
+        {
+            _isClosed = true;
+            using (_file)
+            {
+                _file.SetLength(Length);
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+using System.Buffers.Binary;
+using System.IO.Compression;
+using Kcore.Daemon.Platform;
+
+namespace Kcore.Daemon.Vms.Files;
+
+/// <summary>The UEFI variables of a VM, which begin as a copy of a file of the firmware package.</summary>
+internal static class UefiVariables
+{
+    // The header of a firmware volume (EFI_FIRMWARE_VOLUME_HEADER in the UEFI Platform Initialization Specification, volume 3): 16 zeros, a GUID, the length of the
+    // volume in bytes, and a signature.
+    private const int LengthOffset = 32;
+    private const int SignatureOffset = 40;
+    private const int HeadBytes = 44;
+
+    /// <summary>The largest file, that of ARM firmware. Nearly all of it is empty.</summary>
+    private const int MaxBytes = 64 << 20;
+
+    /// <summary>Returns the variables for a backup, compressed with gzip. Empty if the VM has none.</summary>
+    public static byte[] Pack(string path)
+    {
+        using HostFile? file = Host.Files.TryOpen(path, OpenMode.Read);
+        using var packed = new MemoryStream();
+        if (file is not null)
+        {
+            using var pack = new GZipStream(packed, CompressionLevel.Optimal);
+            file.CopyTo(pack);
+        }
+
+        return packed.ToArray();
+    }
+
+    /// <summary>Writes the variables of a backup, if it has any. <see cref="Ensure"/> replaces them if the firmware of this host cannot read them.</summary>
+    /// <exception cref="InvalidDataException">They are damaged or too long.</exception>
+    public static void Unpack(byte[] packed, string path)
+    {
+        using var unpack = new GZipStream(new MemoryStream(packed), CompressionMode.Decompress);
+        using var variables = new MemoryStream();
+        byte[] piece = new byte[64 * 1024];
+        while (unpack.Read(piece) is > 0 and var read)
+        {
+            variables.Write(piece, 0, variables.Length + read <= MaxBytes ? read : throw new InvalidDataException($"the UEFI variables have more than {MaxBytes} bytes"));
+        }
+
+        if (variables.Length > 0)
+        {
+            Host.Files.WriteDurably(path, variables.ToArray());
+        }
+    }
+
+    /// <summary>Copies the template, unless the VM has variables. A copy that a power cut left empty or short is replaced, because no firmware can read it.</summary>
+    /// <exception cref="IOException">A file cannot be read or written.</exception>
+    public static void Ensure(string path, string template)
+    {
+        if (!Host.Files.Exists(path) || !IsWhole(path, template))
+        {
+            Host.Files.WriteDurably(path, Host.Files.ReadAllBytes(template));
+        }
+    }
+
+    private static bool IsWhole(string path, string template)
+    {
+        (long length, long volume) = Measure(path);
+        (long templateLength, long templateVolume) = Measure(template);
+
+        if (volume == 0)
+        {
+            // The template for arm64 in Debian 12 has only zeros, and the firmware formats it at the first boot.
+            return templateVolume == 0 && length >= templateLength;
+        }
+
+        // Firmware for ARM needs a file that is longer than the volume. Another volume belongs to another build of the firmware.
+        return volume > 0 && length >= (volume == templateVolume ? templateLength : volume);
+    }
+
+    /// <summary>Returns the length of the file and that of the volume in it, which is 0 if there is none.</summary>
+    private static (long Length, long Volume) Measure(string path)
+    {
+        using HostFile file = Host.Files.Open(path, OpenMode.Read, followsLinks: true);
+        Span<byte> head = stackalloc byte[HeadBytes];
+        return file.ReadAtLeast(head, HeadBytes, throwOnEndOfStream: false) == HeadBytes && head[SignatureOffset..].SequenceEqual("_FVH"u8)
+            ? (file.Length, BinaryPrimitives.ReadInt64LittleEndian(head[LengthOffset..]))
+            : (file.Length, 0);
+    }
+}

@@ -1,0 +1,111 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Files;
+
+/// <summary>The paths of a VM's files. They contain the name of the VM, which has no slashes and dots.</summary>
+/// <param name="Directory">Directory of durable files, such as <c>/var/lib/kcore-vm/vms/web-01</c>.</param>
+/// <param name="Sockets">Directory of the hypervisor's sockets, such as <c>/run/kcore-vm/web-01</c>.</param>
+internal sealed record VmFiles(string Directory, string Sockets)
+{
+    public const string IsoExtension = ".iso";
+
+    /// <summary>The name of the VM.</summary>
+    public string Name => Path.GetFileName(Directory);
+
+    public string Disk => Path.Combine(Directory, "disk0.raw");
+
+    /// <summary>Names the VM that the disk belongs to (<see cref="DiskLabel"/>).</summary>
+    public string Label => Path.Combine(Directory, "disk0.json");
+
+    public string Seed => Path.Combine(Directory, "seed.iso");
+
+    public string FirmwareVariables => Path.Combine(Directory, "uefi-vars.fd");
+
+    public string ConsoleLog => Path.Combine(Directory, "console.log");
+
+    /// <summary>The secrets of the VM's TPM.</summary>
+    public string Tpm => Path.Combine(Directory, "tpm.state");
+
+    /// <summary>An ISO file that the VM finds in one of its CD drives.</summary>
+    /// <param name="sha256">The digest of the file, as 64 hexadecimal digits.</param>
+    public string Iso(string sha256) => Path.Combine(Directory, sha256 + IsoExtension);
+
+    /// <summary>Files that move with the VM, besides the disk and the UEFI variables. Their order is part of the format (<see cref="Disks.DiskStream"/>).</summary>
+    public ImmutableArray<string> Others => [Seed, ConsoleLog, ConsoleLog + ".1", Tpm];
+
+    /// <summary>Output of the hypervisor on hosts without systemd, whose journal would store it.</summary>
+    public string HypervisorLog => Path.Combine(Directory, "hypervisor.log");
+
+    /// <summary>The command line of the hypervisor and its requirements (<see cref="Running.VmStart"/>).</summary>
+    public string Start => Path.Combine(Directory, "start.json");
+
+    /// <summary>Exists if the guest has powered itself off since the last start (<see cref="Running.VmEnds"/>).</summary>
+    public string PoweredOff => Path.Combine(Directory, "powered-off");
+
+    /// <summary>Socket on which the disk of a running guest can be read (<see cref="Monitors.DiskExports"/>).</summary>
+    public string Reading => Path.Combine(Directory, "reading");
+
+    /// <summary>Socket on which a disk that no hypervisor uses can be read.</summary>
+    public string ReadingFile => Reading + "-file";
+
+    /// <summary>What the guest has overwritten since the disk began to be read. The names of data disks are behind that of this file.</summary>
+    public string Overwritten => Path.Combine(Directory, "overwritten.tmp");
+
+    public string Control => Path.Combine(Sockets, VmSockets.Control);
+
+    /// <summary>The control socket for pressing the power button while the daemon uses <see cref="Control"/>.</summary>
+    public string PowerOf(HypervisorKind hypervisor) => Path.Combine(Sockets, VmSockets.PowerOf(hypervisor));
+
+    public string Console => Path.Combine(Sockets, VmSockets.Console);
+
+    /// <summary>Socket of the screen. Only VMs with a <see cref="VmRecord.Os"/> have one.</summary>
+    public string Screen => Path.Combine(Sockets, VmSockets.Screen);
+
+    /// <summary>Socket of the guest's agent (<see cref="Monitors.GuestAgent"/>).</summary>
+    public string Agent => Path.Combine(Sockets, VmSockets.Agent);
+
+    /// <summary>Socket on which QEMU writes the copy of a disk. With the name of the disk, the path could be too long for a socket.</summary>
+    public string MirrorOf(VmDisk disk) => Path.Combine(Sockets, disk.IsBoot ? "mirror" : string.Create(CultureInfo.InvariantCulture, $"mirror-{disk.Port}"));
+
+    /// <summary>A socket for the disk or the memory of a guest that moves while it runs (<see cref="Moves.PeerConnection"/>).</summary>
+    public string SocketOf(string connection) => Path.Combine(Sockets, "moving-" + connection);
+}
+
+/// <summary>The parent directories of all VMs' directories.</summary>
+/// <param name="Data">Durable data, by default <c>/var/lib/kcore-vm</c>.</param>
+/// <param name="Runtime">Sockets, which disappear at a reboot. By default <c>/run/kcore-vm</c>.</param>
+internal sealed record VmDirectories(string Data, string Runtime)
+{
+    public static VmDirectories Usual { get; } = new("/var/lib/kcore-vm", "/run/kcore-vm");
+
+    /// <summary>
+    /// Returns the configured directories. By default they are beside those of the daemon, because hypervisors have no access to the daemon's directories.
+    /// </summary>
+    public static VmDirectories For(DaemonOptions options) => new(
+        options.VmData,
+        Path.GetDirectoryName(Path.GetFullPath(options.Node.Socket)) + "-vm")
+    {
+        Storages = options.Storages,
+    };
+
+    /// <summary>Further directories for disks, by the names that users write.</summary>
+    public ImmutableSortedDictionary<string, string> Storages { get; init; } = ImmutableSortedDictionary<string, string>.Empty;
+
+    /// <summary>Directory of the image cache.</summary>
+    public string Images => Path.Combine(Data, "images");
+
+    /// <summary>Directory of disks that users kept when they deleted a VM.</summary>
+    public string Kept => Path.Combine(Data, "kept");
+
+    /// <summary>Directory with one directory for each VM.</summary>
+    public string OfVms => Path.Combine(Data, "vms");
+
+    public VmFiles Of(string vm) => new(Path.Combine(OfVms, vm), Path.Combine(Runtime, vm));
+
+    /// <summary>Returns the directory for the disks of a VM in a storage.</summary>
+    /// <param name="storage">The directory of the storage.</param>
+    public static string InStorage(string storage, string vm) => Path.Combine(storage, "vms", vm);
+}

@@ -1,0 +1,56 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace Kcore.Daemon.Vms.Monitors;
+
+/// <param name="File">The path of a node with the driver <c>file</c>. Null for all other nodes.</param>
+internal sealed record BlockNode(string Name, string? File, long Bytes, ImmutableArray<DirtyBitmap> Bitmaps, bool HasBusyBitmap);
+
+/// <summary>The counters of a disk or a CD drive since the start of the hypervisor.</summary>
+/// <param name="Node">Null for an empty drive.</param>
+internal sealed record DriveCounters(string? Node, long BytesRead, long FailedRequests);
+
+/// <summary>The block nodes of a running QEMU.</summary>
+internal sealed class QemuBlocks(QmpMonitor qemu)
+{
+    public async Task<BlockNode[]> NodesAsync(CancellationToken token) =>
+        [.. (await qemu.ExecuteAsync("query-named-block-nodes", new JsonObject { ["flat"] = true }, token)).EnumerateArray().Select(NodeOf)];
+
+    /// <summary>Closes a node that no device or job uses. Does nothing if it does not exist.</summary>
+    public async Task RemoveAsync(string node, CancellationToken token)
+    {
+        if ((await NodesAsync(token)).Any(n => n.Name == node))
+        {
+            await qemu.ExecuteAsync("blockdev-del", new JsonObject { ["node-name"] = node }, token);
+        }
+    }
+
+    /// <summary>Closes a node unless it is missing or in use.</summary>
+    public Task TryRemoveAsync(string node, CancellationToken token) => qemu.TryAsync("blockdev-del", new JsonObject { ["node-name"] = node }, token);
+
+    public async Task<DriveCounters[]> CountersAsync(CancellationToken token) =>
+    [
+        .. from drive in (await qemu.ExecuteAsync("query-blockstats", null, token)).EnumerateArray()
+           let stats = drive.GetProperty("stats")
+           let failed = stats.EnumerateObject().Where(c => c.Name is "failed_rd_operations" or "failed_wr_operations" or "failed_flush_operations")
+           select new DriveCounters(
+               drive.TryGetProperty("node-name", out JsonElement node) ? node.ToString() : null,
+               stats.GetProperty("rd_bytes").GetInt64(),
+               failed.Sum(c => c.Value.GetInt64())),
+    ];
+
+    private static BlockNode NodeOf(JsonElement node)
+    {
+        JsonElement[] bitmaps = node.TryGetProperty("dirty-bitmaps", out JsonElement all) ? [.. all.EnumerateArray()] : [];
+
+        // Jobs have bitmaps without a name.
+        IEnumerable<JsonElement> named = bitmaps.Where(b => b.TryGetProperty("name", out _));
+        return new BlockNode(
+            node.GetProperty("node-name").ToString(),
+            node.GetProperty("drv").ToString() == "file" ? node.GetProperty("file").ToString() : null,
+            node.GetProperty("image").GetProperty("virtual-size").GetInt64(),
+            [.. named.Select(b => new DirtyBitmap(b.GetProperty("name").ToString(), b.GetProperty("count").GetInt64()))],
+            bitmaps.Any(b => b.GetProperty("busy").GetBoolean()));
+    }
+}

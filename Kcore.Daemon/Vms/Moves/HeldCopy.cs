@@ -1,0 +1,76 @@
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Moves;
+
+/// <summary>
+/// The copy of a protected VM that moves to the node of this copy. The move needs the names of the files, and it can still fail. So the copy waits in
+/// directories beside those of the VM until the move is decided. All methods are idempotent.
+/// </summary>
+internal sealed class HeldCopy(VmDirectories directories, VmDisks disks, DiskDisposal disposal)
+{
+    private readonly DiskStore _store = new(directories);
+
+    public bool Exists(VmRecord vm) => Host.Files.Exists(directories.Of(Aside(vm).Name).Disk);
+
+    /// <param name="copy">The record of the copy.</param>
+    public void Hold(VmRecord copy)
+    {
+        Restore(copy);
+        disks.KeepSnapshots(copy);
+        Move(copy.Name, Aside(copy).Name);
+    }
+
+    /// <summary>Gives the copy its names back. The files of the move must be gone.</summary>
+    public void Restore(VmRecord copy)
+    {
+        if (Exists(copy) && Host.Files.Exists(directories.Of(copy.Name).Disk))
+        {
+            // The record of its move is lost.
+            disposal.SetAside(Aside(copy));
+        }
+
+        Move(Aside(copy).Name, copy.Name);
+        foreach (string folder in _store.FoldersOf(Aside(copy).Name))
+        {
+            OwnFiles.DeleteEmpty(folder);
+        }
+    }
+
+    /// <summary>Removes the copy, because the VM has arrived.</summary>
+    /// <param name="history">That of the disks that have arrived.</param>
+    public void Discard(VmRecord vm, DiskHistory history)
+    {
+        if (Host.Files.DirectoryExists(directories.Of(Aside(vm).Name).Directory))
+        {
+            disposal.Discard(Aside(vm), new DiskWarrant.Newer(history), "the disk that has moved to this node does not provably descend from it");
+        }
+    }
+
+    /// <summary>Names of VMs have no dots.</summary>
+    private static VmRecord Aside(VmRecord vm) => vm with { Name = vm.Name + ".copy" };
+
+    private void Move(string from, string to)
+    {
+        foreach ((string source, string target) in _store.FoldersOf(from).Zip(_store.FoldersOf(to)).Where(f => Host.Files.DirectoryExists(f.First)))
+        {
+            // The labels are last, so that the disks never wait under a label that is not theirs.
+            string[] files = [.. Host.Files.FilesIn(source).Where(IsOfCopy).OrderBy(f => f.EndsWith(".json", StringComparison.Ordinal))];
+            if (files.Length > 0)
+            {
+                VmDisks.MakeDirectory(target);
+                Array.ForEach(files, f => Host.Files.Move(f, Path.Combine(target, Path.GetFileName(f))));
+                Host.Files.FlushDirectory(target);
+                Host.Files.FlushDirectory(source);
+            }
+        }
+
+        bool IsOfCopy(string path)
+        {
+            VmFiles own = directories.Of(from);
+            return DiskStore.IsDiskOrLabel(path) || new[] { own.Disk, own.Label, own.FirmwareVariables, own.Seed, own.Start }.Contains(path);
+        }
+    }
+}

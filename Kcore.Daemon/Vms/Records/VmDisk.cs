@@ -1,0 +1,91 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
+
+namespace Kcore.Daemon.Vms.Records;
+
+/// <summary>A disk of a VM.</summary>
+/// <param name="Name">Unique in the VM.</param>
+/// <param name="Port">Number of its PCIe port, so that the guest finds it at the same address after each start.</param>
+internal sealed record VmDisk(string Name, long Bytes, int Port)
+{
+    /// <summary>The name of the disk from which a VM boots.</summary>
+    public const string Boot = "disk0";
+
+    /// <summary>Precedes the name of a data disk in the name of its block node and of its device.</summary>
+    public const string NodePrefix = "disk-";
+
+    /// <summary>VIRTIO_BLK_ID_BYTES (section 5.2.6 of the virtio specification). The guest finds the disk by its name.</summary>
+    private const int MaxName = 20;
+
+    /// <summary>Name of a directory in <see cref="Files.VmDirectories.Storages"/>. Null for the usual one.</summary>
+    public string? Storage { get; init; }
+
+    /// <summary>When a user attached the disk. Tells it from an earlier one of the same name. Null if the VM was created with it.</summary>
+    public DateTimeOffset? AttachedAt { get; init; }
+
+    /// <summary>
+    /// The storage that a user chose, if the present node does not have it. The disk is then in the usual directory, and returns to the storage when the VM moves to a node that has it.
+    /// </summary>
+    public string? MissingStorage { get; init; }
+
+    /// <summary>The name that the disk gets as a kept one when the guest has released it. Null while it belongs to the VM.</summary>
+    public string? KeptAs { get; init; }
+
+    /// <summary>The storage that a user chose, whether the present node has it or not.</summary>
+    [JsonIgnore]
+    public string? ChosenStorage => MissingStorage ?? Storage;
+
+    [JsonIgnore]
+    public bool IsLeaving => KeptAs is not null;
+
+    [JsonIgnore]
+    public bool IsBoot => Name == Boot;
+
+    /// <summary>Name of the block node and of the device in QMP.</summary>
+    [JsonIgnore]
+    public string Id => IsBoot ? Boot : NodePrefix + Name;
+
+    /// <summary>Returns a boot disk. It is always in the usual directory, and has no port.</summary>
+    public static VmDisk ForBoot(long bytes) => new(Boot, bytes, Port: -1);
+
+    /// <summary>Returns a data disk for a VM.</summary>
+    /// <param name="vm">Name of the VM.</param>
+    /// <param name="present">The data disks that it has already.</param>
+    /// <param name="name">Null for the first free one of disk1, disk2 and so on.</param>
+    /// <param name="nics">The NICs of the VM, which can have ports, too.</param>
+    /// <exception cref="RefusedException">The name is invalid or taken, or the VM has too many disks.</exception>
+    public static VmDisk New(string vm, ImmutableArray<VmDisk> present, string? name, long bytes, string? storage, params ImmutableArray<VmNic> nics)
+    {
+        string chosen = string.IsNullOrWhiteSpace(name) ? Enumerable.Range(1, int.MaxValue).Select(i => $"disk{i}").First(n => present.All(d => d.Name != n)) : ObjectName.CheckNew(name, "disk");
+        if (chosen.Length > MaxName)
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, $"disk name '{chosen}' is longer than {MaxName} characters", ["guests see at most so many characters of the name"]);
+        }
+
+        if (chosen == Boot || present.Any(d => d.Name == chosen))
+        {
+            throw new RefusedException(ErrorCode.AlreadyExists, $"VM '{vm}' has a disk '{chosen}' already", ["another name is possible (--name)"], $"kctl get disks {vm}");
+        }
+
+        int[] free = [.. Enumerable.Range(0, VmRecord.Ports).Except(present.Select(d => d.Port)).Except(nics.Select(n => n.Port).OfType<int>())];
+        return free is [var port, ..] ? new VmDisk(chosen, bytes, port) { Storage = storage } : throw new RefusedException(
+            ErrorCode.ResourceExhausted, $"VM '{vm}' has {VmRecord.Ports} data disks and NICs already, which is the limit", next: $"kctl get disks {vm}");
+    }
+
+    /// <summary>Whether a VM can have data disks. <see cref="CheckPossible"/> has the reasons.</summary>
+    public static bool IsPossible(VmRecord vm) => vm.Hypervisor != HypervisorKind.CloudHypervisor;
+
+    /// <summary>Refuses data disks for VMs that cannot have any yet.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public static void CheckPossible(VmRecord vm)
+    {
+        if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' can have no data disks, because it runs with Cloud Hypervisor", ["a VM that was created with --hypervisor qemu can have them"], $"kctl describe vm {vm.Name}");
+        }
+    }
+}

@@ -1,0 +1,38 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Storage;
+
+namespace Kcore.Daemon.Vms.Records;
+
+/// <summary>The VMs of this node.</summary>
+internal sealed class VmTable(StateDatabase database) : RecordTable<VmSet>(database, Read(database))
+{
+    /// <param name="decide">Receives the current VMs and returns the record to store, or null to store nothing.</param>
+    public VmRecord? Change(Func<VmSet, VmRecord?> decide) => Change(
+        decide,
+        (now, vm) => new VmSet(now.Records.SetItem(vm.Name, vm)),
+        (c, vm) => SqlStatement.Run(c, "INSERT INTO vm (id, body) VALUES ($0, $1) ON CONFLICT (id) DO UPDATE SET body=excluded.body", Uid.Bytes(vm.Id), VmJson.Write(vm)));
+
+    /// <summary>Changes one VM. Does nothing if the VM was deleted, even if a new one has the same name.</summary>
+    public VmRecord? Change(VmRecord vm, Func<VmRecord, VmRecord> change) => Change(now => now.Find(vm.Name) is { } present && present.Id == vm.Id ? change(present) : null);
+
+    /// <param name="phase">Removes the record only in this phase, if it is given.</param>
+    public void Remove(VmRecord vm, VmPhase? phase = null) => Change(
+        now => now.Find(vm.Name) is { } present && present.Id == vm.Id && (phase ?? present.Phase) == present.Phase ? vm : null,
+        (now, gone) => new VmSet(now.Records.Remove(gone.Name)),
+        (c, gone) => SqlStatement.Run(c, "DELETE FROM vm WHERE id=$0", Uid.Bytes(gone.Id)));
+
+    private static VmSet Read(StateDatabase database) => new(
+        Read(database, "vm", (id, body) => VmJson.Read(body) ?? VmJson.ReadName(BinaryPrimitives.ReadUInt128BigEndian(id), body))
+            .OrderBy(r => r.Phase == VmPhase.Unreadable)
+            .DistinctBy(r => r.Name)
+            .ToImmutableSortedDictionary(r => r.Name, r => r, StringComparer.Ordinal));
+}
+
+internal sealed record VmSet(ImmutableSortedDictionary<string, VmRecord> Records)
+{
+    public VmRecord? Find(string name) => Records.GetValueOrDefault(name);
+
+    public VmRecord? Find(UInt128 id) => Records.Values.FirstOrDefault(v => v.Id == id);
+}

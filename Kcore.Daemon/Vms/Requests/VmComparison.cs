@@ -1,0 +1,75 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Requests;
+
+/// <summary>The differences between a VM and a request for it. Fields that the request omits do not count as different. Pure.</summary>
+/// <param name="Changed">Names of differing fields that can be changed.</param>
+/// <param name="Immutable">Names of differing fields that cannot be changed.</param>
+/// <param name="Apply">Applies the changes to a record.</param>
+internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArray<string> Immutable, Func<VmRecord, VmRecord> Apply)
+{
+    /// <param name="isos">The ISO files for the CD drives. Files without a digest equal those that were requested in the same way.</param>
+    /// <param name="identity">For a VM that has none yet.</param>
+    public static VmComparison Of(
+        VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null,
+        ImmutableArray<VmImage>? isos = null,
+        bool? bootsFromIso = null, MachineIdentity? identity = null)
+    {
+        ImmutableArray<string> changed = Differing(
+            ("cpu", cpus is not null && cpus != vm.Cpus),
+            ("memoryBytes", memory is not null && memory != vm.MemoryBytes),
+            ("storageSizeBytes", disk is not null && disk != vm.DiskBytes),
+            ("restart", restart is not null && restart != vm.Restart),
+            ("desiredState", wanted is not null && wanted != vm.IsWanted),
+            ("machine", (machine is not null && machine != vm.Machine) || (identity is not null && vm.Identity is null)),
+            ("isos", isos is { } files && !(files.Length == vm.Isos.Length && files.Zip(vm.Isos).All(p => p.First.Asked == p.Second.Asked && (p.First.Sha256 ?? p.Second.Sha256) == p.Second.Sha256))),
+            ("boot", bootsFromIso is not null && bootsFromIso != vm.BootsFromIso));
+        return new VmComparison(changed, [], v => (wanted == true && !v.IsWanted ? v.Started() : v) with
+        {
+            Cpus = cpus ?? v.Cpus,
+            MemoryBytes = memory ?? v.MemoryBytes,
+            DiskBytes = disk ?? v.DiskBytes,
+            Restart = restart ?? v.Restart,
+            IsWanted = wanted ?? v.IsWanted,
+            Machine = machine ?? v.Machine,
+            Identity = v.Identity ?? identity,
+            Isos = changed.Contains("isos") ? isos!.Value : v.Isos,
+            BootsFromIso = bootsFromIso ?? v.BootsFromIso,
+
+            // The VM of a cloud image gets its CD drives with the first ISO file.
+            Os = v.Os ?? (isos is { IsEmpty: false } ? GuestSystem.Linux : null),
+        });
+    }
+
+    /// <param name="asked">The original request, which shows which fields were given.</param>
+    /// <param name="request">The same request after validation.</param>
+    public static VmComparison Of(VmRecord vm, CreateVmRequest asked, VmRequest request)
+    {
+        VmComparison changes = Of(
+            vm,
+            asked.Cpu is null ? null : request.Cpus,
+            asked.MemoryBytes is null ? null : request.MemoryBytes,
+            request.DiskBytes,
+            asked.Restart is null ? null : request.Restart,
+            asked.DesiredState is null ? null : request.IsWanted,
+            isos: asked.Isos is null ? null : request.Isos,
+            bootsFromIso: asked.Boot is null ? null : request.BootsFromIso);
+        ImmutableArray<string> different = Differing(
+
+            // The list itself can change (Networking.VmNicService).
+            ("nics", request.Nics.Join(vm.Nics, n => n.Network, n => n.Network, (wanted, present) => (wanted, present), StringComparer.Ordinal)
+                .Any(p => (p.wanted.Mac is { } mac && !mac.Equals(p.present.Mac)) || (p.wanted.Address is { } ip && !ip.Equals(p.present.Address)))),
+            ("disks", request.Image.Asked != vm.Image.Asked || (request.Image.Sha256 is { } sha256 && sha256 != vm.Image.Sha256)),
+            ("os", asked.Os is not null && request.Os != vm.Os),
+            ("firmware", request.Firmware is { } firmware && firmware != vm.Firmware),
+            ("sshKeys", request.SshKeys is { } keys && !keys.SequenceEqual(vm.SshKeys, StringComparer.Ordinal)),
+
+            // Earlier versions stored tabs that the validation replaces by blanks.
+            ("userData", request.UserData is { } userData && userData.Replace('\t', ' ') != vm.UserData?.Replace('\t', ' ')));
+        return changes with { Immutable = different };
+    }
+
+    private static ImmutableArray<string> Differing(params (string Field, bool IsDifferent)[] fields) => [.. fields.Where(f => f.IsDifferent).Select(f => f.Field)];
+}

@@ -1,0 +1,287 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Requests;
+
+/// <summary>A <see cref="CreateVmRequest"/> with valid fields. Pure: the host and the catalog are checked later.</summary>
+internal sealed record VmRequest
+{
+    public const int MaxNics = 8;
+    public const int MaxCpus = 256;
+
+    /// <summary>UEFI firmware crashes with less memory while it loads a kernel.</summary>
+    public const long MinMemory = 160L << 20;
+
+    public const long MaxMemory = 16L << 40;
+    public const long MaxDisk = 64L << 40;
+
+    private const int DefaultCpus = 2;
+    private const long DefaultMemory = 2L << 30;
+    private const string DefaultNetwork = "default";
+
+    public required string Name { get; init; }
+
+    public required int Cpus { get; init; }
+
+    public required long MemoryBytes { get; init; }
+
+    public required long? DiskBytes { get; init; }
+
+    public required ImmutableArray<VmNic> Nics { get; init; }
+
+    public required VmImage Image { get; init; }
+
+    /// <summary>The disks besides the one from which the VM boots.</summary>
+    public ImmutableArray<VmDisk> Disks { get; init; } = [];
+
+    /// <summary>If null, the VM gets the default keys of the node, unless it has user data.</summary>
+    public required ImmutableArray<string>? SshKeys { get; init; }
+
+    public required string? UserData { get; init; }
+
+    public required bool IsWanted { get; init; }
+
+    public required VmRestart Restart { get; init; }
+
+    /// <summary><c>cloud-hypervisor</c>, <c>qemu</c>, or null for the best available one.</summary>
+    public required string? Hypervisor { get; init; }
+
+    /// <inheritdoc cref="VmRecord.Os"/>
+    public GuestSystem? Os { get; init; }
+
+    /// <inheritdoc cref="VmRecord.Isos"/>
+    public ImmutableArray<VmImage> Isos { get; init; } = [];
+
+    /// <inheritdoc cref="VmRecord.BootsFromIso"/>
+    public bool BootsFromIso { get; init; }
+
+    /// <summary>Null: it follows from the image.</summary>
+    public VmFirmware? Firmware { get; init; }
+
+    /// <inheritdoc cref="CreateVmRequest.Protect"/>
+    public bool? Protect { get; init; }
+
+    /// <inheritdoc cref="CreateVmRequest.CopyOn"/>
+    public string? CopyOn { get; init; }
+
+    /// <param name="caller">The user whose permissions apply when a path is opened. Null if the caller may not use paths.</param>
+    /// <exception cref="RefusedException">InvalidArgument. The error names the field.</exception>
+    public static VmRequest Check(CreateVmRequest request, PathCaller? caller)
+    {
+        string name = ObjectName.CheckNew(request.Name, "VM");
+        CheckBackend(request.StorageBackend);
+        ImmutableArray<string>? keys = request.SshKeys is { IsDefaultOrEmpty: false } given ? Seed.SshKeys.Parse(string.Join('\n', given), "sshKeys") : null;
+        string? userData = string.IsNullOrWhiteSpace(request.UserData) ? null : Seed.UserData.Check(request.UserData);
+        if (keys is not null && userData is not null)
+        {
+            throw Invalid("sshKeys and userData exclude each other", "kctl create vm --help", "user data can contain keys itself, as ssh_authorized_keys");
+        }
+
+        ImmutableArray<VmImage> isos = CheckIsos(request.Isos, caller) ?? [];
+        GuestSystem? system = CheckSystem(request.Os) ?? (isos.IsEmpty ? null : GuestSystem.Linux);
+
+        // The first disk of a system that a user installs has no image. All given disks are then data disks.
+        bool isEmpty = system is not null && (request.Disks is not { IsDefaultOrEmpty: false } disks || string.IsNullOrWhiteSpace(disks[0].Image));
+        return new VmRequest
+        {
+            Name = name,
+            Cpus = CheckCpus(request.Cpu) ?? DefaultCpus,
+            MemoryBytes = CheckMemory(request.MemoryBytes, KctlCommand.Of(request with { MemoryBytes = DefaultMemory })) ?? DefaultMemory,
+            DiskBytes = CheckDisk(request.StorageSizeBytes, KctlCommand.Of(request with { StorageSizeBytes = null })),
+            Nics = CheckNics(request.Nics),
+            Image = isEmpty ? VmImage.None : CheckImage(name, request.Disks, caller),
+            Disks = (request.Disks ?? []).Skip(isEmpty ? 0 : 1).ToImmutableArray() is { IsEmpty: false } dataDisks ? CheckDataDisks(name, dataDisks) : [],
+            Isos = isos,
+            Os = system,
+            BootsFromIso = CheckBoot(request.Boot, system is not null) ?? false,
+            Firmware = Word(request.Firmware, "firmware", "uefi", "bios", HardwareChoice.SecureBoot) switch
+            {
+                null => null,
+                "bios" => VmFirmware.Bios,
+                HardwareChoice.SecureBoot => VmFirmware.SecureUefi,
+                _ => VmFirmware.Uefi,
+            },
+            SshKeys = keys,
+            UserData = userData,
+            IsWanted = Word(request.DesiredState, "desiredState", "running", "stopped") != "stopped",
+            Restart = CheckRestart(request.Restart) ?? VmRestart.OnFailure,
+            Hypervisor = Word(request.Hypervisor, "hypervisor", "cloud-hypervisor", "qemu"),
+            Protect = request.Protect,
+            CopyOn = string.IsNullOrWhiteSpace(request.CopyOn) ? null : request.CopyOn.Trim(),
+        };
+    }
+
+    /// <summary>The reverse of <see cref="Check"/>: returns the request that creates a VM like this one.</summary>
+    /// <param name="node">Name of the VM's node.</param>
+    /// <param name="copyOn">Name of the node that a user has chosen for the copy of the disk, or null.</param>
+    public static CreateVmRequest Of(VmRecord vm, string node, string? copyOn = null) => new()
+    {
+        Name = vm.Name,
+        Cpu = vm.Cpus,
+        MemoryBytes = vm.MemoryBytes,
+        StorageSizeBytes = vm.DiskBytes,
+        Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Leaving).Select(n => new VmNicRequest { Network = n.Network, MacAddress = n.Mac is null ? null : DerivedNames.MacText(n.Mac), Ip = n.Address?.ToString() })],
+
+        Disks = vm.Image.IsNone && vm.Disks.IsEmpty ? null :
+        [
+            .. vm.Image.IsNone ? (VmDiskRequest[])[] : [RequestFor(vm.Image)],
+            .. vm.Disks.Where(d => !d.IsLeaving).Select(d => new VmDiskRequest { Name = d.Name, SizeBytes = d.Bytes, StorageName = d.Storage }),
+        ],
+        Isos = vm.Isos.IsEmpty ? null : [.. vm.Isos.Select(RequestFor)],
+        Os = vm.Os?.ToString().ToLowerInvariant(),
+        Boot = vm.BootsFromIso ? "iso" : null,
+
+        // The firmware of a cloud image follows from the image, unless the user has asked for one.
+        Firmware = vm.Firmware is { } firmware && (vm.Os is not null || vm.IsFirmwareRequested || firmware == VmFirmware.SecureUefi) ? HardwareChoice.WordFor(firmware) : null,
+        SshKeys = vm.SshKeys.IsEmpty ? null : vm.SshKeys,
+        UserData = vm.UserData,
+        DesiredState = vm.IsWanted ? "running" : "stopped",
+        Restart = NameOf(vm.Restart),
+        Hypervisor = vm.Hypervisor == HypervisorKind.CloudHypervisor ? "cloud-hypervisor" : "qemu",
+        TargetNode = node,
+        Protect = vm.Protection is null ? null : true,
+        CopyOn = copyOn,
+    };
+
+    // Only a URL needs a digest. An alias stands for the newest image, which has another digest.
+    private static VmDiskRequest RequestFor(VmImage image) =>
+        new() { Image = image.Asked, Sha256 = image.Asked.Contains("://", StringComparison.Ordinal) ? image.Sha256 : null, Format = image.Format };
+
+    /// <param name="caller">As for <see cref="Check"/>.</param>
+    public static ImmutableArray<VmImage>? CheckIsos(ImmutableArray<VmDiskRequest>? asked, PathCaller? caller) => asked switch
+    {
+        null => null,
+        { IsDefaultOrEmpty: true } => [],
+        { Length: > GuestHardware.Drives } many => throw Invalid($"a VM has {GuestHardware.Drives} CD drives, so {many.Length} ISO files do not fit"),
+        { } isos => [.. isos.Select(iso => string.IsNullOrWhiteSpace(iso.Image) ? throw Invalid("an ISO file has no name", "isos: [{image: /srv/install.iso}]") : ImageOf(iso, caller))],
+    };
+
+    /// <param name="hasDrives">Whether the VM has CD drives.</param>
+    /// <returns>Whether the VM tries its CD drives first. Null if nothing was given.</returns>
+    public static bool? CheckBoot(string? text, bool hasDrives) => Word(text, "boot", "disk", "iso") switch
+    {
+        null => null,
+        "iso" when !hasDrives => throw Invalid("a VM without CD drives cannot boot from an ISO file", "kctl create vm --help", "--iso names the file"),
+        var word => word == "iso",
+    };
+
+    public static int? CheckCpus(int? cpus) =>
+        cpus is null or (>= 1 and <= MaxCpus) ? cpus : throw Invalid($"cpu must be 1 to {MaxCpus}, not {cpus}");
+
+    /// <param name="next">A command with a valid size, for the error.</param>
+    public static long? CheckMemory(long? bytes, string? next) =>
+        bytes is null or (>= MinMemory and <= MaxMemory)
+            ? bytes
+            : throw Invalid($"memory must be {MinMemory >> 20} MiB to {MaxMemory >> 40} TiB, not {ByteSize.Text(bytes.Value)}", next);
+
+    /// <inheritdoc cref="CheckMemory"/>
+    public static long? CheckDisk(long? bytes, string? next) =>
+        bytes is null or (>= 1L << 20 and <= MaxDisk)
+            ? bytes
+            : throw Invalid($"disk must be 1 MiB to {MaxDisk >> 40} TiB, not {ByteSize.Text(bytes.Value)}", next);
+
+    public static VmRestart? CheckRestart(string? text) => Word(text, "restart", "on-failure", "always", "never") switch
+    {
+        null => null,
+        "always" => VmRestart.Always,
+        "never" => VmRestart.Never,
+        _ => VmRestart.OnFailure,
+    };
+
+    public static string NameOf(VmRestart restart) => restart switch
+    {
+        VmRestart.Always => "always",
+        VmRestart.Never => "never",
+        _ => "on-failure",
+    };
+
+    private static void CheckBackend(string? backend)
+    {
+        if (Word(backend, "storageBackend", "filesystem", "lvm", "zfs") is { } named && named != "filesystem")
+        {
+            throw Invalid($"this version has no storage backend '{named}'", "storageBackend: filesystem");
+        }
+    }
+
+    private static ImmutableArray<VmNic> CheckNics(ImmutableArray<VmNicRequest>? asked)
+    {
+        if (asked is not { IsDefaultOrEmpty: false } nics)
+        {
+            return [new VmNic(DefaultNetwork, null, null)];
+        }
+
+        if (nics.Length > MaxNics)
+        {
+            throw Invalid($"a VM has at most {MaxNics} NICs, not {nics.Length}");
+        }
+
+        ImmutableArray<VmNic> checkedNics = [.. nics.Select(CheckNic)];
+        return checkedNics.GroupBy(n => n.Network, StringComparer.Ordinal).FirstOrDefault(g => g.Count() > 1) is { } twice
+            ? throw Invalid($"network '{twice.Key}' is given twice; a VM has one NIC on each network")
+            : checkedNics;
+    }
+
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static VmNic CheckNic(VmNicRequest asked)
+    {
+        Word(asked.Model, "nics[].model", "virtio");
+        string network = string.IsNullOrWhiteSpace(asked.Network) ? DefaultNetwork : asked.Network;
+        NicRequest nic = NicRequest.Check(new AttachNicRequest { Name = "vm", Network = network, Mac = asked.MacAddress, Ip = asked.Ip });
+        return new VmNic(nic.Network, nic.Mac, nic.Address);
+    }
+
+    private static VmImage CheckImage(string vm, ImmutableArray<VmDiskRequest>? asked, PathCaller? caller)
+    {
+        if (asked is not { IsDefaultOrEmpty: false } disks || string.IsNullOrWhiteSpace(disks[0].Image))
+        {
+            throw Invalid("an image is required", $"kctl create vm {vm} --image debian-12", "kctl get images lists all images", "--iso installs a system from an ISO file");
+        }
+
+        if (disks[0] is { Name: not null } or { SizeBytes: not null } or { StorageName: not null })
+        {
+            throw Invalid("the first disk, from which the VM boots, has no name, sizeBytes and storageName", $"disks: [{{image: {disks[0].Image}}}]", "storageSizeBytes is its size");
+        }
+
+        return ImageOf(disks[0], caller);
+    }
+
+    private static GuestSystem? CheckSystem(string? text) => Word(text, "os", "linux", "windows", "other") switch
+    {
+        null => null,
+        "linux" => GuestSystem.Linux,
+        "windows" => GuestSystem.Windows,
+        _ => GuestSystem.Other,
+    };
+
+    private static VmImage ImageOf(VmDiskRequest asked, PathCaller? caller)
+    {
+        var query = ImageQuery.Check(new ImageRequest(asked.Image!, asked.Sha256, asked.Format, caller));
+        return new VmImage(query.Image, query.Format is { } format ? DiskFormats.NameOf(format) : null, caller, query.Sha256?.Hex);
+    }
+
+    private static ImmutableArray<VmDisk> CheckDataDisks(string vm, ImmutableArray<VmDiskRequest> asked) => asked.Aggregate(
+        ImmutableArray<VmDisk>.Empty,
+        (disks, d) => d.Image is not null || d.Sha256 is not null || d.Format is not null ? throw Invalid("a VM boots from one disk, so only the first one has an image", null, "a data disk has a size: {name: data, sizeBytes: 100G}")
+            : CheckDisk(d.SizeBytes, next: null) is not { } bytes ? throw Invalid("a data disk needs a size", null, "for example: {name: data, sizeBytes: 100G}")
+            : disks.Add(VmDisk.New(vm, disks, d.Name, bytes, string.IsNullOrWhiteSpace(d.StorageName) ? null : d.StorageName.Trim().ToLowerInvariant())));
+
+    /// <summary>Validates a keyword and returns it in lower case; null if none was given.</summary>
+    private static string? Word(string? text, string field, params ReadOnlySpan<string> known)
+    {
+        if (string.IsNullOrWhiteSpace(text))
+        {
+            return null;
+        }
+
+        string word = text.Trim().ToLowerInvariant();
+        return known.Contains(word) ? word : throw Invalid($"{field} must be {string.Join(" or ", known.ToArray())}, not '{text.Trim()}'");
+    }
+
+    private static RefusedException Invalid(string message, string? next = null, params ImmutableArray<string> details) => new(ErrorCode.InvalidArgument, message, details, next);
+}

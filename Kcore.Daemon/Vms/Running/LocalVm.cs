@@ -1,0 +1,210 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Vms.Running;
+
+/// <summary>The present state of a VM of this node. The phases in <see cref="VmLoop"/> report it, and the API reads it.</summary>
+/// <param name="first">The record when the daemon began with this VM. Its id and its name never change.</param>
+internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
+{
+    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(15);
+
+    private bool _isHeld;
+
+    public VmRecord First => first;
+
+    public Published<VmStatus> Status { get; } = new(new VmStatus(StateOf(first.Phase)) { Since = time.GetUtcNow() });
+
+    /// <summary>The control connection to the hypervisor. Null unless the VM runs.</summary>
+    public IVmMonitor? Monitor { get; private set; }
+
+    /// <summary>Freezes the file systems of the guest for backups and snapshots.</summary>
+    public GuestAgent Agent { get; } = new(time);
+
+    /// <summary>Whether the guest is paused for a moment, and somebody else continues it.</summary>
+    public bool IsHeld { get => Volatile.Read(ref _isHeld); private set => Volatile.Write(ref _isHeld, value); }
+
+    /// <summary>Notes the end of a hypervisor, which begins the next step at once.</summary>
+    public ProcessEnds Ends { get; } = new();
+
+    /// <summary>Performs one step after the other until the record of the VM is gone. Repeats a failed step with growing pauses.</summary>
+    /// <param name="step">Receives the current record. Returns how long to wait, unless the record changes or the hypervisor ends.</param>
+    public async Task RunAsync(Func<VmRecord, Task<TimeSpan>> step, CancellationToken token)
+    {
+        var read = new Watch(time);
+        var pause = new Backoff(FirstPause, LongestPause, new Random((int)(first.Id & int.MaxValue)));
+        while (Find(read.Read(table.Current)) is { } record)
+        {
+            read.Read(Ends.Last);
+            try
+            {
+                read.Within(await step(record));
+                pause.Reset();
+            }
+            catch (Exception e) when (e is LateAnswerException or TimeoutException && !token.IsCancellationRequested)
+            {
+                // A time-out says nothing about the VM, so its state stays.
+                Report(s => s with { Reason = e is LateAnswerException ? e.Message : "this host is slow: the hypervisor did not react in time" });
+                read.Within(pause.Next());
+            }
+            catch (Exception e) when (!token.IsCancellationRequested)
+            {
+                // Also after a bug, the other VMs and the networks of this node need the daemon, and the VM can be deleted.
+                Fail(e);
+                read.Within(pause.Next());
+            }
+
+            await read.ChangedAsync(token);
+        }
+    }
+
+    /// <summary>Performs a step during which the guest is paused. Nobody else continues it meanwhile.</summary>
+    public async Task HoldAsync(Func<Task> step)
+    {
+        IsHeld = true;
+        try
+        {
+            await step();
+        }
+        finally
+        {
+            IsHeld = false;
+        }
+    }
+
+    /// <summary>Performs work that a user can cancel, for example by deleting the VM. It ends as soon as the record does not meet the condition any more.</summary>
+    /// <returns>False if the work was cancelled.</returns>
+    public async Task<bool> WhileAsync(Func<VmRecord, bool> condition, Func<CancellationToken, Task> work, CancellationToken token)
+    {
+        using CancellationTokenSource unwanted = CancellationTokenSource.CreateLinkedTokenSource(token);
+        Task<VmSet> cancelled = table.Current.WhenAsync(s => Find(s) is not { } record || !condition(record), unwanted.Token);
+        Task working = work(unwanted.Token);
+        await Task.WhenAny(cancelled, working);
+        await unwanted.CancelAsync();
+        try
+        {
+            await working;
+            return true;
+        }
+        catch (OperationCanceledException) when (cancelled.IsCompletedSuccessfully)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Waits for a status, and reports the progress until then.</summary>
+    public async Task<VmStatus> FollowAsync(Func<VmStatus, bool> isDone, Func<VmProgress, Task> report, CancellationToken token)
+    {
+        var read = new Watch(time);
+        while (true)
+        {
+            VmStatus status = read.Read(Status);
+            if (isDone(status))
+            {
+                return status;
+            }
+
+            await report(new VmProgress { State = status.State.ToString(), Progress = status.Progress });
+            await read.ChangedAsync(token);
+        }
+    }
+
+    /// <summary>Returns the control connection, and opens it if there is none or it has ended.</summary>
+    /// <param name="prepare">Runs on a new connection before <see cref="Monitor"/> shows it to others.</param>
+    /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
+    public async Task<IVmMonitor> ConnectAsync(HypervisorKind kind, VmFiles files, CancellationToken token, Func<IVmMonitor, Task>? prepare = null)
+    {
+        if (Monitor is { Ended.IsCompleted: false } known)
+        {
+            return known;
+        }
+
+        await CloseMonitorAsync();
+        IVmMonitor monitor = await VmMonitors.ConnectAsync(kind, files.Control, time, token);
+        try
+        {
+            await (prepare?.Invoke(monitor) ?? Task.CompletedTask);
+            return Monitor = monitor;
+        }
+        catch
+        {
+            await monitor.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <inheritdoc cref="ConnectAsync"/>
+    public async Task<QmpMonitor> ConnectQemuAsync(VmFiles files, CancellationToken token) =>
+        (QmpMonitor)await ConnectAsync(HypervisorKind.QemuKvm, files, token);
+
+    /// <summary>Closes the control connection. <see cref="VmSupervision"/> opens its own one, together with the console.</summary>
+    public async Task CloseMonitorAsync()
+    {
+        if (Monitor is { } monitor)
+        {
+            Monitor = null;
+            await monitor.DisposeAsync();
+        }
+    }
+
+    /// <summary>Publishes a change of the status.</summary>
+    public void Report(Func<VmStatus, VmStatus> change)
+    {
+        VmStatus before = Status.Current, status = change(before);
+        status = status with { Since = status.State == before.State ? before.Since : time.GetUtcNow() };
+        if (status != before)
+        {
+            Status.Replace(status);
+        }
+    }
+
+    /// <param name="type">The type of the event.</param>
+    /// <param name="what">The text after the name of the VM.</param>
+    public void Event(string type, string what) => events.Add(type, $"VM {first.Name}{what}", self.Id.ToString(), null, ("vm", first.Name));
+
+    private VmRecord? Find(VmSet set) => set.Find(first.Name) is { } record && record.Id == first.Id ? record : null;
+
+    private void Fail(Exception e)
+    {
+        if (e is not (IOException or UnauthorizedAccessException or StorageException or VmStartException or RefusedException))
+        {
+            Log.Unexpected(logger, first.Name, e);
+        }
+
+        string reason = e is RefusedException { Problem.Next: { } next } ? $"{e.Message} ({next})" : e.Message;
+        if (Status.Current.Reason != reason)
+        {
+            Log.Failed(logger, first.Name, reason);
+            Event("VmFailed", $": {reason}");
+        }
+
+        Report(s => s with { State = VmState.Failed, Reason = reason });
+    }
+
+    private static VmState StateOf(VmPhase phase) => phase switch
+    {
+        VmPhase.Ready => VmState.Starting,
+        VmPhase.Leaving or VmPhase.Arriving or VmPhase.Standby => VmState.Moving,
+        VmPhase.RollingBack => VmState.Stopping,
+        _ => VmState.Creating,
+    };
+
+    private static partial class Log
+    {
+        [LoggerMessage(7001, LogLevel.Warning, "VM {Vm}: {Cause}")]
+        public static partial void Failed(ILogger logger, string vm, string cause);
+
+        [LoggerMessage(7003, LogLevel.Error, "VM {Vm} cannot be processed")]
+        public static partial void Unexpected(ILogger logger, string vm, Exception cause);
+    }
+}

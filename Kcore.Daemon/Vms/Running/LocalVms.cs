@@ -1,0 +1,87 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Records;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Vms.Running;
+
+/// <summary>
+/// Owns the VMs of this node. Commands change a record only here, so the check of its phase and the change are one step. Only the loops of the phases
+/// write to <see cref="VmTable"/> themselves.
+/// </summary>
+internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
+{
+    private readonly Lock _turn = new();
+    private ImmutableDictionary<UInt128, LocalVm> _vms = ImmutableDictionary<UInt128, LocalVm>.Empty;
+
+    /// <summary>Returns the state of a VM. It is not kept for a VM that is not in the table, for example that of a dry run, because nothing would remove it.</summary>
+    public LocalVm Of(VmRecord record)
+    {
+        lock (_turn)
+        {
+            if (!_vms.TryGetValue(record.Id, out LocalVm? vm))
+            {
+                vm = new LocalVm(record, table, self, events, time, logger);
+                if (table.Current.Current.Find(record.Name)?.Id == record.Id)
+                {
+                    _vms = _vms.Add(record.Id, vm);
+                }
+            }
+
+            return vm;
+        }
+    }
+
+    /// <summary>Removes the state of a VM whose record is gone.</summary>
+    public void Forget(LocalVm vm)
+    {
+        lock (_turn)
+        {
+            _vms = _vms.Remove(vm.First.Id);
+        }
+    }
+
+    /// <summary>Stores a new VM. Returns null if its name is taken.</summary>
+    public VmRecord? TryAdd(string name, Func<VmRecord> create) => table.Change(now => now.Find(name) is null ? create() : null);
+
+    /// <summary>Changes a VM that is ready, and returns the stored record.</summary>
+    /// <inheritdoc cref="FindReady"/>
+    public VmRecord Edit(VmRecord vm, Func<VmRecord, VmRecord> change) => table.Change(vm, v => change(CheckReady(v))) ?? throw Gone(vm.Name);
+
+    /// <summary>For a deletion and for <c>--protect</c>, which are also possible while the VM is created.</summary>
+    /// <exception cref="RefusedException">The VM does not exist, or is being moved.</exception>
+    public VmRecord EditUnlessLeaving(VmRecord vm, Func<VmRecord, VmRecord> change) => table.Change(vm, v => change(CheckStays(v))) ?? throw Gone(vm.Name);
+
+    /// <summary>Begins a move or a roll back, unless another command changes the disks at this moment.</summary>
+    /// <inheritdoc cref="FindReady"/>
+    public VmRecord BeginPhase(VmRecord vm, Func<VmRecord, VmRecord> change)
+    {
+        using RunningJob job = jobs.Begin(vm.Name, Job.BeginPhase, CancellationToken.None);
+        return Edit(vm, change);
+    }
+
+    /// <summary>Returns a VM that can be changed.</summary>
+    /// <exception cref="RefusedException">It does not exist, or is being created, moved, rolled back or deleted.</exception>
+    public VmRecord FindReady(string name) => CheckReady(Find(name));
+
+    public VmRecord Find(string name) => table.Current.Current.Find(name) ?? throw Gone(name);
+
+    /// <inheritdoc cref="FindReady"/>
+    public VmRecord CheckReady(VmRecord vm) => CheckStays(vm).Phase == VmPhase.Ready
+        ? vm
+        : throw new RefusedException(
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}", ["the command can be repeated when it is"], $"kctl describe vm {vm.Name}");
+
+    /// <summary>Refuses to change a VM that is moving to another node, because the change would be lost.</summary>
+    public VmRecord CheckStays(VmRecord vm) => vm is { Phase: VmPhase.Leaving, Move: { } move }
+        ? throw new RefusedException(
+            ErrorCode.FailedPrecondition,
+            $"VM '{vm.Name}' is being moved to node {catalog.Current.Current.NameOf(move.Peer)}",
+            ["the command can be repeated after the move", $"kctl move vm {vm.Name} --to {self.Name} cancels it"],
+            $"kctl describe vm {vm.Name}")
+        : vm;
+
+    private static RefusedException Gone(string name) => new(ErrorCode.NotFound, $"VM '{name}' does not exist", next: "kctl get vms");
+}

@@ -1,0 +1,321 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Net;
+using System.Net.NetworkInformation;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Images;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Seed;
+
+namespace Kcore.Daemon.Vms.Running;
+
+/// <summary>
+/// Creates and removes the parts of a VM: disk, NICs, seed and command line. Every step checks what already exists, so it can be repeated after a crash.
+/// </summary>
+internal sealed class VmBuilder(
+    LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, ImageStore images, IsoDrives drives, VmNics nics, HypervisorHost hypervisors, TimeProvider time)
+{
+    private const long DefaultDisk = 10L << 30;
+
+    /// <summary>The smallest disk on which Windows 11 can be installed.</summary>
+    private const long WindowsDisk = 64L << 30;
+
+    private readonly DiskStore _store = new(directories);
+
+    /// <summary>Creates the missing parts of the VM. If a step is refused, the VM is deleted, and the status has the refusal for the waiting caller.</summary>
+    public async Task<TimeSpan> CreateAsync(VmRecord vm, LocalVm local, CancellationToken token)
+    {
+        // Check this outside of the creation, which deletes the VM after a refusal.
+        disks.CheckMounted(table.Current.Current);
+        try
+        {
+            // A deletion does not wait for a download.
+            if (await local.WhileAsync(r => r.Phase == VmPhase.Creating, t => MakeAsync(vm, local, t), token))
+            {
+                table.Change(vm, r => r.Phase == VmPhase.Creating ? r with { Phase = VmPhase.Ready } : r);
+                local.Event("VmCreated", $" was created on node {self.Name}");
+            }
+        }
+        catch (RefusedException e)
+        {
+            local.Report(s => s with { State = VmState.Deleting, Refusal = e.Problem, Progress = null });
+
+            // A guest has used the disk if the record is from an older copy of the database.
+            bool wasUsed = disks.Owns(vm) && Host.Files.Exists(directories.Of(vm.Name).Start);
+            table.Change(vm, r => r with { Phase = VmPhase.Deleting, KeepDisk = r.KeepDisk || wasUsed });
+        }
+
+        return TimeSpan.Zero;
+    }
+
+    /// <summary>Writes the seed and computes the command line. Returns null while a NIC is not ready.</summary>
+    /// <param name="isStarting">The VM starts now. Otherwise it runs, and the result is for its next start.</param>
+    public async Task<VmStart?> PrepareAsync(VmRecord vm, bool isStarting, CancellationToken token)
+    {
+        VmFiles files = directories.Of(vm.Name);
+        if (isStarting)
+        {
+            nics.NoteStart(vm);
+        }
+
+        (VmNic Nic, NicInfo? Info)[] wanted = [.. vm.Nics.Zip(nics.Of(vm)).Where(n => n.First.Stage == VmNicStage.Attached)];
+        if (wanted.FirstOrDefault(n => n.Info is null) is { Nic: { } missing })
+        {
+            throw new VmStartException($"its NIC on network '{missing.Network}' is missing (kctl attach nic {vm.Name} --network {missing.Network})");
+        }
+
+        NicInfo[] ordered = [.. wanted.Select(n => n.Info!)];
+        if (ordered.Any(n => n.State != nameof(ObjectState.Ready)))
+        {
+            return null;
+        }
+
+        if (!Host.Files.Exists(files.Disk))
+        {
+            disks.CheckMounted(table.Current.Current);
+            throw new VmStartException($"its disk {files.Disk} is missing");
+        }
+
+        if (!disks.Owns(vm))
+        {
+            throw new VmStartException($"its disk belongs to another VM '{vm.Name}', which this node does not know; if it is the right disk: rm {files.Label}");
+        }
+
+        ImmutableArray<PluggedDisk> data = [.. _store.AttachedOf(vm).Data.Select(GuestDisks.Of)];
+        if (data.FirstOrDefault(d => !Host.Files.Exists(d.Path)) is { } lost)
+        {
+            Array.ForEach([.. vm.Disks.Where(d => !d.IsLeaving)], d => _store.CheckStorage(d.Storage, table.Current.Current));
+            throw new VmStartException($"its disk {lost.Path} is missing (kctl detach disk {vm.Name} {lost.Serial})");
+        }
+
+        if (DiskLabel.Read(files.Label)?.Role is not (null or DiskRole.Disk))
+        {
+            throw new VmStartException($"its disk is labelled as a copy of the disk on another node; if it is the right disk: rm {files.Label}");
+        }
+
+        // Older versions wrote no label.
+        disks.Claim(vm);
+        HostCapabilities host = await hypervisors.CapabilitiesAsync(token);
+        if (isStarting && HypervisorChoice.ForStart(vm.Hypervisor, host) is var kind && kind != vm.Hypervisor)
+        {
+            // The record names the kind of the running hypervisor, so it changes only now.
+            vm = table.Change(vm, v => v with { Hypervisor = kind }) ?? vm;
+        }
+
+        vm = await WithHardwareAsync(vm, files, host, token);
+        HardwareChoice.CheckKnown(vm, host, $"kctl set vm {vm.Name} --machine {HardwareChoice.Newest}");
+        SeedImage.Write(files.Seed, SeedText.For(vm.Name, vm.InstanceId ?? ordered[0].AttachmentId, [.. ordered.Select(NicOf)], vm.SshKeys, vm.UserData));
+        UefiFirmware? uefi = vm.Hypervisor == HypervisorKind.CloudHypervisor || vm.Firmware == VmFirmware.Bios ? null : (vm.Firmware == VmFirmware.SecureUefi ? host.SecureUefi : host.Uefi) ?? throw new RefusedException(
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' boots by UEFI, and its firmware is not installed", [.. host.Faults], HypervisorChoice.InstallQemu(host.Architecture));
+        if (uefi is not null)
+        {
+            UefiVariables.Ensure(files.FirmwareVariables, uefi.Variables);
+        }
+
+        if (host.Tpm is null && Host.Files.Exists(files.Tpm))
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, and the program for it is not installed", next: "apt-get install swtpm");
+        }
+
+        var launch = new VmLaunch(
+            vm.Name, vm.Hypervisor, vm.Cpus, vm.MemoryBytes, files.Disk, files.Seed,
+            vm.Hypervisor == HypervisorKind.CloudHypervisor ? host.CloudHypervisorFirmware : uefi?.Code,
+            uefi is null ? null : files.FirmwareVariables, files.ConsoleLog, files.Sockets,
+            [.. wanted.Select(n => nics.LaunchOf(n.Nic, n.Info!))])
+        {
+            Machine = vm.Machine,
+            Identity = vm.Identity,
+            HasDirectIo = Host.Files.HasDirectIo(files.Disk),
+            HasPorts = vm.HasPorts,
+            PluggedDisks = data,
+            Os = vm.Os,
+            Isos = drives.PathsOf(vm),
+            BootsFromIso = vm.BootsFromIso,
+            HasSecureBoot = vm.Firmware == VmFirmware.SecureUefi,
+            HasTpm = GuestHardware.HasTpm(vm.Os, host),
+            HasSeedInDrive = vm.Os is not null && vm.Image.IsNone,
+
+            // systemd may start the VM without the daemon, which must ask the log first whether another node has it.
+            IsPaused = vm.Protection is not null,
+        };
+        VmCommand command = vm.Hypervisor == HypervisorKind.CloudHypervisor ? CloudHypervisorCommand.For(launch, host) : QemuCommand.For(launch, host);
+        if (launch.HasTpm)
+        {
+            command = Tpm.Before(command, host.Tpm!, files.Tpm, files.Sockets);
+        }
+
+        SystemUser? user = HypervisorUser.Find();
+        _store.MakeFolders(vm.Name);
+        foreach (string file in (string[])[files.Disk, files.FirmwareVariables, .. files.Others, .. data.Select(d => d.Path)])
+        {
+            if (Host.Files.Exists(file))
+            {
+                user?.Give(file);
+            }
+        }
+
+        return new VmStart(
+            vm.Name, vm.Hypervisor, vm.MemoryBytes, [.. launch.Nics.Select(n => n.Device)], [files.Disk, files.Seed, .. data.Select(d => d.Path), .. launch.Isos.OfType<string>()], files.Sockets, command.Program, command.Arguments);
+    }
+
+    /// <summary>Chooses the hardware of a VM that has none yet, and stores the choice.</summary>
+    /// <exception cref="RefusedException">The disk cannot boot on this node.</exception>
+    private async Task<VmRecord> WithHardwareAsync(VmRecord vm, VmFiles files, HostCapabilities host, CancellationToken token)
+    {
+        VmFirmware firmware = vm.Firmware ?? HardwareChoice.Firmware(vm, BootWaysOf(vm, files), host);
+        string? machine = vm.Machine ?? (vm.Hypervisor == HypervisorKind.CloudHypervisor ? null : await RunningMachineAsync(vm, files, token) ?? host.Machines?.Newest);
+        return table.Change(vm, v => v with { Firmware = v.Firmware ?? firmware, Machine = v.Machine ?? machine }) ?? vm;
+    }
+
+    /// <summary>
+    /// Returns the machine type of a VM that an older version of Kcore has started. Its guest must find the same hardware at the next start, even if QEMU was upgraded
+    /// meanwhile. Null if the VM does not run.
+    /// </summary>
+    private async Task<string?> RunningMachineAsync(VmRecord vm, VmFiles files, CancellationToken token)
+    {
+        string socket = files.PowerOf(vm.Hypervisor);
+        if (!Host.Files.Exists(socket))
+        {
+            return null;
+        }
+
+        try
+        {
+            await using IVmMonitor monitor = await VmMonitors.ConnectAsync(vm.Hypervisor, socket, time, token);
+            return await monitor.MachineAsync(token);
+        }
+        catch (IOException e) when (e.GetBaseException() is System.Net.Sockets.SocketException)
+        {
+            // A hypervisor that was killed leaves its socket behind. One that only answers late still has its machine type.
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Returns how the disk can boot. If an older version of Kcore has started the VM, its guest is used to the firmware of that time, which had variables only if it
+    /// was UEFI. A restored VM also has variables if it used UEFI.
+    /// </summary>
+    private BootWays BootWaysOf(VmRecord vm, VmFiles files)
+    {
+        bool hadUefi = Host.Files.Exists(files.FirmwareVariables);
+        if (Host.Files.Exists(files.Start))
+        {
+            return hadUefi || vm.Hypervisor == HypervisorKind.CloudHypervisor ? BootWays.Uefi : BootWays.Bios;
+        }
+
+        using HostFile disk = Host.Files.Open(files.Disk, OpenMode.Read, followsLinks: true);
+        BootWays ways = PartitionTable.Read(disk) | (hadUefi ? BootWays.Uefi : BootWays.Unknown);
+
+        // An empty disk gets a system from the ISO file.
+        return ways == BootWays.Unknown ? drives.BootWaysOf(vm) : ways;
+    }
+
+    /// <summary>Releases the addresses of a VM and deletes its files. Its hypervisor must have ended.</summary>
+    public async Task RemoveAsync(VmRecord vm, CancellationToken token)
+    {
+        await nics.DetachAsync(vm, token);
+        disks.Remove(vm);
+    }
+
+    /// <exception cref="RefusedException">The new size is smaller than the current one.</exception>
+    public static void CheckGrowth(VmRecord vm, long? bytes)
+    {
+        if (bytes < vm.DiskBytes)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes.Value)}", next: $"kctl describe vm {vm.Name}");
+        }
+    }
+
+    /// <summary>Pulls the image, creates the disk and attaches the NICs. The NICs are last, because a failed download must not use up an address.</summary>
+    /// <exception cref="RefusedException">The VM cannot be created.</exception>
+    private async Task MakeAsync(VmRecord vm, LocalVm local, CancellationToken token)
+    {
+        VmFiles files = directories.Of(vm.Name);
+        void Report(VmState state, TransferProgress? progress) => local.Report(s => s with { State = state, Progress = progress });
+        if (!vm.Isos.IsEmpty)
+        {
+            Report(VmState.Pulling, null);
+            ImmutableArray<VmImage> isos = await drives.FetchAsync(vm.Name, vm.Isos, p => Report(VmState.Pulling, p), token);
+            vm = table.Change(vm, v => v with { Isos = isos }) ?? vm;
+        }
+
+        if (!Host.Files.Exists(files.Disk))
+        {
+            await MakeDiskAsync(vm, Report, token);
+        }
+
+        vm = await WithHardwareAsync(vm, files, await hypervisors.CapabilitiesAsync(token), token);
+        local.Report(s => s with { State = VmState.Creating, Progress = null });
+        await nics.AttachAsync(vm, token);
+        if (vm.DiskBytes > Host.Files.LengthOf(files.Disk))
+        {
+            DiskStore.Grow(files.Disk, vm.DiskBytes.Value);
+        }
+
+        // These come after all other parts, because a refused creation keeps them.
+        foreach (VmDisk disk in vm.Disks)
+        {
+            _store.Create(vm.Name, disk);
+        }
+
+        // A VM that continues with an older disk owns it only when nothing can be refused any more, because a refused creation deletes what the VM owns.
+        disks.Claim(vm);
+    }
+
+    private async Task MakeDiskAsync(VmRecord vm, Action<VmState, TransferProgress?> report, CancellationToken token)
+    {
+        Disk boot = _store.Of(vm).Boot;
+        using (var attempt = new NewDisks())
+        {
+            // Refuse a size that the file system does not support before a long download.
+            attempt.Add(boot);
+        }
+
+        if (vm.Image.IsNone)
+        {
+            long bytes = vm.DiskBytes ?? (vm.Os == GuestSystem.Windows ? WindowsDisk : DefaultDisk);
+            disks.Claim(table.Change(vm, v => v with { DiskBytes = bytes }) ?? vm);
+            _store.Create(vm.Name, VmDisk.ForBoot(bytes));
+            return;
+        }
+
+        report(VmState.Pulling, null);
+        CachedImage image = await images.EnsureAsync(ImageRequest.Of(vm.Image), p => report(VmState.Pulling, p), token);
+        if (IsoFile.Read(image.Path) is not null)
+        {
+            throw IsoDrives.NoDisk(vm.Image, VmRequest.Of(vm, ""));
+        }
+
+        long size = vm.DiskBytes ?? Math.Max(DefaultDisk, image.SizeBytes);
+        VmRecord? known = table.Change(vm, v => v with { DiskBytes = size, Image = v.Image with { Sha256 = image.Sha256, Source = image.Source } });
+        disks.Claim(known ?? vm);
+
+        OwnFiles.Delete(boot.Pending);
+        await images.CreateDiskAsync(image, boot.Pending, size, p => report(VmState.Creating, p), token);
+        NewDisks.Commit(boot);
+    }
+
+    private SeedNic NicOf(NicInfo nic) => new(
+        PhysicalAddress.Parse(nic.Mac),
+        nic.Mtu,
+        nics.IsStatic(nic) && nic.Address?.Split('/') is [var address, var prefix]
+            ? new SeedAddress(IPAddress.Parse(address), int.Parse(prefix, CultureInfo.InvariantCulture), IPAddress.Parse(nic.Gateway))
+            {
+                Ipv6 = nic is { Ipv6Address: { } own, Ipv6Gateway: { } router } ? new SeedAddress(IPAddress.Parse(own.Split('/')[0]), Ipv6.PrefixLength, IPAddress.Parse(router)) : null,
+            }
+            : null)
+    {
+        Domain = nics.DomainOf(nic),
+        HasIpv6 = nic.Ipv6Address is not null,
+    };
+}

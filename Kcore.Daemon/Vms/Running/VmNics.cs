@@ -1,0 +1,111 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Net.NetworkInformation;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Nics;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Running;
+
+/// <summary>
+/// Attaches and detaches the NICs of VMs. They are ordinary attachments with the name of the VM, one on each of its networks. MAC address and device name are
+/// therefore the same as with <c>kctl attach nic</c>.
+/// </summary>
+internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuorum quorum)
+{
+    /// <summary>Attaches all NICs and waits until their devices exist. Idempotent.</summary>
+    /// <exception cref="RefusedException">A NIC cannot be attached. NICs that were attached before it remain.</exception>
+    public async Task AttachAsync(VmRecord vm, CancellationToken token)
+    {
+        foreach (VmNic nic in vm.Nics)
+        {
+            try
+            {
+                await AttachAsync(vm, nic, token);
+            }
+            catch (RefusedException e) when (e.Problem.Code == ErrorCode.Unavailable && !quorum.Current.HasQuorum)
+            {
+                // A NIC on its own would stay and get its address later. This one is removed with the VM.
+                throw NoAddress(vm.Name, nic.Network, "created");
+            }
+        }
+    }
+
+    /// <summary>Attaches one NIC and waits until its device exists. Idempotent.</summary>
+    /// <exception cref="RefusedException">The NIC cannot be attached.</exception>
+    public async Task AttachAsync(VmRecord vm, VmNic nic, CancellationToken token)
+    {
+        string? mac = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac);
+        NicInfo made = await nics.AttachAsync(new AttachNicRequest { Name = vm.Name, Network = nic.Network, Mac = mac, Ip = nic.Address?.ToString() }, token);
+        await nics.SetQueuesAsync(made.Device, NicQueues.For(vm), token);
+    }
+
+    /// <summary>Prepares the devices for the hypervisor that starts next. No hypervisor of the VM may run on this node.</summary>
+    /// <param name="queues">Receives a MAC address, and returns the number of queues of its NIC.</param>
+    public Task SetQueuesAsync(VmRecord vm, Func<string, int> queues, CancellationToken token) =>
+        Task.WhenAll(Of(vm).OfType<NicInfo>().Select(n => nics.SetQueuesAsync(n.Device, queues(n.Mac), token)));
+
+    /// <summary>The error for a VM that needs an address while no quorum can assign one.</summary>
+    /// <param name="verb">What was not done, such as <c>created</c>.</param>
+    public RefusedException NoAddress(string vm, string network, string verb) =>
+        quorum.NoQuorum($"VM '{vm}' was not {verb}, because it needs an address on network '{network}'", "");
+
+    /// <inheritdoc cref="NicService.OpenedAsync"/>
+    public Task OpenedAsync(VmRecord vm, TimeSpan limit, CancellationToken token) => nics.OpenedAsync(vm.Name, limit, token);
+
+    public async Task DetachAsync(VmRecord vm, CancellationToken token)
+    {
+        foreach (NicInfo nic in Of(vm).OfType<NicInfo>())
+        {
+            await nics.DetachAsync(nic.Network, nic.Name, keep: false, token);
+        }
+    }
+
+    /// <summary>Detaches one NIC and releases its address. Idempotent.</summary>
+    public async Task DetachAsync(VmRecord vm, VmNic nic, CancellationToken token)
+    {
+        if (Of(vm).Any(n => n?.Network == nic.Network))
+        {
+            await nics.DetachAsync(nic.Network, vm.Name, keep: false, token);
+        }
+    }
+
+    /// <inheritdoc cref="NicService.NoteStart"/>
+    public void NoteStart(VmRecord vm) => nics.NoteStart(vm.Name);
+
+    /// <summary>Returns the NICs in the order of the record, with null for each NIC that is not attached.</summary>
+    public ImmutableArray<NicInfo?> Of(VmRecord vm)
+    {
+        ImmutableArray<NicInfo> present = nics.Own(vm.Name);
+        return [.. vm.Nics.Select(n => present.FirstOrDefault(p => p.Network == n.Network))];
+    }
+
+    /// <summary>Returns what the hypervisor needs for the NICs that are attached.</summary>
+    public IEnumerable<VmLaunchNic> LaunchOf(VmRecord vm) => vm.Nics.Zip(Of(vm)).Where(n => n.Second is not null).Select(n => LaunchOf(n.First, n.Second!));
+
+    public VmLaunchNic LaunchOf(VmNic nic, NicInfo info) => new(info.Device, PhysicalAddress.Parse(info.Mac), info.Mtu)
+    {
+        Port = nic.Port,
+        Id = HotPlug.NicPrefix + nic.Network,
+        Queues = nics.QueuesOf(info.Device),
+    };
+
+    /// <summary>Returns the attachment ids of all attached NICs.</summary>
+    public ImmutableArray<AttachmentId> AttachmentsOf(VmRecord vm) =>
+        [.. Of(vm).OfType<NicInfo>().Select(n => new AttachmentId(UInt128.Parse(n.AttachmentId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)))];
+
+    /// <summary>Whether cloud-init configures a static address. This is the case on overlays. On other networks the guest uses DHCP.</summary>
+    public bool IsStatic(NicInfo nic) => NetworkOf(nic) is { Spec.Type: NetworkType.Vxlan };
+
+    /// <summary>Returns the DNS domain of the guests, or null if Kcore does not provide the DNS server.</summary>
+    public string? DomainOf(NicInfo nic) => NetworkOf(nic) is { Spec.Type: not NetworkType.Bridge } network ? DerivedNames.Domain(network.Name) : null;
+
+    private Network? NetworkOf(NicInfo nic) =>
+        catalog.Current.Current.View.AllNetworks.FirstOrDefault(n => n.Name == nic.Network && (n.Home is null || n.Home == self.Id));
+}

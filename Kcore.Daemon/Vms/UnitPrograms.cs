@@ -1,0 +1,189 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>
+/// The commands that the systemd units of networks and VMs run: <c>kcored ensure</c>, <c>vm-check </c>, <c>vm-exec </c> and <c>vm-shutdown </c>. None of them
+/// contacts the daemon, so VMs start and stop even if it does not run.
+/// </summary>
+internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time, TextWriter output)
+{
+    /// <summary>How long to wait for a device. TimeoutStartSec of these units is longer.</summary>
+    private static readonly TimeSpan DeviceTimeout = TimeSpan.FromSeconds(60);
+
+    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(100);
+
+    /// <returns>The exit code.</returns>
+    public static async Task<int> RunAsync(UnitRequest request, CancellationToken token)
+    {
+        const int Failure = 1;
+        VmDirectories usual = VmDirectories.Usual;
+        var directories = new VmDirectories(request.DataDirectory ?? usual.Data, request.RuntimeDirectory ?? usual.Runtime);
+        var programs = new UnitPrograms(directories, TimeProvider.System, Console.Out);
+        try
+        {
+            if (!ObjectName.IsValid(request.Name))
+            {
+                throw new VmStartException($"'{request.Name}' is not the name of a {request.Kind ?? "VM"}");
+            }
+
+            switch (request.Verb)
+            {
+                case UnitCommandLine.Ensure when request.Kind == "network":
+                    await programs.EnsureNetworkAsync(request.Name, token);
+                    break;
+                case UnitCommandLine.Ensure when request.Kind == "nics":
+                    await programs.EnsureNicsAsync(request.Name, token);
+                    break;
+                case UnitCommandLine.Check:
+                    programs.Check(request.Name, request.Storages);
+                    break;
+                case UnitCommandLine.Execute:
+                    programs.Execute(request.Name);
+                    break;
+                case UnitCommandLine.Shutdown:
+                    VmEnds.Note(
+                        directories.Of(request.Name), Environment.GetEnvironmentVariable("EXIT_CODE"), Environment.GetEnvironmentVariable("EXIT_STATUS"));
+                    string? main = Environment.GetEnvironmentVariable("MAINPID");
+                    await programs.ShutdownAsync(request.Name, int.TryParse(main, NumberStyles.None, CultureInfo.InvariantCulture, out int pid) && pid > 0 ? pid : null, token);
+                    break;
+                case UnitCommandLine.Guard:
+                    await Protection.VmGuard.RunAsync(directories, request.Name, TimeProvider.System, token);
+                    break;
+                default:
+                    throw new VmStartException($"there is no '{request.Verb} {request.Kind}'");
+            }
+
+            return 0;
+        }
+        catch (Exception e) when (e is VmStartException or IOException)
+        {
+            await Console.Error.WriteLineAsync(e.Message);
+            return Failure;
+        }
+    }
+
+    /// <summary>Waits until the daemon has created the bridge of a network.</summary>
+    public Task EnsureNetworkAsync(string network, CancellationToken token) =>
+        UntilThereAsync([DerivedNames.Bridge(network)], $"network '{network}'", $"kctl describe network {network}", token);
+
+    /// <summary>Waits until the daemon has created the devices of a VM's NICs and attached them to their bridges.</summary>
+    public Task EnsureNicsAsync(string vm, CancellationToken token) =>
+        UntilThereAsync(VmStart.Read(directories.Of(vm).Start).Devices, $"VM '{vm}'", "kctl get nics", token);
+
+    /// <summary>Runs as root before the hypervisor starts. Reports why a start would fail, and gives the hypervisor what belongs to its VM.</summary>
+    /// <param name="storages">The directories of the storages.</param>
+    public void Check(string vm, params IEnumerable<string> storages)
+    {
+        VmStart start = VmStart.Read(directories.Of(vm).Start);
+        if (start.Obstacle(HomeNamespace.OfProcess) is { } obstacle)
+        {
+            throw new VmStartException($"VM '{vm}' is not started: {obstacle}");
+        }
+
+        VmFiles files = directories.Of(vm);
+        if (HypervisorUser.Find() is { } common)
+        {
+            // systemd has created the directory of the sockets for the user that it has chosen.
+            GuestFolders.Give(vm, storages.Prepend(directories.Data), SystemUser.OwnerOf(files.Sockets), common);
+        }
+
+        GuestTaps.Give(files, start.Devices);
+        VmEnds.Clear(files);
+    }
+
+    /// <summary>Replaces this process with the hypervisor. Returns only if this fails.</summary>
+    public void Execute(string vm)
+    {
+        VmStart start = VmStart.Read(directories.Of(vm).Start);
+
+        // Do not free the strings: a successful call replaces the whole process. The list must end with a null pointer.
+        nint[] arguments = [.. start.Arguments.Prepend(start.Program).Select(Marshal.StringToCoTaskMemUTF8), 0];
+        _ = ExecuteProgram(start.Program, arguments);
+        throw new VmStartException($"{start.Program} cannot be run: {Marshal.GetLastPInvokeErrorMessage()}");
+    }
+
+    /// <summary>
+    /// Asks the guest to shut down and waits until the hypervisor has ended, because systemd kills the hypervisor as soon as this program ends.
+    /// </summary>
+    /// <param name="mainProcess">Process id of the hypervisor (MAINPID, systemd.exec(5)). Null if it has already ended.</param>
+    public async Task ShutdownAsync(string vm, int? mainProcess, CancellationToken token)
+    {
+        VmFiles files = directories.Of(vm);
+        if (mainProcess is not { } pid)
+        {
+            return;
+        }
+
+        HypervisorKind hypervisor = VmStart.Read(files.Start).Hypervisor;
+        long begun = time.GetTimestamp();
+        var clock = new StopClock(TimeSpan.Zero);
+        while (Directory.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}")))
+        {
+            // systemd limits the time (TimeoutStopSec).
+            if (clock.Next(time.GetElapsedTime(begun), timeout: TimeSpan.MaxValue) == StopStep.PressPowerButton)
+            {
+                await PressAsync(hypervisor, files, token);
+            }
+
+            await Task.Delay(Look, time, token);
+        }
+    }
+
+    private async Task PressAsync(HypervisorKind hypervisor, VmFiles files, CancellationToken token)
+    {
+        try
+        {
+            await using IVmMonitor monitor = await VmMonitors.ConnectAsync(hypervisor, files.PowerOf(hypervisor), time, token);
+            await monitor.PressPowerButtonAsync(token);
+            await output.WriteLineAsync("power button pressed");
+        }
+        catch (IOException e)
+        {
+            await output.WriteLineAsync($"the hypervisor does not answer: {e.Message}");
+        }
+    }
+
+    private async Task UntilThereAsync(IReadOnlyCollection<string> devices, string what, string next, CancellationToken token)
+    {
+        long begun = time.GetTimestamp();
+        while (devices.FirstOrDefault(d => !IsReady(d)) is { } missing)
+        {
+            if (time.GetElapsedTime(begun) > DeviceTimeout)
+            {
+                throw new VmStartException($"{what}: its device {missing} is not there after {DeviceTimeout.TotalSeconds:0} s ({next}; journalctl -u kcored)");
+            }
+
+            await Task.Delay(Look, time, token);
+        }
+    }
+
+    /// <summary>Whether a device is up. A device other than a bridge must also be attached to one.</summary>
+    private static bool IsReady(string device)
+    {
+        string directory = "/sys/class/net/" + device;
+        const int Up = 1;
+        try
+        {
+            int flags = Convert.ToInt32(File.ReadAllText(directory + "/flags").Trim(), 16);
+            return (flags & Up) != 0 && (Directory.Exists(directory + "/bridge") || Directory.Exists(directory + "/brport"));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            return false;
+        }
+    }
+
+    [DllImport("libc", EntryPoint = "execv", SetLastError = true)]
+    private static extern int ExecuteProgram([MarshalAs(UnmanagedType.LPUTF8Str)] string path, nint[] arguments);
+}

@@ -1,0 +1,138 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Nics;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>Moves VMs of this node at the request of users. <see cref="VmDeparture"/> does the work, which continues if the user disconnects.</summary>
+internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmDeparture departure, VmReports reports)
+{
+    /// <summary>
+    /// Starts a move and waits for its end. Idempotent: a repeated call waits for the move in progress. A call that names the current node cancels a move in
+    /// progress.
+    /// </summary>
+    /// <exception cref="RefusedException">The VM is still on this node.</exception>
+    public async Task MoveAsync(VmRecord vm, MoveVmRequest request, Func<VmProgress, Task> report, CancellationToken token)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        NodeId to = MoveCheck.FindNode(request.To, now);
+        LocalVm local = locals.Of(vm);
+        VmMove? begun = vm.Phase == VmPhase.Leaving ? vm.Move : null;
+        if (to == self.Id)
+        {
+            await StayAsync(vm, local, begun, token);
+            await report(new VmProgress { Vm = new VmReceipt("unchanged", reports.Summarise(table.Current.Current.Find(vm.Name) ?? vm), [], []) });
+            return;
+        }
+
+        if (begun is not null && begun.Peer != to)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is being moved to node {now.NameOf(begun.Peer)}", [$"--to {self.Name} cancels that move"], $"kctl move vm {vm.Name} --to {self.Name}");
+        }
+
+        UInt128 attempt = begun?.Attempt ?? Begin(vm, to, request, local.Status.Current, now);
+        VmStatus status = await local.FollowAsync(s => s.MoveEnd?.Attempt == attempt, p => report(p with { State = nameof(VmState.Moving) }), token);
+        VmMoveEnd end = status.MoveEnd!;
+        if (end.Problem is { } problem)
+        {
+            throw new RefusedException(problem.Code, problem.Message, [.. problem.Details, $"VM '{vm.Name}' is still on node {self.Name}"], problem.Next);
+        }
+
+        await report(new VmProgress
+        {
+            Vm = end.Receipt ?? new VmReceipt("moved", reports.Summarise(vm) with { Node = now.NameOf(to), State = nameof(VmState.Stopped), Reason = null }, [], []),
+        });
+    }
+
+    /// <summary>Asks a node whether it accepts the VM. Only the node itself knows its processor, its hypervisor and its disk. It forgets the VM if no move follows.</summary>
+    /// <exception cref="RefusedException">It does not.</exception>
+    public Task AnnounceAsync(VmRecord vm, NodeId to, bool isOffline, CancellationToken token)
+    {
+        bool isLive = !isOffline && locals.Of(vm).Status.Current.Process is not null;
+        if (isLive)
+        {
+            CheckLive(vm, to, catalog.Current.Current);
+        }
+
+        return departure.AnnounceAsync(vm, new VmMove(0, to, MoveStage.Copying) { IsLive = isLive }, token);
+    }
+
+    /// <summary>Waits until this node manages a VM that it has just taken over. Does not wait for one that moves on already.</summary>
+    public async Task<VmReceipt> TakeOverAsync(VmRecord vm, CancellationToken token)
+    {
+        if (vm.Phase == VmPhase.Ready)
+        {
+            await locals.Of(vm).Status.WhenAsync(s => s.State != VmState.Moving, token);
+        }
+
+        return new VmReceipt("moved", reports.Summarise(vm), [], []);
+    }
+
+    private UInt128 Begin(VmRecord vm, NodeId to, MoveVmRequest request, VmStatus status, CatalogSnapshot now)
+    {
+        bool isLive = request.Offline != true && status.Process is not null;
+        if (vm.Phase != VmPhase.Ready || !(vm.IsWanted ? status.State is VmState.Running or VmState.Paused or VmState.Failed : status.State == VmState.Stopped))
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {status.State}", ["the command can be repeated when it runs or is off"], $"kctl describe vm {vm.Name}");
+        }
+
+        if (isLive)
+        {
+            CheckLive(vm, to, now);
+        }
+
+        VmPlacement.Check(vm, self.Id, to, now);
+        departure.CheckDisks(vm);
+        var move = new VmMove(Uid.NewRandom(), to, MoveStage.Copying)
+        {
+            IsLive = isLive,
+            DrainedFrom = request.Draining == true ? VmPlacement.Origin(vm, self.Id, now) : null,
+            Limits = MoveLimits.Of(request),
+        };
+        VmRecord leaving = locals.BeginPhase(vm, v => v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
+        return leaving.Move == move ? move.Attempt : throw new RefusedException(
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was started, changed, moved or deleted meanwhile", next: $"kctl get vm {vm.Name}");
+    }
+
+    /// <summary>Refuses what only stopped VMs can do.</summary>
+    private static void CheckLive(VmRecord vm, NodeId to, CatalogSnapshot now)
+    {
+        string? obstacle =
+            vm.Hypervisor == HypervisorKind.CloudHypervisor ? "it runs with Cloud Hypervisor"
+            : now.View.Nodes.GetValueOrDefault(to)?.Level < VmMove.LiveLevel ? $"node {now.NameOf(to)} has an older version of Kcore"
+            : null;
+        if (obstacle is not null)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' cannot move while it runs: {obstacle}",
+                ["--offline stops the VM first and starts it there"],
+                $"kctl move vm {vm.Name} --to {now.NameOf(to)} --offline");
+        }
+
+        MoveCheck.CheckLevel(vm.Nics.Length, now);
+    }
+
+    private async Task StayAsync(VmRecord vm, LocalVm local, VmMove? begun, CancellationToken token)
+    {
+        if (begun is null)
+        {
+            return;
+        }
+
+        if (!departure.TryCancel(vm))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is already being taken over by node {catalog.Current.Current.NameOf(begun.Peer)}", next: $"kctl get vm {vm.Name}");
+        }
+
+        await local.Status.WhenAsync(s => s.MoveEnd?.Attempt == begun.Attempt, token);
+    }
+}

@@ -1,0 +1,174 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Snapshots;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>Makes and deletes snapshots of this node's VMs, and rolls VMs back to them, at the request of users.</summary>
+internal sealed class VmSnapshots(
+    LocalNode self, VmJobs jobs, VmTable table, LocalVms locals, VmService vms, VmDirectories directories, SnapshotCopy copy, TimeProvider time)
+{
+    private readonly DiskStore _files = new(directories);
+    private readonly SnapshotDisks _snapshots = new(directories);
+
+    /// <summary>Deletes what a crash of the daemon has left. Call this before the first change.</summary>
+    public void DeleteUnfinished()
+    {
+        foreach (VmRecord vm in table.Current.Current.Records.Values)
+        {
+            Tidy(vm);
+        }
+    }
+
+    /// <summary>Returns the snapshots of all VMs of this node.</summary>
+    public ImmutableArray<SnapshotInfo> List() =>
+        [.. table.Current.Current.Records.Values.Where(v => v.IsHere).SelectMany(v => SnapshotFiles.Of(directories.Of(v.Name)).Select(s => _snapshots.Describe(s, self.Name)))];
+
+    /// <exception cref="RefusedException">NotFound.</exception>
+    public SnapshotFiles Find(VmRecord vm, string name) =>
+        SnapshotFiles.Of(directories.Of(vm.Name)).FirstOrDefault(s => s.Name == name)
+        ?? throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no snapshot '{name}'", next: $"kctl get snapshots {vm.Name}");
+
+    /// <summary>Makes a snapshot. The guest goes on. If this fails or is cancelled, nothing is left.</summary>
+    public async Task<SnapshotInfo> CreateAsync(string name, SnapshotRequest request, Action<TransferProgress> report, CancellationToken token)
+    {
+        VmRecord vm = locals.FindReady(name);
+        VmFiles files = directories.Of(name);
+        DateTimeOffset now = time.GetUtcNow();
+        SnapshotFiles snapshot = string.IsNullOrWhiteSpace(request.Name) ? SnapshotFiles.New(files, "", now) : new SnapshotFiles(files, ObjectName.CheckNew(request.Name, "snapshot"));
+        if (Host.Files.Exists(snapshot.Disk))
+        {
+            throw new RefusedException(ErrorCode.AlreadyExists, $"VM '{name}' has a snapshot '{snapshot.Name}' already", ["another name is possible (--name)"], $"kctl get snapshots {name}");
+        }
+
+        return await AloneAsync(vm, async (local, ended) =>
+        {
+            await copy.TakeAsync(vm, local, snapshot, report, ended);
+            SnapshotFiles.Date(snapshot.Unfinished, now);
+            Change(vm, () => Host.Files.Move(snapshot.Unfinished, snapshot.Disk));
+            Host.Files.FlushDirectory(files.Directory);
+            local.Event("VmSnapshotCreated", $" has a new snapshot {snapshot.Name}");
+            return _snapshots.Describe(snapshot, self.Name);
+        }, token);
+    }
+
+    public async Task DeleteAsync(string name, string snapshot, CancellationToken token)
+    {
+        VmRecord vm = locals.FindReady(name);
+        SnapshotFiles found = Find(vm, snapshot);
+        await AloneAsync(vm, (local, _) =>
+        {
+            // With another name it is no snapshot any more, and the rest is deleted in any case.
+            DiskRules.Demand(DiskWarrant.Named, label: null, wasStarted: true, found.Disk);
+            Change(vm, () => Host.Files.Move(found.Disk, found.Unfinished));
+            local.Event("VmSnapshotDeleted", $" has lost its snapshot {snapshot}, which a user has deleted");
+            return Task.FromResult(true);
+        }, token);
+    }
+
+    /// <summary>Gives a VM the disks that it had at a snapshot, which stays. The present disks become a snapshot, too.</summary>
+    public async Task<VmReceipt> RollBackAsync(string name, string snapshot, bool force, Action<TransferProgress> report, CancellationToken token)
+    {
+        VmRecord vm = locals.FindReady(name);
+        VmFiles files = directories.Of(name);
+        SnapshotFiles wanted = Find(vm, snapshot);
+        if (!force && locals.Of(vm).Status.Current.State is not (VmState.Stopped or VmState.Failed))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force stops it first and starts it again afterwards"], $"kctl rollback vm {name}/{snapshot} --force");
+        }
+
+        if (!Host.Files.Exists(files.Disk))
+        {
+            // The roll back could never end, because it makes the present disk a snapshot.
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"the disk of VM '{name}' is missing: {files.Disk}",
+                ["another VM can have the disks of the snapshot"],
+                $"kctl create vm {name}-2 --from {name}/{snapshot}");
+        }
+
+        (string before, ImmutableArray<string> warnings) = await AloneAsync(vm, async (_, ended) =>
+        {
+            // A disk that was missing may be back, for example with its file system. It must not be taken for one of the snapshot.
+            VmRecord present = locals.Edit(vm, _files.WithUnknown);
+            ImmutableArray<VmDisk> dataDisks = SnapshotDisks.Of(wanted);
+            var disks = RollbackDisks.Of(present, dataDisks, d => _files.Kept.NameFor(name, d.Name));
+            await copy.PrepareRollbackAsync(wanted, report, ended);
+            SnapshotFiles kept = SnapshotFiles.New(files, "before-rollback-", time.GetUtcNow());
+            if (!dataDisks.IsEmpty)
+            {
+                // A disk whose file is lost returns, too.
+                _snapshots.Write(kept, new SnapshotList([.. disks.Replaced.Where(d => Host.Files.Exists(_files.PathOf(name, d)))], [.. disks.Next]));
+            }
+
+            // A NIC that was attached meanwhile may have the port of a disk that returns.
+            locals.BeginPhase(vm, v => v.Disks == present.Disks && v.FreePorts.SequenceEqual(present.FreePorts)
+                ? v with { Phase = VmPhase.RollingBack, RollbackSnapshot = kept.Name }
+                : throw new RefusedException(
+                    ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile", ["the command can be repeated"], $"kctl describe vm {name}"));
+            return (kept.Name, disks.Warnings);
+        }, token);
+        VmReceipt receipt = await vms.RolledBackAsync(vm, token);
+        return receipt with { Verb = "rolled back", Snapshot = before, Warnings = [.. receipt.Warnings, .. warnings] };
+    }
+
+    /// <summary>Changes the snapshots of a VM, unless this is done already. The work is cancelled if the VM is moved or deleted.</summary>
+    private async Task<T> AloneAsync<T>(VmRecord vm, Func<LocalVm, CancellationToken, Task<T>> work, CancellationToken token)
+    {
+        using RunningJob job = jobs.Begin(vm.Name, Job.Snapshot, token);
+
+        try
+        {
+            LocalVm local = locals.Of(vm);
+            T? result = default;
+            bool isDone = await local.WhileAsync(v => v.Phase == VmPhase.Ready, async t => result = await work(local, t), token);
+            return isDone ? result! : throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was moved or deleted meanwhile", next: $"kctl get vm {vm.Name}");
+        }
+        catch (IOException e) when (DiskSpace.IsFull(e))
+        {
+            throw DiskSpace.Refusal(directories.Data, $"a snapshot of VM '{vm.Name}'", null);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new RefusedException(ErrorCode.Unavailable, $"the snapshots of VM '{vm.Name}' were not changed: {e.Message}", next: $"kctl describe vm {vm.Name}");
+        }
+        finally
+        {
+            Tidy(vm);
+        }
+    }
+
+    /// <summary>Changes the names of files, unless the VM is moved, rolled back or deleted. Such a step needs to know all snapshots.</summary>
+    private void Change(VmRecord vm, Action rename) => locals.Edit(vm, v =>
+    {
+        rename();
+        return v;
+    });
+
+    /// <summary>Deletes unfinished files. In other phases than this one, they may be in use.</summary>
+    private void Tidy(VmRecord vm)
+    {
+        if (table.Current.Current.Find(vm.Name) is not { Phase: VmPhase.Ready } present || present.Id != vm.Id)
+        {
+            return;
+        }
+
+        try
+        {
+            _snapshots.DeleteUnfinished(directories.Of(vm.Name));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The next change deletes them.
+        }
+    }
+}

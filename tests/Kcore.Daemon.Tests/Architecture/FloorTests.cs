@@ -1,0 +1,72 @@
+using Kcore.Daemon.Vms;
+using Kcore.TestKit;
+
+namespace Kcore.Daemon.Tests.Architecture;
+
+/// <summary>The folders of the room Vms are floors with a fixed order. Only the lowest ones touch the host.</summary>
+public sealed class FloorTests
+{
+    private const string Room = "Kcore.Daemon.Vms";
+
+    /// <summary>A floor may use those before it. The last one is the room's own folder, with the commands.</summary>
+    private static readonly string[] BottomToTop =
+    [
+        "Records", "Files", "Images", "Seed", "Disks", "Drivers", "Requests", "Monitors", "Consoles", "Running", "Backups", "Snapshots", "Moves", "Protection",
+        "Schedules", "Vms",
+    ];
+
+    private static readonly Type[] Types = [.. typeof(VmLoop).Assembly.GetTypes().Where(type => FloorOf(type.Namespace) is not null)];
+
+    /// <summary>Types and members that only some floors or types may use. The analyzer for banned symbols knows only whole projects.</summary>
+    public static TheoryData<string, string> BannedSymbols => new()
+    {
+        // Use Host instead, so that the simulation can replace the operating system. UnitPrograms and OwnKctl belong to other processes.
+        {
+            "File Directory FileInfo DirectoryInfo DriveInfo FileStream RandomAccess FileSync FileStatus DirectorySync DurableFile DirectIo Socket Process "
+                + "ImageProgram QemuImg UnitCommands ServiceWatchdog SystemUser.Find RunningProcess.Find HomeNamespace.HasDevice HostMemory "
+                + "BootTime HostBoot Stopwatch TimeProvider.get_System RandomNumberGenerator Guid.NewGuid",
+            "Images Drivers UnitPrograms OwnKctl"
+        },
+        { "QmpMonitor.ExecuteAsync QmpMonitor.TryAsync QmpMonitor.UntilAsync QmpMonitor.ExportAsync", "Monitors" },
+
+        // Commands call LocalVms, which checks the phase.
+        { "VmTable.Change VmTable.Remove", "Records Running VmRollback Moves ProtectionLoop CopySource CopyStore CopyIntake VmOwnership VmStandby" },
+    };
+
+    [Fact]
+    public void Every_floor_has_its_place_in_the_order() =>
+        Assert.Equal(BottomToTop.Order(StringComparer.Ordinal), Types.Select(type => FloorOf(type.Namespace)).Distinct().Order(StringComparer.Ordinal));
+
+    [Fact]
+    public void Code_uses_only_floors_below_its_own() => Assert.Empty(
+        from type in Types from used in TypeReferences.Of(type) where IsAbove(used.Namespace, type.Namespace) select $"{type.FullName} uses {used.Name}");
+
+    // The compiled code does not show where a constant comes from.
+    [Fact]
+    public void Sources_import_only_floors_below_their_own() => Assert.Empty(
+        from path in Repository.Sources("Kcore.Daemon/Vms")
+        from line in Repository.Read(path).Split('\n')
+        where line.Split(' ', ';') is ["using", var import, ""] && IsAbove(import, Path.GetDirectoryName(path)!.Replace('/', '.'))
+        select $"{path}: {line}");
+
+    [Theory]
+    [MemberData(nameof(BannedSymbols))]
+    public void Banned_symbols_stay_in_their_places(string symbols, string places)
+    {
+        HashSet<string?> banned = [.. symbols.Split(' ')], allowed = [.. places.Split(' ')];
+        ILookup<bool, string> usesByPermission = (
+            from type in Types
+            from member in TypeReferences.MembersOf(type)
+            let name = $"{member.DeclaringType?.Name}.{member.Name}"
+            where banned.Contains(name) || banned.Contains(member.DeclaringType?.Name)
+            let outer = type.FullName!.Split('+')[0].Split('.')[^1]
+            select (IsAllowed: allowed.Overlaps([outer, FloorOf(type.Namespace)]), Text: $"{outer}: {name}")).ToLookup(use => use.IsAllowed, use => use.Text);
+
+        Assert.Empty(usesByPermission[false]);
+        Assert.NotEmpty(usesByPermission[true]);
+    }
+
+    private static bool IsAbove(string? used, string? user) => Array.IndexOf(BottomToTop, FloorOf(used)) > Array.IndexOf(BottomToTop, FloorOf(user));
+
+    private static string? FloorOf(string? name) => name?.StartsWith(Room, StringComparison.Ordinal) == true ? name.Split('.')[^1] : null;
+}

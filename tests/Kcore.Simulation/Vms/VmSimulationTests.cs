@@ -1,0 +1,58 @@
+using Kcore.Daemon.Vms;
+using Kcore.TestKit.Processes;
+
+namespace Kcore.Simulation.Vms;
+
+/// <summary>Runs tests/Kcore.VmSimulation. It is a program of its own, because it needs a thread pool with one thread.</summary>
+[Trait("Category", "short")]
+public sealed class VmSimulationTests : IDisposable
+{
+    private const string Program = "Kcore.VmSimulation";
+
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-sim-");
+
+    public VmSimulationTests()
+    {
+        // The program must get the daemon that this process has loaded, which may be a mutated one.
+        string daemon = typeof(VmLoop).Assembly.Location;
+        foreach (FileInfo file in new DirectoryInfo(AppContext.BaseDirectory).GetFiles())
+        {
+            string copy = Path.Combine(_directory.FullName, file.Name);
+            _ = file.Name.StartsWith(Program, StringComparison.Ordinal)
+                ? file.CopyTo(copy)
+                : File.CreateSymbolicLink(copy, file.Name == Path.GetFileName(daemon) ? daemon : file.FullName);
+        }
+    }
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
+    [Fact]
+    public async Task Commands_and_faults_break_no_promise()
+    {
+        string first = Environment.GetEnvironmentVariable("KCORE_VM_FIRST_SEED") ?? "1", seeds = Environment.GetEnvironmentVariable("KCORE_VM_SEEDS") ?? "80";
+        string[] output = await RunAsync("run", first, seeds);
+
+        // A simulation in which a command is always refused would prove nothing about it.
+        Assert.DoesNotContain(" 0 ", output[^2], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_seed_repeats_its_run_in_another_process() => Assert.Equal(await RunAsync("replay", "3"), await RunAsync("replay", "3"));
+
+    [SkippableFact]
+    public async Task The_simulated_QEMU_behaves_like_the_real_one()
+    {
+        Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
+        Assert.Equal(await RunAsync("contract", _directory.CreateSubdirectory("qemu").FullName), await RunAsync("contract"));
+    }
+
+    private async Task<string[]> RunAsync(params string[] words)
+    {
+        // Blocking reads of real sockets need more threads.
+        Dictionary<string, string> environment = words is ["contract", _] ? new() { ["DOTNET_ThreadPool_ForceMaxWorkerThreads"] = "8" } : [];
+        CommandResult result = await Command.RunAsync(
+            "dotnet", [Path.Combine(_directory.FullName, Program + ".dll"), .. words], environment, limit: TimeSpan.FromHours(1));
+        Assert.True(result.ExitCode == 0, result.Stdout + result.Stderr);
+        return result.Stdout.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+    }
+}

@@ -1,0 +1,90 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Vms.Files;
+using Kcore.VmSimulation.Qemu;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Machines;
+
+/// <summary>A host with its file systems and processes.</summary>
+internal sealed class Machine
+{
+    public const string Storage = "fast";
+
+    /// <summary>The directory that the host shows while <see cref="Data"/> is not mounted.</summary>
+    private readonly Volume _mountPoint;
+
+    public Machine(Scheduler scheduler, string name, IGuestObserver? observer)
+    {
+        (Scheduler, Name, Observer) = (scheduler, name, observer);
+        (Data, _mountPoint) = (new Volume(scheduler, Directories.Data), new Volume(scheduler, Directories.Data));
+        Volumes = [Data, new Volume(scheduler, Directories.Storages[Storage]), _mountPoint];
+        Systemd = scheduler.OneIn(4) ? null : new SimulatedSystemd(this);
+        SharesBlocks = scheduler.OneIn(2);
+        ClockRate = 0.99 + (0.02 * scheduler.Random.NextDouble());
+    }
+
+    public static VmDirectories Directories { get; } =
+        new("/data", "/run/vm") { Storages = ImmutableSortedDictionary<string, string>.Empty.Add(Storage, "/fast") };
+
+    public Scheduler Scheduler { get; }
+
+    public string Name { get; }
+
+    /// <summary>Null if the guests write nothing.</summary>
+    public IGuestObserver? Observer { get; }
+
+    public Version QemuVersion { get; init; } = new(7, 2, 0);
+
+    public double ClockRate { get; }
+
+    public bool SharesBlocks { get; }
+
+    public Volume Data { get; }
+
+    /// <summary>All durable file systems, mounted or not.</summary>
+    public Volume[] Volumes { get; }
+
+    /// <summary>The first one whose root begins a path has the path.</summary>
+    public List<Volume> Mounts { get; private set; } = [];
+
+    /// <summary>Null if hypervisors are children of the daemon.</summary>
+    public SimulatedSystemd? Systemd { get; }
+
+    public bool IsOn { get; private set; }
+
+    public TimeSpan BootedAt { get; private set; }
+
+    public int LastPid { get; set; }
+
+    public List<SimulatedProcess> Processes { get; } = [];
+
+    public List<SimulatedQemu> Hypervisors { get; } = [];
+
+    public Dictionary<Inode, SimulatedListener> Listeners { get; } = [];
+
+    public string[] Devices { get; set; } = [];
+
+    public void Note(string what) => Scheduler.Note($"{Name} {what}");
+
+    public Volume VolumeOf(string path) => Mounts.Find(v => path.StartsWith(v.Root, StringComparison.Ordinal)) ?? Mounts[^1];
+
+    public Inode? Find(string path) => VolumeOf(path).Names.TryGetValue(path, out Inode? file) ? file : null;
+
+    public void Boot(bool mountsData = true)
+    {
+        (IsOn, BootedAt, Devices) = (true, Scheduler.Now, []);
+        Mounts = [mountsData ? Data : _mountPoint, Volumes[1], new Volume(Scheduler, "/")];
+        var init = new SimulatedProcess(this, "init");
+        init.Files.CreateDirectory("/proc");
+        init.Files.WriteDurably("/proc/cpuinfo", "vendor_id : Simulated\nflags : sse\n"u8);
+        Systemd?.Boot(init);
+    }
+
+    /// <param name="isOrderly">Whether the file systems are flushed.</param>
+    public void PowerOff(bool isOrderly)
+    {
+        IsOn = false;
+        Array.ForEach([.. Processes], process => process.Exit());
+        Array.ForEach(Volumes, isOrderly ? volume => volume.FlushAll() : volume => volume.CutPower());
+    }
+}

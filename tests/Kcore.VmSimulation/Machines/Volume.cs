@@ -1,0 +1,66 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Vms.Files;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Machines;
+
+/// <summary>A file system with a journal, like ext4: a power cut keeps the changes of names up to any point after the last flush.</summary>
+internal sealed class Volume
+{
+    public const int InputOutputError = 5;
+
+    /// <summary>The names at the last flush, and after each later change.</summary>
+    private readonly List<ImmutableSortedDictionary<string, Inode>> _journal;
+
+    public Volume(Scheduler scheduler, string root)
+    {
+        (Scheduler, Root) = (scheduler, root);
+        _journal = [ImmutableSortedDictionary.Create<string, Inode>(StringComparer.Ordinal).Add(root, new Inode(this, isDirectory: true))];
+    }
+
+    public Scheduler Scheduler { get; }
+
+    public string Root { get; }
+
+    public bool IsFull { get; set; }
+
+    /// <summary>Whether flushes may fail.</summary>
+    public bool IsFailing { get; set; }
+
+    public long Changes { get; set; }
+
+    /// <summary>All files and directories, by their full paths.</summary>
+    public ImmutableSortedDictionary<string, Inode> Names
+    {
+        get => _journal[^1];
+        set
+        {
+            _journal.Add(value);
+            Changes++;
+        }
+    }
+
+    public void CheckSpace(bool isNeeded)
+    {
+        if (isNeeded && IsFull)
+        {
+            throw new IOException("No space left on device", DiskSpace.NoSpace);
+        }
+    }
+
+    public void FlushNames() => _journal.RemoveRange(0, _journal.Count - 1);
+
+    public void FlushAll()
+    {
+        IsFailing = false;
+        FlushNames();
+        Array.ForEach([.. Names.Values], file => file.Sync());
+    }
+
+    public void CutPower()
+    {
+        Names = Scheduler.Pick(_journal);
+        FlushNames();
+        Array.ForEach([.. Names.Values], file => file.CutPower());
+    }
+}

@@ -1,0 +1,48 @@
+using Kcore.Gossip;
+using Kcore.VmSimulation.Machines;
+using Kcore.VmSimulation.Qemu;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Nodes;
+
+/// <summary>Three to five nodes, their log, and the spreading of facts between them.</summary>
+internal sealed class SimulatedCluster : IDisposable
+{
+    public SimulatedCluster(Scheduler scheduler, IGuestObserver observer)
+    {
+        Scheduler = scheduler;
+        Version qemu = scheduler.Pick<Version>([new(7, 2, 0), new(10, 0, 0)]);
+        Nodes =
+        [
+            .. Enumerable.Range(1, scheduler.Pick([3, 3, 3, 4, 5]))
+                .Select(i => new SimulatedNode(this, new NodeId((UInt128)i), new Machine(scheduler, $"n{i}", observer) { QemuVersion = qemu })),
+        ];
+        Log = new SimulatedLog(this);
+        Log.Found();
+        Nodes.ForEach(node => node.Start());
+        Tick();
+    }
+
+    public Scheduler Scheduler { get; }
+
+    public List<SimulatedNode> Nodes { get; }
+
+    public SimulatedLog Log { get; }
+
+    /// <summary>The nodes that were not removed.</summary>
+    public IEnumerable<SimulatedNode> Members => Nodes.Where(node => !Log.State.WasRemoved(node.Id));
+
+    public SimulatedNode this[NodeId id] => Nodes[(int)id.Value - 1];
+
+    /// <summary>Lets most nodes learn of a change soon. The others do so at a later tick.</summary>
+    public void Spread() => Nodes.ForEach(node => node.Daemon?.Process.After(Scheduler.Latency(), node.Daemon.View.Receive));
+
+    public void Dispose() => Nodes.ForEach(node => node.Dispose());
+
+    private void Tick()
+    {
+        Nodes.ForEach(node => node.Daemon?.View.Receive());
+        Log.Lead();
+        Scheduler.After(TimeSpan.FromSeconds(1), Tick);
+    }
+}

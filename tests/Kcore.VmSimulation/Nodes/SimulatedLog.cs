@@ -1,0 +1,89 @@
+using System.Collections.Immutable;
+using System.Net;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Members;
+using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Ledger.Upkeep;
+using Kcore.Daemon.Ledger.Voters;
+using Kcore.Gossip;
+using Kcore.Raft;
+
+namespace Kcore.VmSimulation.Nodes;
+
+/// <summary>The facts of one origin. Later ones replace earlier ones, so the order of messages does not matter.</summary>
+internal sealed record Publication(LogMark Mark, ImmutableArray<CatalogEntry> Entries)
+{
+    public static CatalogEntry Entry(NodeId origin, LocalWrite write) =>
+        CatalogEntry.Create(origin, write.Key, Math.Max(1, write.Version), write.Kind, EntryFlags.None, write.Value);
+}
+
+/// <summary>The replicated log with its real state machine and its real choice of voters. Raft itself has its own simulation.</summary>
+internal sealed class SimulatedLog(SimulatedCluster cluster)
+{
+    private readonly List<LedgerCommand> _entries = [];
+    private readonly MoveWatch _moves = new();
+    private Configuration _group = null!;
+    private Publication? _facts;
+
+    public LedgerState State { get; private set; } = new();
+
+    public ImmutableArray<SimulatedNode> Voters { get; private set; } = [];
+
+    public Publication Facts => _facts ??= new Publication(
+        new LogMark(State.Epoch, State.AppliedIndex),
+        [.. State.EnumerateAll().OfType<LedgerChange.Put>().Select(put => Publication.Entry(NodeId.Raft, FactCodec.Publish(put.Fact)))]);
+
+    public void Found()
+    {
+        Apply(new LedgerCommand.Found(9, 1));
+        cluster.Nodes.ForEach(node => Apply(new LedgerCommand.NodeAdd(node.MemberId, node.Name)));
+        Apply(new LedgerCommand.CreatePool(
+            SimulatedNics.Claim.Uid, SimulatedNics.Claim.Name, 14416, IPNetwork.Parse("10.250.0.0/16"), SimulatedNics.Claim.Spec!.Gateway!, []));
+        Configure(Configuration.Of([.. cluster.Nodes.Take(3).Select(node => node.MemberId)]));
+    }
+
+    public bool HasQuorum(SimulatedNode node) => Voters.Count(node.Hears) > Voters.Length / 2;
+
+    public LedgerResult Apply(LedgerCommand command)
+    {
+        _entries.Add(command);
+        LedgerResult result = State.Apply((ulong)_entries.Count, CommandCodec.Encode(command)).Result;
+        _facts = null;
+        cluster.Scheduler.Note($"log {_entries.Count}: {Describe(command)} {(result as LedgerResult.Refused)?.Text}");
+        cluster.Spread();
+        return result;
+    }
+
+    /// <summary>Continues with the part of the log that one node has, as <c>kcored recover</c> does.</summary>
+    public void Recover(SimulatedNode survivor)
+    {
+        LedgerCommand[] known = [.. _entries.Take((int)survivor.Known[NodeId.Raft].Mark.Index), new LedgerCommand.Recover(State.Epoch + 1)];
+        State = new LedgerState();
+        _entries.Clear();
+        Array.ForEach(known, command => Apply(command));
+        Configure(Configuration.Of([survivor.MemberId]));
+    }
+
+    /// <summary>Does the regular work of the leader.</summary>
+    public void Lead()
+    {
+        if (Voters.FirstOrDefault(voter => voter.Hears(voter) && HasQuorum(voter)) is not { Daemon.View: var view } leader)
+        {
+            return;
+        }
+
+        Array.ForEach([.. _moves.Due(view.Current.Current.View, cluster.Scheduler.Now)], abort => Apply(abort));
+        IEnumerable<VoterNode> nodes =
+            from node in cluster.Members
+            select new VoterNode(node.MemberId, leader.Hears(node), view.SilenceOf(node), TimeSpan.FromHours(1), 0) { InMaintenance = node.IsDrained };
+        if (VoterPolicy.Decide(new VoterSituation(leader.MemberId, _group, [.. nodes], TimeSpan.FromHours(1)), new VoterRules()) is { } decision)
+        {
+            Configure(decision.Target);
+        }
+    }
+
+    private static string Describe(LedgerCommand command) => command is not LedgerCommand.PutProtection { Row: var row } ? command.GetType().Name
+        : $"{row.Name} on n{row.Owner.Value}, {(row.IsClaimed ? "claimed" : row.IsComplete ? "complete" : "incomplete")} copy on n{row.Copy.Value}";
+
+    private void Configure(Configuration group) => (_group, Voters) = (group, [.. cluster.Nodes.Where(node => group.IsVoter(node.MemberId))]);
+}

@@ -1,0 +1,74 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Storage;
+using Kcore.Gossip;
+using Kcore.Raft;
+using Kcore.VmSimulation.Machines;
+
+namespace Kcore.VmSimulation.Nodes;
+
+/// <summary>A machine with the state that outlasts its daemons.</summary>
+internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine machine) : IDisposable
+{
+    private readonly List<StateDatabase> _databases = [];
+
+    public SimulatedCluster Cluster => cluster;
+
+    public NodeId Id => id;
+
+    public MemberId MemberId => new(id.Value, 1);
+
+    public string Name => machine.Name;
+
+    public Machine Machine => machine;
+
+    /// <summary>Null while none runs.</summary>
+    public SimulatedDaemon? Daemon { get; private set; }
+
+    /// <summary>Counts the starts of daemons.</summary>
+    public uint Epoch { get; private set; }
+
+    /// <summary>Only nodes on the same side of a split reach each other.</summary>
+    public int Side { get; set; }
+
+    public bool IsDrained { get; set; }
+
+    /// <summary>The database with which the next daemon starts.</summary>
+    public StateDatabase? Stored { get; set; }
+
+    /// <summary>The stored catalog, by origin.</summary>
+    public ImmutableSortedDictionary<NodeId, Publication> Known { get; set; } = ImmutableSortedDictionary<NodeId, Publication>.Empty;
+
+    public bool Hears(SimulatedNode other) => other.Side == Side && other.Daemon is { Process.IsWorking: true };
+
+    /// <summary>Boots the machine and starts a daemon, as far as they do not run.</summary>
+    public void Start()
+    {
+        if (!machine.IsOn)
+        {
+            machine.Boot();
+        }
+
+        if (Daemon is null)
+        {
+            Epoch++;
+            machine.Note($"starts its daemon{(machine.Systemd is null ? " without systemd" : "")}");
+            StateDatabase database = CopyOf(Stored);
+            Daemon = new SimulatedDaemon(this, database);
+
+            // The code of a crashed daemon can still write to its database, but not to this copy.
+            Daemon.Process.Exited += _ => (Daemon, Stored) = (null, CopyOf(database));
+            Daemon.Start();
+        }
+    }
+
+    /// <summary>Returns a real database in memory. It is empty if there is no original.</summary>
+    public StateDatabase CopyOf(StateDatabase? original)
+    {
+        var copy = StateDatabase.Open(":memory:");
+        _databases.Add(copy);
+        original?.Read(from => from).BackupDatabase(copy.Read(to => to));
+        return copy;
+    }
+
+    public void Dispose() => _databases.ForEach(database => database.Dispose());
+}

@@ -1,0 +1,241 @@
+using System.Text.Json.Nodes;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.VmSimulation.Machines;
+
+namespace Kcore.VmSimulation.Qemu;
+
+/// <summary>The block nodes, exports and mirrors of a <see cref="SimulatedQemu"/>. An <see cref="IOException"/> is the refusal of a command.</summary>
+/// <param name="notify">Sends an event to the monitors.</param>
+internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDevice, Action<string> notify)
+{
+    private readonly List<GraphNode> _nodes = [];
+    private readonly List<Mirror> _mirrors = [];
+    private readonly List<(string Id, GraphNode Node, NbdExport Export)> _exports = [];
+    private readonly SemaphoreSlim _requests = new(1);
+    private IListener? _server;
+
+    /// <summary>The disks that the guest can write.</summary>
+    public IEnumerable<GraphNode> Disks => _nodes.Where(n => n.Name.StartsWith("disk", StringComparison.Ordinal) && hasDevice(n.Name));
+
+    /// <summary>Waits for the request in progress, and keeps further ones back.</summary>
+    public Task<Turn> DrainAsync() => Turn.TakeAsync(_requests);
+
+    /// <summary>Writes and flushes a page. The caller has drained the disks.</summary>
+    public async Task WriteAsync(GraphNode disk, long at, byte[] page)
+    {
+        disk.File.Change(disk.File.Content.Written(page, at));
+        disk.Bitmaps.ForEach(bitmap => bitmap.NoteWrite(at));
+        if (_mirrors.Find(m => m.Disk == disk && m.IsActive) is { } mirror)
+        {
+            await SendAsync(mirror, CopyCommand.Write, at, page);
+        }
+
+        // QEMU does not pass the flushes of the guest on to a mirror.
+        disk.File.Change(disk.File.Content.Written(page, at));
+        disk.File.Sync(isDataOnly: true);
+    }
+
+    public GraphNode Add(JsonNode options, NbdTarget? target = null)
+    {
+        string path = (string?)options["filename"] ?? "", name = (string?)options["node-name"] ?? "#" + path;
+        Refuse(_nodes.Exists(n => n.Name == name), $"Duplicate nodes with node-name='{name}'");
+        var node = new GraphNode(name, (string)options["driver"]!)
+        {
+            Path = path,
+            Target = target,
+            OwnFile = path.Length == 0 ? null : qemu.Files.Get(path),
+            Child = (options["file"] ?? options["image"]) switch { null => null, JsonObject file => Add(file), var child => Find(child) },
+        };
+        node.Bytes = target?.Bytes ?? node.File.Content.Length;
+        _nodes.Add(node);
+        return node;
+    }
+
+    /// <returns>Null if the command is no query of this layer.</returns>
+    public object? Query(string command) => command switch
+    {
+        "query-named-block-nodes" => _nodes.Select(n => new
+        {
+            NodeName = n.Name,
+            Drv = n.Driver,
+            File = n.Path,
+            Image = new { VirtualSize = n.Bytes },
+            DirtyBitmaps = n.Bitmaps.Select(b => new { b.Name, Count = b.DirtyBytes, Busy = IsBusy(b) }),
+        }),
+        "query-blockstats" => Disks.Select(d => new { NodeName = d.Name, Stats = new { rd_bytes = 0, failed_wr_operations = d.FailedWrites } }),
+        "query-block-exports" => _exports.Select(e => new { e.Id }),
+        "query-jobs" => _mirrors.Select(m => new { m.Id, m.Status, m.Error, CurrentProgress = 0, TotalProgress = m.Disk.Bytes }),
+        "query-yank" => _nodes.Where(n => n.Target is not null).Select(n => new { Type = "block-node", NodeName = n.Name }),
+        _ => null,
+    };
+
+    public async Task ExecuteAsync(string command, JsonNode arguments)
+    {
+        string Text(string name) => (string)arguments[name]!;
+        if (command is "blockdev-reopen" or "blockdev-mirror" or "block_resize")
+        {
+            (await DrainAsync()).Dispose();
+        }
+
+        switch (command)
+        {
+            case "blockdev-add":
+                NbdTarget? target = arguments["server"]?["path"] is not { } socket ? null
+                    : new NbdTarget(qemu, (string)socket!, Text("export"), (int?)arguments["reconnect-delay"] > 0);
+                await (target?.ConnectAsync() ?? Task.CompletedTask);
+                Add(arguments, target);
+                break;
+            case "blockdev-del":
+                Remove(Find(arguments["node-name"]));
+                break;
+            case "blockdev-reopen":
+                foreach ((GraphNode disk, GraphNode file) in arguments["options"]!.AsArray().Select(o => (Find(o!["node-name"]), Find(o["file"]))).ToArray())
+                {
+                    (disk.Child, file.Before) = (file, disk.Read());
+                }
+
+                break;
+            case "block_resize":
+                Resize(Find(arguments["node-name"]), (long)arguments["size"]!);
+                break;
+            case "block-dirty-bitmap-add":
+                List<Bitmap> bitmaps = Find(arguments["node"]).Bitmaps;
+                Refuse(bitmaps.Exists(b => b.Name == Text("name")), "Bitmap already exists");
+                bitmaps.Add(new Bitmap(Text("name"), (int)arguments["granularity"]!, !(bool)arguments["disabled"]!));
+                break;
+            case "block-dirty-bitmap-merge":
+                BitmapOf(arguments, arguments["target"]).Blocks.UnionWith(BitmapOf(arguments, arguments["bitmaps"]![0]).Blocks);
+                break;
+            case "block-dirty-bitmap-remove":
+                Find(arguments["node"]).Bitmaps.Remove(BitmapOf(arguments, arguments["name"]));
+                break;
+            case "nbd-server-start":
+                Refuse(_server is not null, "NBD server already running");
+                _server = qemu.Serve(
+                    (string)arguments["addr"]!["data"]!["path"]!,
+                    client => new NbdServer(client, n => _exports.Find(e => e.Export.Name == n).Export).ServeAsync());
+                break;
+            case "nbd-server-stop":
+                Array.ForEach([.. _exports], e => EndExport(e.Id));
+                _server?.Dispose();
+                _server = null;
+                break;
+            case "block-export-add":
+                Refuse(_server is null || _exports.Exists(e => e.Id == Text("id")), "NBD server not running, or export id in use");
+                GraphNode node = Find(arguments["node-name"]);
+                Bitmap? bitmap = arguments["bitmaps"] is JsonArray and [{ } first] ? BitmapOf(first, first["name"]) : null;
+                _exports.Add((Text("id"), node, new NbdExport(Text("name"), node.Read, arguments["writable"] is null ? null : node.File, bitmap)));
+                break;
+            case "block-export-del":
+                EndExport(Text("id"));
+                break;
+            case "blockdev-mirror":
+                Begin(new Mirror(Text("job-id"), Find(arguments["device"]), Find(arguments["target"])), copiesAll: Text("sync") == "full");
+                break;
+            case "block-job-cancel":
+                Cancel(_mirrors.Find(m => m.Id == Text("device") && m.IsActive) ?? throw new IOException("No active job"), arguments["force"] is not null);
+                break;
+            case "job-dismiss":
+                Refuse(_mirrors.RemoveAll(m => m.Id == Text("id") && !m.IsActive) == 0, "No concluded job");
+                break;
+            case "yank":
+                Array.ForEach([.. arguments["instances"]!.AsArray()], instance => Find(instance!["node-name"]).Target!.Dispose());
+                break;
+            default:
+                throw new NotSupportedException($"the simulated QEMU lacks the command {command}");
+        }
+    }
+
+    private static void Refuse(bool condition, string cause)
+    {
+        if (condition)
+        {
+            throw new IOException(cause);
+        }
+    }
+
+    private GraphNode Find(JsonNode? name) => _nodes.Find(n => n.Name == (string?)name) ?? throw new IOException($"Failed to find node '{name}'");
+
+    private Bitmap BitmapOf(JsonNode arguments, JsonNode? name) =>
+        Find(arguments["node"]).Bitmaps.Find(b => b.Name == (string?)name && !IsBusy(b)) ?? throw new IOException($"Dirty bitmap '{name}' is missing or busy");
+
+    private bool IsBusy(Bitmap bitmap) => _exports.Exists(e => e.Export.Bitmap == bitmap);
+
+    private bool HasJob(GraphNode node) => _mirrors.Exists(m => m.IsActive && (m.Disk == node || m.Copy == node));
+
+    private void Remove(GraphNode node)
+    {
+        Refuse(hasDevice(node.Name) || HasJob(node) || _nodes.Exists(n => n.Child == node) || _exports.Exists(e => e.Node == node), $"{node.Name} is in use");
+        node.Target?.Dispose();
+        _nodes.Remove(node);
+        if (node.Child is { Name: ['#', ..] } file && !_nodes.Exists(n => n.Child == file))
+        {
+            _nodes.Remove(file);
+        }
+    }
+
+    private void Resize(GraphNode disk, long bytes)
+    {
+        Refuse(HasJob(disk), $"{disk.Name} is in use by a job");
+        disk.Bytes = disk.Bitmaps.Exists(IsBusy) ? throw new InvalidOperationException("QEMU aborts: a disk with a busy dirty bitmap is resized") : bytes;
+    }
+
+    private void EndExport(string id)
+    {
+        NbdExport export = _exports.Find(e => e.Id == id).Export ?? throw new IOException($"Export '{id}' is not found");
+        export.Clients.ForEach(client => client.Dispose());
+        _exports.RemoveAll(e => e.Id == id);
+    }
+
+    private void Begin(Mirror mirror, bool copiesAll)
+    {
+        Refuse(HasJob(mirror.Disk) || _mirrors.Exists(m => m.Id == mirror.Id), $"{mirror.Disk.Name} is in use by a job");
+        _mirrors.Add(mirror);
+        qemu.Spawn(async () =>
+        {
+            await qemu.PauseAsync();
+            mirror.Error = mirror.Disk.Bytes == mirror.Copy.Bytes ? mirror.Error : "Source and target image have different sizes";
+            foreach (long at in copiesAll ? mirror.Disk.File.Content.Pages.Keys : [])
+            {
+                using Turn turn = await DrainAsync();
+                await SendAsync(mirror, CopyCommand.Write, at, mirror.Disk.File.Content.Pages.GetValueOrDefault(at, []));
+            }
+
+            Advance(mirror, mirror is { IsActive: true, Error: null } ? "ready" : "concluded");
+        });
+    }
+
+    private void Cancel(Mirror mirror, bool isForced) => qemu.Spawn(async () =>
+    {
+        mirror.Copy.Target!.IsCancelled = isForced;
+        using Turn turn = await DrainAsync();
+        await (isForced ? Task.CompletedTask : SendAsync(mirror, CopyCommand.Flush, 0, []));
+        Advance(mirror, "concluded");
+    });
+
+    private async Task SendAsync(Mirror mirror, CopyCommand command, long at, byte[] data)
+    {
+        if (mirror.IsActive && !await mirror.Copy.Target!.TrySendAsync(command, at, data))
+        {
+            mirror.Error = "Input/output error";
+            Advance(mirror, "concluded");
+        }
+    }
+
+    private void Advance(Mirror mirror, string status)
+    {
+        mirror.Status = status;
+        notify("JOB_STATUS_CHANGE");
+    }
+
+    private sealed record Mirror(string Id, GraphNode Disk, GraphNode Copy)
+    {
+        public string Status { get; set; } = "running";
+
+        public string? Error { get; set; }
+
+        public bool IsActive => Status != "concluded";
+    }
+}

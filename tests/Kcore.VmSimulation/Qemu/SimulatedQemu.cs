@@ -1,0 +1,226 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Files;
+using Kcore.VmSimulation.Machines;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Qemu;
+
+/// <summary>Chooses what guests write, and learns what they have flushed.</summary>
+internal interface IGuestObserver
+{
+    /// <returns>The offset and the content of the next write, and what to call when it is flushed.</returns>
+    (long At, byte[] Page, Action Flushed) BeginWrite(string vm, GraphNode disk);
+}
+
+/// <summary>A QEMU that reads the real command line and speaks QMP and NBD on its sockets. Its guest writes and flushes from time to time.</summary>
+internal sealed class SimulatedQemu
+{
+    public const string MachineType = "pc-q35-7.2";
+
+    private static readonly JsonSerializerOptions Qmp =
+        new() { PropertyNamingPolicy = JsonNamingPolicy.KebabCaseLower, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull };
+
+    private readonly List<Stream> _monitors = [];
+    private readonly HashSet<string> _devices = [];
+    private readonly SimulatedMigration _migration;
+
+    private SimulatedQemu(SimulatedProcess process, string vm)
+    {
+        (Process, Vm) = (process, vm);
+        Blocks = new BlockLayer(process, _devices.Contains, name => Notify(name));
+        _migration = new SimulatedMigration(this);
+    }
+
+    public SimulatedProcess Process { get; }
+
+    public string Vm { get; }
+
+    public BlockLayer Blocks { get; }
+
+    /// <summary>A RunState of qapi/run-state.json.</summary>
+    public string State
+    {
+        get;
+        set => Process.Machine.Note($"qemu {Vm} is {field = value}");
+    } = "";
+
+    public bool Runs => State == "running" && Process.IsWorking;
+
+    /// <exception cref="IOException">A file is missing or in use.</exception>
+    public static SimulatedQemu Start(Machine machine, ImmutableArray<string> arguments)
+    {
+        ILookup<string, string> options = arguments.Zip(arguments.Skip(1)).ToLookup(o => o.First, o => o.Second);
+        static string? Value(string option, string key) => option.Split(',').Select(p => p.Split('=')).FirstOrDefault(p => p[0] == key)?[1];
+        var qemu = new SimulatedQemu(new SimulatedProcess(machine, ["qemu", .. arguments]), Value(options["-name"].Single(), "guest")!);
+        Array.ForEach([.. options["-blockdev"]], node => qemu.Blocks.Add(JsonNode.Parse(node)!));
+        qemu._devices.UnionWith(options["-device"].Select(device => Value(device, "id")).OfType<string>());
+        if (machine.Hypervisors.Exists(other => other.Blocks.Disks.First().File == qemu.Blocks.Disks.First().File))
+        {
+            throw new IOException("Failed to get the write lock");
+        }
+
+        foreach (string socket in options["-chardev"])
+        {
+            var oneClient = new SemaphoreSlim(1);
+            qemu.Process.Serve(Value(socket, "path")!, async client =>
+            {
+                using Turn turn = await Turn.TakeAsync(oneClient);
+                await (Value(socket, "id") is VmSockets.Control or VmSockets.Power ? qemu.ServeMonitorAsync(client) : client.CopyToAsync(Stream.Null, 1));
+            });
+        }
+
+        qemu.State = arguments.Contains("-incoming") ? "inmigrate" : arguments.Contains("-S") ? "prelaunch" : "running";
+        machine.Hypervisors.Add(qemu);
+        qemu.Process.Exited += status =>
+        {
+            qemu.State = $"gone with status {status}";
+            machine.Hypervisors.Remove(qemu);
+        };
+        qemu.Process.Spawn(qemu.RunGuestAsync);
+        return qemu;
+    }
+
+    public void PressPowerButton() => Process.Spawn(async () =>
+    {
+        bool isNoticed = Runs;
+        await Task.Delay(Process.Scheduler.Between(0.05, 2), Process);
+        using Turn turn = await Blocks.DrainAsync();
+        if (isNoticed && Runs)
+        {
+            Notify("SHUTDOWN", new { Reason = "guest-shutdown" });
+            Process.Exit(0);
+        }
+    });
+
+    public void Notify(string name, object? data = null) => Array.ForEach([.. _monitors], monitor => Send(monitor, new { Event = name, Data = data }));
+
+    private static void Send(Stream monitor, object message)
+    {
+        if (monitor is PipeEnd { IsClosed: false })
+        {
+            monitor.Write([.. JsonSerializer.SerializeToUtf8Bytes(message, Qmp), (byte)'\n']);
+        }
+    }
+
+    private async Task RunGuestAsync()
+    {
+        while (Process.Machine.Observer is { } observer)
+        {
+            await Task.Delay(Process.Scheduler.Between(0.02, 6), Process);
+            using Turn turn = await Blocks.DrainAsync();
+            if (Runs)
+            {
+                GraphNode disk = Process.Scheduler.Pick([.. Blocks.Disks]);
+                (long at, byte[] page, Action flushed) = observer.BeginWrite(Vm, disk);
+                try
+                {
+                    await Blocks.WriteAsync(disk, at, page);
+                    Process.Deliver(flushed);
+                }
+                catch (IOException e) when (DiskSpace.IsFull(e))
+                {
+                    State = "io-error";
+                }
+                catch (IOException)
+                {
+                    disk.FailedWrites++;
+                }
+            }
+        }
+    }
+
+    private async Task ServeMonitorAsync(Stream monitor)
+    {
+        Version version = Process.Machine.QemuVersion;
+        Send(monitor, new Dictionary<string, object> { ["QMP"] = new { Version = new { Qemu = new { version.Major, version.Minor, Micro = 0 } } } });
+        _monitors.Add(monitor);
+        using var reader = new StreamReader(monitor);
+        Task earlier = Task.CompletedTask;
+        while (await reader.ReadLineAsync() is { } line)
+        {
+            JsonNode request = JsonNode.Parse(line)!;
+            Process.Spawn(
+                () => request["execute"] is null ? AnswerAsync(monitor, request, Task.CompletedTask) : earlier = AnswerAsync(monitor, request, earlier));
+        }
+
+        _monitors.Remove(monitor);
+        await earlier;
+    }
+
+    private async Task AnswerAsync(Stream monitor, JsonNode request, Task earlier)
+    {
+        await earlier;
+        await Process.PauseAsync();
+        string command = (string)(request["execute"] ?? request["exec-oob"])!;
+        try
+        {
+            object? answer = Query(command);
+            await (answer is null ? ExecuteAsync(command, request["arguments"]!) : Task.CompletedTask);
+            Send(monitor, new { Return = answer ?? new object(), Id = request["id"] });
+        }
+        catch (Exception e) when (e is IOException or InvalidDataException)
+        {
+            Send(monitor, new { Error = new { Desc = e.Message }, Id = request["id"] });
+        }
+    }
+
+    private object? Query(string command) => command switch
+    {
+        "query-status" => new { Status = State },
+        "query-block" => new[] { new { IoStatus = State == "io-error" ? "nospace" : "ok" } },
+        "query-chardev" => Array.Empty<object>(),
+        "query-migrate" => _migration.Describe(),
+        "query-cpu-model-expansion" => new { Model = new { Props = new { Sse = true } } },
+        "qom-get" => MachineType + "-machine",
+        "qom-list" => _devices.Select(device => new { Name = device }),
+        _ => Blocks.Query(command),
+    };
+
+    private async Task ExecuteAsync(string command, JsonNode arguments)
+    {
+        switch (command)
+        {
+            case "qmp_capabilities" or "netdev_add" or "netdev_del":
+                break;
+            case "system_wakeup":
+                throw new IOException("the guest is not suspended");
+            case "system_powerdown":
+                PressPowerButton();
+                break;
+            case "stop":
+                State = State == "running" ? "paused" : State;
+                (await Blocks.DrainAsync()).Dispose();
+                break;
+            case "cont":
+                State = State switch { "finish-migrate" => throw new IOException("Migration is not finalized yet"), "inmigrate" => State, _ => "running" };
+                break;
+            case "human-monitor-command" when ((string)arguments["command-line"]!).Split(' ') is ["qemu-io", .., "-P", var value, var at, _, _]:
+                await Blocks.WriteAsync(Blocks.Disks.First(), long.Parse(at), [byte.Parse(value)]);
+                break;
+            case "device_add":
+                _devices.Add((string)arguments["id"]!);
+                break;
+            case "device_del":
+                Process.Spawn(() => ReleaseAsync((string)arguments["id"]!));
+                break;
+            default:
+                bool isMigration = command.StartsWith("migrate", StringComparison.Ordinal);
+                await (isMigration ? _migration.ExecuteAsync(command, arguments) : Blocks.ExecuteAsync(command, arguments));
+                break;
+        }
+    }
+
+    private async Task ReleaseAsync(string device)
+    {
+        await Task.Delay(Process.Scheduler.Between(0.05, 7), Process);
+        using Turn turn = await Blocks.DrainAsync();
+        if (Runs && _devices.Remove(device))
+        {
+            Notify("DEVICE_DELETED");
+        }
+    }
+}

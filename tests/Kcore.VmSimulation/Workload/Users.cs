@@ -1,0 +1,201 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
+using Kcore.VmSimulation.Checks;
+using Kcore.VmSimulation.Machines;
+using Kcore.VmSimulation.Nodes;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Workload;
+
+internal enum Command
+{
+    Create,
+    Start,
+    Stop,
+    Restart,
+    Delete,
+    Protect,
+    Unprotect,
+    Failover,
+    Move,
+    MoveOffline,
+    CancelledMove,
+    Drain,
+    Snapshot,
+    DeleteSnapshot,
+    RollBack,
+    Backup,
+    Restore,
+    AttachDisk,
+    DetachDisk,
+    GrowDisk,
+}
+
+/// <summary>Gives commands to the services of the daemons, as their endpoints do. Any command may be refused.</summary>
+internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHistory writes)
+{
+    private const long DiskBytes = 1 << 20;
+
+    private readonly BackupClient _backups = new(promises, writes);
+    private int _names;
+
+    /// <summary>The commands that have succeeded.</summary>
+    public List<Command> Done { get; } = [];
+
+    private Scheduler Scheduler => cluster.Scheduler;
+
+    public void Create(bool isProtected) =>
+        Send(Scheduler.Pick(cluster.Nodes), Command.Create, "", (daemon, token) => CreateAsync(daemon, NewWish(), isProtected, DiskBytes, token));
+
+    public void Give(Command command, Wish wish)
+    {
+        if (promises.HoldersOf(wish.Vm).ToArray() is [_, ..] holders)
+        {
+            (SimulatedNode node, VmRecord vm) = Scheduler.Pick(holders);
+            wish.MayBeDeleted |= command == Command.Delete;
+            wish.MayBeOff |= command is Command.Stop or Command.Delete;
+            Send(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, token));
+        }
+    }
+
+    private static Task Ignore(VmProgress progress) => Task.CompletedTask;
+
+    private static Task MoveAsync(SimulatedDaemon daemon, string vm, MoveVmRequest request, CancellationToken token) =>
+        daemon.Get<VmMoves>().MoveAsync(daemon.Get<LocalVms>().Find(vm), request, Ignore, token);
+
+    private Wish NewWish()
+    {
+        promises.Wishes.Add(new Wish($"vm{++_names:00}"));
+        return promises.Wishes[^1];
+    }
+
+    private void Send(SimulatedNode node, Command command, string vm, Func<SimulatedDaemon, CancellationToken, Task> perform)
+    {
+        if (node.Daemon is not { Process.IsWorking: true } daemon)
+        {
+            return;
+        }
+
+        node.Machine.Note($"> {command} {vm}");
+        daemon.Process.Spawn(async () =>
+        {
+            // Sometimes the user disconnects.
+            using var connection = new CancellationTokenSource(Scheduler.OneIn(12) ? Scheduler.Between(0.01, 5) : Timeout.InfiniteTimeSpan, daemon.Process);
+            try
+            {
+                await perform(daemon, connection.Token);
+                node.Machine.Note($"< {command} {vm}");
+                Done.Add(command);
+            }
+            catch (Exception e) when (SimulatedDaemon.IsRefusal(e))
+            {
+                node.Machine.Note($"< {command} {vm} is refused: {e.Message} {(e as RefusedException)?.Problem.Details.FirstOrDefault()}");
+            }
+        });
+    }
+
+    private Task PerformAsync(Command command, SimulatedNode node, SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
+    {
+        (VmService vms, DiskService disks, string name) = (daemon.Get<VmService>(), daemon.Get<DiskService>(), vm.Name);
+        string other = Scheduler.Pick([.. cluster.Nodes.Where(n => n != node)]).Name;
+        VmDisk disk = Scheduler.Pick(vm.AllDisks);
+        SnapshotFiles? snapshot = SnapshotFiles.Of(Machine.Directories.Of(name)) is [_, ..] snapshots ? Scheduler.Pick(snapshots) : null;
+        var move = new MoveVmRequest { To = other, BytesPerSecond = Scheduler.OneIn(5) ? DiskBytes : null, TimeoutSeconds = Scheduler.OneIn(10) ? 1 : null };
+        return command switch
+        {
+            Command.Create => CreateAsync(daemon, NewWish(), Scheduler.OneIn(2), DiskBytes, token),
+            Command.Start => vms.StartAsync(name, token),
+            Command.Stop => vms.StopAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
+            Command.Restart => vms.RestartAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
+            Command.Delete => vms.DeleteAsync(name, force: true, keepDisk: Scheduler.OneIn(3), token),
+            Command.Protect => vms.SetAsync(name, new SetVmRequest { Protect = true, CopyOn = Scheduler.OneIn(3) ? other : null }, null, token),
+            Command.Unprotect => vms.SetAsync(name, new SetVmRequest { Protect = false }, null, token),
+            Command.Failover => daemon.Get<VmFailover>().RunAsync(daemon.Get<LocalVms>().FindReady(name), force: false),
+            Command.Move => MoveAsync(daemon, name, move, token),
+            Command.MoveOffline => MoveAsync(daemon, name, move with { Offline = true }, token),
+            Command.CancelledMove => CancelMoveAsync(node, daemon, name, move with { Offline = Scheduler.OneIn(3) }, token),
+            Command.Drain => DrainAsync(node, daemon, vm, token),
+            Command.Snapshot => daemon.Get<VmSnapshots>().CreateAsync(name, new SnapshotRequest(), _ => { }, token),
+            Command.DeleteSnapshot => DeleteSnapshotAsync(daemon, snapshot ?? throw new IOException("the VM has no snapshot"), token),
+            Command.RollBack => RollBackAsync(daemon, snapshot ?? throw new IOException("the VM has no snapshot"), token),
+            Command.Backup => _backups.BackUpAsync(daemon, vm, token),
+            Command.Restore => RestoreAsync(daemon, name, token),
+            Command.AttachDisk => disks.AttachAsync(
+                name, new AttachDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes, StorageName = Scheduler.OneIn(2) ? Machine.Storage : null },
+                token),
+            Command.DetachDisk => disks.DetachAsync(name, vm.AllDisks[^1].Name, token),
+            _ when disk.IsBoot => vms.SetAsync(name, new SetVmRequest { StorageSizeBytes = disk.Bytes + DiskBytes }, null, token),
+            _ => disks.SetAsync(name, disk.Name, new SetDiskRequest { SizeBytes = disk.Bytes + DiskBytes }, token),
+        };
+    }
+
+    private async Task CreateAsync(SimulatedDaemon daemon, Wish wish, bool isProtected, long bytes, CancellationToken token)
+    {
+        var request = new CreateVmRequest
+        {
+            Name = wish.Vm,
+            Os = "linux",
+            StorageSizeBytes = bytes,
+            Nics = [new VmNicRequest { Network = SimulatedNics.Claim.Name }],
+            Disks = Scheduler.OneIn(3) ? [new VmDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes }] : null,
+            Protect = isProtected,
+        };
+        await daemon.Get<VmService>().CreateAsync(VmRequest.Check(request, null), dryRun: false, Ignore, token);
+        wish.Exists = daemon.Process.IsAlive && daemon.Table.Current.Current.Find(wish.Vm) is { Phase: VmPhase.Ready };
+    }
+
+    private async Task RestoreAsync(SimulatedDaemon daemon, string original, CancellationToken token)
+    {
+        string name = $"vm{++_names:00}";
+        await _backups.RestoreAsync(daemon, original, name, token);
+        promises.Wishes.Add(new Wish(name));
+        await CreateAsync(daemon, promises.Wishes[^1], isProtected: false, DiskBytes, token);
+    }
+
+    private async Task CancelMoveAsync(SimulatedNode node, SimulatedDaemon daemon, string vm, MoveVmRequest move, CancellationToken token)
+    {
+        Send(node, Command.Move, vm, (_, connection) => MoveAsync(daemon, vm, move, connection));
+        await Task.Delay(Scheduler.Between(0.05, 4), daemon.Process, token);
+        await MoveAsync(daemon, vm, new MoveVmRequest { To = node.Name }, token);
+    }
+
+    /// <summary>Ends all earlier drains, drains a node, and moves a VM to the first node that accepts it.</summary>
+    private async Task DrainAsync(SimulatedNode node, SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
+    {
+        cluster.Nodes.FindAll(n => n.Hears(n)).ForEach(n => n.Daemon!.Get<NodeIdentity>().Duty = n == node ? Duty.Drained : Duty.Serving);
+        var placement = VmPlacement.Of(vm, node.Id, cluster.Nodes.ToDictionary(n => n.Name, _ => daemon.Process.AvailableMemory), daemon.View.Current.Current);
+        NodeId to = placement.Nodes is [var first, ..] ? first : throw VmPlacement.Refusal(vm, placement.Refusing);
+        await daemon.Get<VmMoves>().AnnounceAsync(vm, to, isOffline: false, token);
+        await MoveAsync(daemon, vm.Name, new MoveVmRequest { To = cluster[to].Name, Draining = true }, token);
+    }
+
+    private Task DeleteSnapshotAsync(SimulatedDaemon daemon, SnapshotFiles snapshot, CancellationToken token)
+    {
+        Array.ForEach(ContentOf(daemon, snapshot), disk => writes.GiveUp(disk.Content));
+        return daemon.Get<VmSnapshots>().DeleteAsync(snapshot.Vm.Name, snapshot.Name, token);
+    }
+
+    private async Task RollBackAsync(SimulatedDaemon daemon, SnapshotFiles snapshot, CancellationToken token)
+    {
+        // Only a command that gets this far prepares the next disks. The guest must find the snapshot in them as soon as they are in place.
+        daemon.Get<LocalVms>().FindReady(snapshot.Vm.Name);
+        if (!daemon.Get<VmJobs>().Has(snapshot.Vm.Name, Job.Snapshot))
+        {
+            promises.ExpectRollBack(daemon.Process.Machine, snapshot.Vm, ContentOf(daemon, snapshot));
+        }
+
+        await daemon.Get<VmSnapshots>().RollBackAsync(snapshot.Vm.Name, snapshot.Name, force: true, _ => { }, token);
+    }
+
+    private static (string Node, FileContent Content)[] ContentOf(SimulatedDaemon daemon, SnapshotFiles snapshot) =>
+        [.. new SnapshotDisks(Machine.Directories).SetOf(snapshot).Select(disk => (disk.Node, daemon.Process.Files.Get(disk.Path).Content))];
+}
