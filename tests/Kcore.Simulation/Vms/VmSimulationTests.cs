@@ -29,11 +29,13 @@ public sealed class VmSimulationTests : IDisposable
     [Fact]
     public async Task Commands_and_faults_break_no_promise()
     {
-        string first = Environment.GetEnvironmentVariable("KCORE_VM_FIRST_SEED") ?? "1", seeds = Environment.GetEnvironmentVariable("KCORE_VM_SEEDS") ?? "80";
-        string[] output = await RunAsync("run", first, seeds);
-
-        // A simulation in which a command is always refused would prove nothing about it.
-        Assert.DoesNotContain(" 0 ", output[^2], StringComparison.Ordinal);
+        string? first = Environment.GetEnvironmentVariable("KCORE_VM_FIRST_SEED"), seeds = Environment.GetEnvironmentVariable("KCORE_VM_SEEDS");
+        string[] output = await RunAsync("run", first ?? "1", seeds ?? "80");
+        if (first is null && seeds is null)
+        {
+            // The default seeds would prove nothing about a command that is always refused.
+            Assert.DoesNotContain(" 0 ", output[^2], StringComparison.Ordinal);
+        }
     }
 
     [Fact]

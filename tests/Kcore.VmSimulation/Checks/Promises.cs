@@ -1,3 +1,5 @@
+using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
@@ -23,6 +25,9 @@ internal sealed class Wish(string vm)
 
     /// <summary>Whether a user or its guest has ever asked for a stop.</summary>
     public bool MayBeOff { get; set; }
+
+    /// <summary>How often a fault has killed the hypervisor.</summary>
+    public int Kills { get; set; }
 }
 
 /// <summary>Checks the promises about guests and disks after every step, and those about availability at the end.</summary>
@@ -105,7 +110,8 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
 
             foreach (VmRecord vm in node.Hears(node) ? node.Daemon!.Table.Current.Current.Records.Values : [])
             {
-                Demand(IsProtected(node, vm) && FaultOfCopy(vm) is { } fault ? $"the status says protected, but {fault}" : null, vm.Name, node);
+                Demand(MayStartTwice(node, vm) ? "the host could start the guest while the target of its move does" : null, vm.Name, node);
+                Demand(IsProtected(node, vm) && FaultOfCopy(node, vm) is { } fault ? $"the status says protected, but {fault}" : null, vm.Name, node);
             }
         }
     }
@@ -143,7 +149,11 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     private bool CanHaveCopy(SimulatedNode owner, VmProtection protection) =>
         cluster.Members.Any(other => other != owner && !other.IsDrained && (!protection.IsChosen || protection.Peer == other.Id));
 
-    private string? FaultOfCopy(VmRecord vm)
+    private static bool MayStartTwice(SimulatedNode node, VmRecord vm) =>
+        vm is { Phase: VmPhase.Leaving, Move.Stage: MoveStage.Sending or MoveStage.Asking or MoveStage.HandedOver }
+        && Machine.Directories.Of(vm.Name).Start is var path && node.Daemon!.Process.Run(() => Host.Files.Exists(path) && VmStart.Read(path).Held is null);
+
+    private string? FaultOfCopy(SimulatedNode owner, VmRecord vm)
     {
         SimulatedNode peer = cluster[vm.Protection!.Peer!.Value];
         if (Scheduler.Now - _workedAt.GetValueOrDefault(peer, Scheduler.Now) > StatusLag)
@@ -151,8 +161,16 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
             return $"the daemon of {peer.Name} has not worked for a long time";
         }
 
+        if (owner.Machine.Systemd is null && owner.Machine.Hypervisors.Exists(qemu => qemu.Vm == vm.Name && qemu.Runs)
+            && !owner.Machine.Processes.Exists(process => process.Handle.CommandLine() is [_, UnitCommandLine.Guard, .., var name] && name == vm.Name))
+        {
+            return "no guard would end the guest";
+        }
+
+        // Only a fault since the last confirmation excuses a wrong status.
+        TimeSpan unconfirmed = (owner.Daemon!.Process.Uptime - owner.Daemon.Get<ProtectedVms>().Of(vm).Confirmation.At) / owner.Machine.ClockRate;
         bool mayBeStale = peer.Machine.Volumes.Any(volume => volume.IsFailing)
-            || (_harmedAt.TryGetValue(peer, out TimeSpan harmed) && Scheduler.Now - harmed < StatusLag);
+            || (_harmedAt.TryGetValue(peer, out TimeSpan harmed) && Scheduler.Now - harmed < unconfirmed + TimeSpan.FromMilliseconds(1));
         return mayBeStale || peer.Daemon?.Table.Current.Current.Find(vm.Name) is { IsHere: true } ? null : Store.Of(vm)
             .Select(disk => peer.Machine.Find(disk.Path) is { } copy ? writes.FaultOf(vm.Name, disk.Node, copy.Content) : $"{peer.Name} lacks {disk.Path}")
             .FirstOrDefault(fault => fault is not null);

@@ -5,10 +5,11 @@ using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Checks;
 
-/// <summary>What the guests have written. Each write has a number that is unique in the run, and goes to one of a few places of a disk.</summary>
+/// <summary>What the guests have written. Each write has a number that is unique in the run, and goes to one of some places of a disk.</summary>
 internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
 {
-    private static readonly long[] Places = [64 << 10, 80 << 10, 256 << 10, 512 << 10, 768 << 10];
+    private static readonly long[] FewPlaces = [64 << 10, 80 << 10, 256 << 10, 512 << 10, 768 << 10];
+    private static readonly long[] ManyPlaces = [.. Enumerable.Range(4, 56).Select(block => block * (16L << 10))];
 
     /// <summary>For each place: the last flushed write, and later ones whose outcome the guest does not know.</summary>
     private readonly Dictionary<(string Vm, string Node, long At), HashSet<long>> _allowed = [];
@@ -20,11 +21,16 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
 
     public long FlushedWrites { get; private set; }
 
-    public static long[] NumbersIn(FileContent content) => Array.ConvertAll(Places, at => NumberAt(content, at));
+    /// <summary>Whether guests write one place after the other. A gap in a copy then lasts longer, but the checks are slower.</summary>
+    public bool IsSequential { get; set; }
+
+    private long[] Places => IsSequential ? ManyPlaces : FewPlaces;
+
+    public long[] NumbersIn(FileContent content) => Array.ConvertAll(Places, at => NumberAt(content, at));
 
     public (long At, byte[] Page, Action Flushed) BeginWrite(string vm, GraphNode disk)
     {
-        (long number, long at) = (++_last, scheduler.Pick(Places));
+        (long number, long at) = (++_last, IsSequential ? Places[_last % Places.Length] : scheduler.Pick(Places));
         HashSet<long> allowed = Allowed(vm, disk.Name, at);
         _precious.Remove(NumberAt(disk.File.Content, at));
         allowed.Add(number);

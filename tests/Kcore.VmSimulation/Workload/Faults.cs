@@ -15,6 +15,7 @@ internal enum Fault
     Hang,
     Split,
     PowerCut,
+    LongOutage,
     Reboot,
     KillHypervisor,
     GuestPowersOff,
@@ -78,9 +79,9 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
             case Fault.Split:
                 await SplitAsync(node, WhileAsync());
                 break;
-            case Fault.PowerCut:
+            case Fault.PowerCut or Fault.LongOutage:
                 await StrikeAsync(daemon, () => CutPower(node));
-                await WhileAsync();
+                await (fault == Fault.PowerCut ? WhileAsync() : Scheduler.DelayAsync(Scheduler.Between(30, 60)));
 
                 // The link may come up after the daemon.
                 await SplitAsync(node, Scheduler.DelayAsync(Scheduler.Between(0.01, 12)));
@@ -89,8 +90,9 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
                 await ShutDownAsync(node, daemon);
                 await WhileAsync();
                 break;
-            case Fault.KillHypervisor:
-                guest?.Process.Exit();
+            case Fault.KillHypervisor when guest is not null:
+                promises.Wishes.Find(wish => wish.Vm == guest.Vm)!.Kills++;
+                guest.Process.Exit();
                 break;
             case Fault.GuestPowersOff when guest is not null:
                 promises.Wishes.Find(wish => wish.Vm == guest.Vm)!.MayBeOff = true;
@@ -137,8 +139,10 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
 
                 break;
             case Fault.Recovery when cluster.Log.State.Epoch == 1 && cluster.Log.Voters.Contains(node):
+                // Long enough for a takeover, which the log of this node then lacks.
                 CutPower(node);
-                await WhileAsync();
+                await Scheduler.DelayAsync(Scheduler.Between(20, 60));
+                await Scheduler.UntilAsync(() => _affected.Count == 1, 120);
                 await RecoverAsync(node);
                 break;
         }

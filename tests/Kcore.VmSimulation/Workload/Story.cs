@@ -1,3 +1,4 @@
+using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Runtime;
@@ -16,7 +17,7 @@ internal sealed class Story : IDisposable
     /// <summary>Mixes that have lost disks. Odd seeds use them in turn, and even seeds a random mix.</summary>
     private static readonly (Command[] Commands, Fault[] Faults)[] Mixes =
     [
-        ([Command.Unprotect, Command.Protect, Command.Protect], [Fault.PowerCut, Fault.Split]),
+        ([Command.Unprotect, Command.Unprotect, Command.Move, Command.Delete], [Fault.LongOutage, Fault.Split]),
         ([Command.CancelledMove, Command.Move], [Fault.Crash, Fault.Split, Fault.Hang, Fault.KillHypervisor]),
         ([Command.MoveOffline, Command.Move], [Fault.FailingDisk, Fault.PowerCut]),
         ([Command.Move, Command.MoveOffline, Command.Failover], [Fault.LostDisk]),
@@ -39,6 +40,7 @@ internal sealed class Story : IDisposable
         _promises = new Promises(_cluster, Writes);
         Users = new Users(_cluster, _promises, Writes);
         _mix = seed % 2 == 1 ? Mixes[seed / 2 % Mixes.Length] : (Some<Command>(12), Some<Fault>(5));
+        Writes.IsSequential = _mix.Faults.Contains(Fault.LateMount);
     }
 
     public Scheduler Scheduler { get; }
@@ -69,7 +71,13 @@ internal sealed class Story : IDisposable
             }
 
             Wish wish = Scheduler.Pick(_promises.Wishes.FindAll(w => !w.MayBeDeleted || w == _promises.Wishes[^1]));
-            if (Scheduler.OneIn(8))
+            if (round == 0 && _mix.Faults[0] is Fault.LongOutage or Fault.Recovery && _promises.HoldersOf(wish.Vm).ToArray() is [var owner])
+            {
+                // These faults matter most if the commands follow a takeover that the old owner has missed.
+                Scheduler.Observe(faults.CauseAsync(_mix.Faults[0], owner.Node));
+                await Scheduler.DelayAsync(TimeSpan.FromSeconds(25));
+            }
+            else if (Scheduler.OneIn(8))
             {
                 Strike(faults, wish);
             }
@@ -85,6 +93,13 @@ internal sealed class Story : IDisposable
         }
 
         await Scheduler.UntilAsync(() => faults.AreOver, 3600);
+        foreach (Wish spent in _promises.Wishes.FindAll(wish => wish.Kills >= VmUnits.MaxStarts))
+        {
+            // A VM that has reached its start limit waits for a user. The limit shows after the pause before a restart.
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(30));
+            Users.Give(Command.Start, spent);
+        }
+
         await SettleAsync();
 
         // The disks of stopped VMs are compared when they run.

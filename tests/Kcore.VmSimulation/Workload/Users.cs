@@ -61,6 +61,8 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         if (promises.HoldersOf(wish.Vm).ToArray() is [_, ..] holders)
         {
             (SimulatedNode node, VmRecord vm) = Scheduler.Pick(holders);
+            bool hasSnapshot = !node.Daemon!.Process.Run(() => SnapshotFiles.Of(Machine.Directories.Of(vm.Name))).IsEmpty;
+            command = command is Command.RollBack or Command.DeleteSnapshot && !hasSnapshot ? Command.Snapshot : command;
             wish.MayBeDeleted |= command == Command.Delete;
             wish.MayBeOff |= command is Command.Stop or Command.Delete;
             Send(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, token));
@@ -125,8 +127,8 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             Command.CancelledMove => CancelMoveAsync(node, daemon, name, move with { Offline = Scheduler.OneIn(3) }, token),
             Command.Drain => DrainAsync(node, daemon, vm, token),
             Command.Snapshot => daemon.Get<VmSnapshots>().CreateAsync(name, new SnapshotRequest(), _ => { }, token),
-            Command.DeleteSnapshot => DeleteSnapshotAsync(daemon, snapshot ?? throw new IOException("the VM has no snapshot"), token),
-            Command.RollBack => RollBackAsync(daemon, snapshot ?? throw new IOException("the VM has no snapshot"), token),
+            Command.DeleteSnapshot => DeleteSnapshotAsync(daemon, snapshot!, token),
+            Command.RollBack => RollBackAsync(daemon, snapshot!, token),
             Command.Backup => _backups.BackUpAsync(daemon, vm, token),
             Command.Restore => RestoreAsync(daemon, name, token),
             Command.AttachDisk => disks.AttachAsync(
