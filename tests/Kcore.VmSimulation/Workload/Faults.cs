@@ -131,7 +131,7 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
             case Fault.RemovedHost when cluster.Members.Count() > 3:
                 CutPower(node);
                 await WhileAsync();
-                if (cluster.Nodes.Exists(cluster.Log.HasQuorum))
+                if (cluster.Members.Count() > 3 && cluster.Nodes.Exists(cluster.Log.HasQuorum))
                 {
                     cluster.Log.Apply(new LedgerCommand.NodeRemove(node.Id, ReleaseLeases: true, NextHolder.SameName));
                     promises.NoteLoss();
