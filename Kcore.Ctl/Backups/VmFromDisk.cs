@@ -11,7 +11,7 @@ namespace Kcore.Ctl.Backups;
 /// <param name="UefiVariables">The content of <see cref="Routes.UefiVariables"/>.</param>
 /// <param name="Instance">The id by which cloud-init in the guest recognises its VM. Null for a copy, which is configured as a new VM.</param>
 /// <param name="Uuid">The UUID of the VM. Null for a copy, which gets a new one.</param>
-internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[] UefiVariables, string? Instance = null, string? Uuid = null)
+internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byte[] UefiVariables, string? Instance = null, string? Uuid = null)
 {
     /// <summary>Asks the node whether it would create the VM.</summary>
     /// <param name="bytes">The data on each disk. Null if it is not known yet.</param>
@@ -31,7 +31,7 @@ internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[]
         try
         {
             List<long> data = [];
-            Open((_, source) => data.Add(source.Parts(0, source.Size).Where(p => !p.IsZero).Sum(p => p.Length)));
+            Open((_, source) => data.Add(source.DataBytes()));
             Check(session, request, data);
             Open((name, source) =>
             {
@@ -40,7 +40,7 @@ internal sealed record VmFromDisk(Action<Action<string, NbdClient>> Open, byte[]
                 RemoteDisk.Use(
                     session,
                     Paths.With(Paths.With(Paths.With(target, "bytes", bytes.ToString(CultureInfo.InvariantCulture)), "disk", further?.Name), "storage", further?.StorageName),
-                    disk => DiskDifference.Copy(session, further is null ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", source, disk));
+                    disk => source.CopyTo(session, further is null ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", disk));
             });
             string complete = Paths.With(target, "image", (request.Disks ?? []).FirstOrDefault()?.Image);
             session.Client.Post(Paths.With(Paths.With(complete, "instance", Instance), "uuid", Uuid), UefiVariables);

@@ -6,7 +6,6 @@ using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Ctl.Backups;
 using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -93,7 +92,7 @@ internal static class BackupVm
     private static JsonObject BackUp(Session session, string vm, string directory, BackupSeries series, Retention? keep)
     {
         // Ask for the VM first, because a wrong name must not leave a directory.
-        JsonArray manifests = ManifestsOf(session.Client, vm);
+        JsonArray manifests = BackupDescription.Of(session.Client, vm);
         JsonNode own = manifests[^1]!;
         series = series with { Instance = (string?)own[BackupFolder.Instance] };
         (own[BackupFolder.Cluster], own[BackupFolder.Series]) = (series.Cluster, series.Name);
@@ -260,52 +259,5 @@ internal static class BackupVm
         LocalDisk.Run(session, "qemu-img", ["create", "-q", "-f", "qcow2", .. based, path, disk.Size.ToString(CultureInfo.InvariantCulture)]);
         using var copy = new LocalDisk(session, path, isWritable: true);
         DiskDifference.Copy(session, what, disk, copy.Nbd);
-    }
-
-    /// <summary>Returns the manifests of the networks of the VM, and that of the VM at the end.</summary>
-    private static JsonArray ManifestsOf(DaemonClient client, string vm)
-    {
-        JsonObject manifest = ManifestList.OneVm(client, vm);
-        VmDetail detail = Replies.Read(client.Get(Paths.Vm(vm)), Replies.Json.VmDetail);
-        manifest[BackupFolder.Instance] = detail.InstanceId;
-        if (detail.Uuid is { } uuid)
-        {
-            manifest[BackupFolder.Uuid] = uuid;
-        }
-
-        if (UefiVariablesOf(client, vm) is { } variables)
-        {
-            manifest[BackupFolder.UefiVariables] = variables;
-        }
-
-        foreach (JsonNode? nic in manifest["spec"]?["nics"]?.AsArray() ?? [])
-        {
-            // The VM gets its addresses again, also those that it did not request.
-            VmNicInfo? present = detail.Nics.FirstOrDefault(n => n.Network == (string?)nic!["network"]);
-            nic!["macAddress"] = present?.Mac;
-            nic["ip"] = present is { Address: { } address, Assignment: "static" } ? address.Split('/')[0] : nic["ip"]?.DeepClone();
-        }
-
-        JsonArray all = [];
-        foreach (string? network in manifest["spec"]?["nics"]?.AsArray().Select(n => (string?)n?["network"]).Where(n => n is not (null or "default")) ?? [])
-        {
-            all.Add((JsonNode)ManifestList.Networks(client, network)[0]!.DeepClone());
-        }
-
-        all.Add((JsonNode)manifest);
-        return all;
-    }
-
-    /// <summary>Returns null if the VM has none, or if its node has an older version.</summary>
-    private static string? UefiVariablesOf(DaemonClient client, string vm)
-    {
-        try
-        {
-            return client.Get(Paths.Vm(vm) + Routes.UefiVariables) is { Length: > 0 } variables ? Convert.ToBase64String(variables) : null;
-        }
-        catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound)
-        {
-            return null;
-        }
     }
 }

@@ -78,7 +78,7 @@ internal sealed class CreateVm
             request = CopyOf(session, source, request);
             string[] further = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
             body = new VmFromDisk(
-                use => RemoteDisk.UseAll(session, Paths.VmOrSnapshot(source) + Routes.Disk, further, use),
+                use => RemoteDisk.UseAll(session, Paths.VmOrSnapshot(source) + Routes.Disk, further, (name, disk) => use(name, new ServedContent(disk))),
                 session.Client.Get(Paths.VmOrSnapshot(source) + Routes.UefiVariables)).Create(session, request);
         }
         else

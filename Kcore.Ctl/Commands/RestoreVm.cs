@@ -63,11 +63,7 @@ internal static class RestoreVm
         new ManifestRun(session).Create([.. manifests.OfType<Manifest.Network>().Where(n => known.All(k => k.Name != n.Name))]);
 
         var source = new VmFromDisk(
-            use => Array.ForEach(disks, d =>
-            {
-                using var backup = new LocalDisk(session, BackupFolder.DiskOf(disk, d), isWritable: false);
-                use(d, backup.Nbd);
-            }),
+            use => Array.ForEach(disks, d => BackupContent.Use(session, BackupFolder.DiskOf(disk, d), content => use(d, content))),
             Convert.FromBase64String(BackupFolder.Member(disk, BackupFolder.UefiVariables) ?? ""),
             copy is null ? BackupFolder.Member(disk, BackupFolder.Instance) : null,
             copy is null ? BackupFolder.Member(disk, BackupFolder.Uuid) : null);

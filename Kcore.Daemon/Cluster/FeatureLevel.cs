@@ -18,12 +18,15 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>9</term><description>Moves of snapshots with data disks.</description></item>
 /// <item><term>10</term><description>Rows of protected VMs that outlast the protection and the VM; copies with labels.</description></item>
 /// <item><term>11</term><description>VMs with a UUID, a generation id and a balloon device; routers in VLANs.</description></item>
+/// <item><term>12</term><description>
+/// Disks that are compared by checksums; moves onto a copy; NICs of VMs that may spoof; read-only disks; schedules that check their backups.
+/// </description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 11;
+    public const int Current = 12;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>

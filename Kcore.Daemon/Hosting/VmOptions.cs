@@ -1,4 +1,5 @@
 using System.ComponentModel.DataAnnotations;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Hosting;
 
@@ -35,4 +36,14 @@ internal sealed class VmOptions
     /// <summary>UEFI firmware for Cloud Hypervisor. Null selects <c>/usr/share/cloud-hypervisor/CLOUDHV.fd</c>.</summary>
     [RegularExpression("^/.*", ErrorMessage = "vms.cloudHypervisorFirmware: an absolute path")]
     public string? CloudHypervisorFirmware { get; set; }
+
+    /// <summary>The rate at which this node reads a VM for a backup, a move or a new copy, unless the command names one. Null is no limit.</summary>
+    [Rate(ErrorMessage = "vms.copyLimit: a rate of at least 1M, such as 100M or 1Gbit")]
+    public string? CopyLimit { get; set; }
+}
+
+[AttributeUsage(AttributeTargets.Property)]
+internal sealed class RateAttribute : ValidationAttribute
+{
+    public override bool IsValid(object? value) => value is null || (value is string text && TransferRate.Read(text) >= ByteSize.MiB);
 }

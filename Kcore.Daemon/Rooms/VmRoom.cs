@@ -27,6 +27,7 @@ internal static class VmRoom
         var directories = VmDirectories.For(options);
         return services
             .AddSingleton(directories)
+            .AddSingleton(CopyLimit.Of(options.Vms))
             .AddSingleton(ImageCatalogue.OfHost())
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<ImageCatalogue>())
             .AddSingleton(p => ActivatorUtilities.CreateInstance<ImageStore>(p, directories.Images, p.GetRequiredService<LocalNode>().Name))

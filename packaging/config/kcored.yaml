@@ -118,6 +118,10 @@ vms:
   # KCORE_VMS__DATADIR, --vm-data-dir
   #dataDir: /srv/kcore-vm                                # e.g.
 
+  # The rate at which this host reads a VM for each backup, move or new copy, unless the command has --limit. Default: no limit.
+  # KCORE_VMS__COPYLIMIT
+  #copyLimit: 100M                                       # e.g.
+
   # QEMU, and its UEFI firmware with the template of the variables. Default: what the packages qemu-system-x86 and ovmf (arm64:
   # qemu-system-arm and qemu-efi-aarch64) install. Set both files or none.
   # KCORE_VMS__QEMU

@@ -1,7 +1,7 @@
-namespace Kcore.Daemon.Vms.Disks;
+namespace Kcore.Contracts;
 
 /// <summary>Keeps a sender below a rate.</summary>
-internal sealed class SendingPace(long bytesPerSecond, TimeProvider time)
+public sealed class SendingPace(long bytesPerSecond, TimeProvider time)
 {
     /// <summary>A sender may make up for this much lost time, because timers fire late. A longer pause causes no burst.</summary>
     private static readonly TimeSpan Credit = TimeSpan.FromMilliseconds(100);
