@@ -1,13 +1,16 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Runtime.InteropServices;
+using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
@@ -24,6 +27,7 @@ namespace Kcore.Daemon.Api;
 internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMoves moves)
 {
     public const string Disk = "/disk";
+    public const string Copy = "/copy";
     public const string TakeOver = "/take-over";
 
     /// <summary>Starts a hypervisor that waits for a running guest.</summary>
@@ -44,7 +48,7 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
         NodeRoutes.Map(routes.MapPost, Root, "", MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapPost, Root, Disk, null, async (context, id) =>
         {
-            await arrivals.ReceiveAsync(id, SlowBodyOf(context), context.RequestAborted);
+            await arrivals.ReceiveAsync(id, SlowBodyOf(context), context.RequestAborted, CopyOf(context));
             await ReplyAsync(context, "received", id);
         });
         NodeRoutes.Map(routes.MapPost, Root, Routes.VmSnapshots + "/{snapshot}", null, async (context, id) =>
@@ -57,7 +61,11 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
             await arrivals.StartGuestAsync(id, context.RequestAborted);
             await ReplyAsync(context, "started", id);
         });
-        NodeRoutes.Map(routes.MapGet, Root, Lines + "/{line}", 0, ConnectAsync);
+        NodeRoutes.Map(routes.MapGet, Root, Lines + "/{line}", 0, (context, id) =>
+            arrivals.ServeAsync(
+                id, ApiMessage.Value(context, "line"), () => ApiMessage.UpgradeAsync(context, PeerConnection.Protocol), context.RequestAborted));
+        NodeRoutes.Map(routes.MapPost, Root, Copy, 0, async (context, id) =>
+            await ApiMessage.Reply(context, new CopyOffer(await arrivals.OfferCopyAsync(id)), CopyJson.Default.CopyOffer));
         NodeRoutes.Map(routes.MapPost, Root, TakeOver, 0, async (context, id) =>
             await ApiMessage.Reply(context, await moves.TakeOverAsync(await arrivals.TakeOverAsync(id, AttemptOf(context), context.RequestAborted), context.RequestAborted), ApiJson.Default.VmReceipt));
         NodeRoutes.Map(routes.MapDelete, Root, "", 0, async (context, id) =>
@@ -94,14 +102,16 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
     private static UInt128? AttemptOf(HttpContext context) =>
         UInt128.TryParse(context.Request.Query["attempt"], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 attempt) ? attempt : null;
 
-    private async Task ConnectAsync(HttpContext context, UInt128 id)
+    private static CopyBases? CopyOf(HttpContext context)
     {
-        string line = ApiMessage.Value(context, "line");
-        await using Stream? hypervisor = line == PeerConnection.End ? null : await arrivals.ConnectAsync(id, line, context.RequestAborted);
-        await using Stream sender = await ApiMessage.UpgradeAsync(context, PeerConnection.Protocol);
-
-        // The request counts as aborted as soon as the sender has closed the connection, when the end of the guest may still be in a buffer here.
-        await (hypervisor is null ? arrivals.EndGuestAsync(id, sender, CancellationToken.None) : Splice.RunAsync(sender, hypervisor, CancellationToken.None));
+        try
+        {
+            return context.Request.Query["copy"] is [{ } copy] ? JsonSerializer.Deserialize(copy, CopyJson.Default.CopyBases) : null;
+        }
+        catch (JsonException)
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "'copy' is not a list of stamps");
+        }
     }
 
     private async Task AnnounceAsync(HttpContext context, UInt128 id)

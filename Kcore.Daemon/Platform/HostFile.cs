@@ -3,6 +3,10 @@ namespace Kcore.Daemon.Platform;
 /// <summary>An open regular file without a buffer. Its content survives a power cut only after <see cref="Sync"/>.</summary>
 internal abstract class HostFile : Stream
 {
+    private const long CachedBytesMax = 8 << 20;
+
+    private long _cached;
+
     public override bool CanRead => true;
 
     public override bool CanSeek => true;
@@ -33,6 +37,19 @@ internal abstract class HostFile : Stream
     /// <param name="isDataOnly">Whether the time of the last write may be lost.</param>
     /// <exception cref="IOException">Writes may be lost. A retry proves nothing, because Linux reports the error once.</exception>
     public abstract void Sync(bool isDataOnly = false);
+
+    /// <summary>Begins to write what is not on the disk yet, and removes the rest of the file from the page cache.</summary>
+    public abstract void Uncache();
+
+    /// <summary>Call this after each read or write of a large copy, which would otherwise push other data out of the host's memory.</summary>
+    public void NoteCopied(long bytes)
+    {
+        if ((_cached += bytes) >= CachedBytesMax)
+        {
+            _cached = 0;
+            Uncache();
+        }
+    }
 
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 

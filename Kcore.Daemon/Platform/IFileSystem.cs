@@ -71,6 +71,9 @@ internal interface IFileSystem
     /// <summary>Gives a file a second name. Returns false if this is impossible, for example on another file system.</summary>
     bool TryLink(string from, string to);
 
+    /// <summary>Whether two paths are names of one file.</summary>
+    bool IsSameFile(string one, string other);
+
     /// <summary>Does nothing if the file does not exist.</summary>
     void Delete(string path);
 

@@ -18,6 +18,9 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
     /// <summary>FALLOC_FL_KEEP_SIZE and FALLOC_FL_PUNCH_HOLE for fallocate(2).</summary>
     private const int MakeHole = 1 | 2;
 
+    /// <summary>POSIX_FADV_DONTNEED.</summary>
+    private const int DontNeed = 4;
+
     public override long Length => RandomAccess.GetLength(file);
 
     private int Descriptor => (int)file.DangerousGetHandle();
@@ -75,6 +78,8 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
         }
     }
 
+    public override void Uncache() => _ = Advise(file, 0, 0, DontNeed);
+
     protected override void Dispose(bool disposing)
     {
         file.Dispose();
@@ -87,6 +92,9 @@ internal sealed class LinuxFile(SafeFileHandle file) : HostFile
 
     [DllImport("libc", EntryPoint = "lseek", SetLastError = true)]
     private static extern long Seek(SafeFileHandle file, long offset, int whence);
+
+    [DllImport("libc", EntryPoint = "posix_fadvise")]
+    private static extern int Advise(SafeFileHandle file, long at, long bytes, int advice);
 
     [DllImport("libc", EntryPoint = "fallocate", SetLastError = true)]
     private static extern int Allocate(SafeFileHandle file, int mode, long at, long bytes);

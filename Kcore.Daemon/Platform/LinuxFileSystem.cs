@@ -83,6 +83,9 @@ internal sealed class LinuxFileSystem : IFileSystem
 
     public bool TryLink(string from, string to) => Link(from, to) == 0;
 
+    public bool IsSameFile(string one, string other) =>
+        FileStatus.Of(one) is { } first && FileStatus.Of(other) is { } second && (first.Device, first.Inode) == (second.Device, second.Inode);
+
     public void Delete(string path) => File.Delete(path);
 
     public void CreateDirectory(string path, UnixFileMode? mode = null) =>

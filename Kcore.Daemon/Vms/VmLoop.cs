@@ -25,10 +25,11 @@ namespace Kcore.Daemon.Vms;
 internal sealed class VmLoop(
     VmTable table, VmBuilder builder, Func<LocalVm, VmSupervision> supervise, VmDeparture departure, VmArrivals arrivals, VmRollback rollback,
     VmStandby standby, VmOwnership ownership, LocalVms locals,
-    VmJobs jobs, TimeProvider time, ILogger logger)
+    VmJobs jobs, ProtectedVms protectedVms, TimeProvider time, ILogger logger)
     : Upkeep<LocalVm>("the virtual machines", time, logger)
 {
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Soon = TimeSpan.FromMilliseconds(50);
 
     protected override int AtOnce => int.MaxValue;
 
@@ -77,8 +78,17 @@ internal sealed class VmLoop(
 
         async Task<TimeSpan> LeaveAsync(VmRecord record)
         {
-            // The new phase cancels a backup, which must remove its filters from QEMU before the disks are mirrored.
-            await (record.Move is { Stage: MoveStage.Copying, IsLive: true } ? jobs.SettleAsync(record.Name, Job.Read, token) : Task.CompletedTask);
+            if (record.Move is { Stage: MoveStage.Copying, IsLive: true })
+            {
+                // The new phase cancels a backup and a copy, which must remove their filters and mirrors from QEMU before the disks are mirrored.
+                await jobs.SettleAsync(record.Name, Job.Read, token);
+                await jobs.SettleAsync(record.Name, Job.Copy, token);
+                if (record.Protection is not null && protectedVms.Of(record).IsMirroring)
+                {
+                    return Soon;
+                }
+            }
+
             return await departure.TurnAsync(record, step, token);
         }
 

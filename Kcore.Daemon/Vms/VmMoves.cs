@@ -3,6 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -11,7 +12,7 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Moves VMs of this node at the request of users. <see cref="VmDeparture"/> does the work, which continues if the user disconnects.</summary>
-internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmDeparture departure, VmReports reports)
+internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmDeparture departure, VmReports reports, CopyLimit limit)
 {
     /// <summary>
     /// Starts a move and waits for its end. Idempotent: a repeated call waits for the move in progress. A call that names the current node cancels a move in
@@ -94,7 +95,7 @@ internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, L
         {
             IsLive = isLive,
             DrainedFrom = request.Draining == true ? VmPlacement.Origin(vm, self.Id, now) : null,
-            Limits = MoveLimits.Of(request),
+            Limits = MoveLimits.Of(request with { BytesPerSecond = request.BytesPerSecond ?? limit.BytesPerSecond }),
         };
         VmRecord leaving = locals.BeginPhase(vm, v => v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
         return leaving.Move == move ? move.Attempt : throw new RefusedException(

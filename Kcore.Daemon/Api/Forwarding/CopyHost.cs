@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;

@@ -2,10 +2,13 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Runtime.InteropServices;
+using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
@@ -22,8 +25,14 @@ internal sealed class VmDestination(LocalNode self, NodeProxy proxy) : IVmDestin
         return (await proxy.SendAsync(node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm.Id) + query, body, ApiJson.Default.ChangeReceipt, null, token)).Warnings ?? [];
     }
 
-    public Task SendDiskAsync(NodeId node, UInt128 vm, Func<Stream, CancellationToken, Task> write, CancellationToken token) =>
-        SendAsync(node, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Disk, write, token);
+    public async Task<CopyBases?> OfferCopyAsync(NodeId node, UInt128 vm, CancellationToken token) =>
+        (await proxy.SendAsync(node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Copy, null, CopyJson.Default.CopyOffer, null, token)).Copy;
+
+    public Task SendDiskAsync(NodeId node, UInt128 vm, CopyBases? copy, Func<Stream, CancellationToken, Task> write, CancellationToken token)
+    {
+        string query = copy is null ? "" : "?copy=" + Uri.EscapeDataString(JsonSerializer.Serialize(copy, CopyJson.Default.CopyBases));
+        return SendAsync(node, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Disk + query, write, token);
+    }
 
     public Task SendSnapshotAsync(NodeId node, UInt128 vm, MovingSnapshot snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token)
     {

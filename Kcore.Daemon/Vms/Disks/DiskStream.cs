@@ -140,6 +140,7 @@ internal static class DiskStream
                     throw new EndOfStreamException($"{path} became shorter while it was sent");
                 }
 
+                source.NoteCopied(count);
                 WriteHeader(piece, file, at, count);
                 hash.AppendData(piece, 0, HeaderBytes + count);
                 await to.WriteAsync(piece.AsMemory(0, HeaderBytes + count), token);

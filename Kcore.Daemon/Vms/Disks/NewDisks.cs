@@ -46,12 +46,24 @@ internal sealed class NewDisks : IDisposable
             OwnFiles.Delete(disk.Pending);
         }
 
-        var file = new SparseFile(Host.Files.Open(disk.Pending, OpenMode.New));
+        var file = new SparseFile(Host.Files.Open(disk.Pending, OpenMode.New)) { IsCached = false };
         _files.Add((file, disk.Spec.Bytes));
         HypervisorUser.Give(disk.Pending);
         SparseFile.SetLength(file.Handle, disk.Spec.Bytes);
         file.Clear();
         return file;
+    }
+
+    /// <summary>Makes an existing file the pending file of a disk. The file keeps its other name.</summary>
+    /// <exception cref="IOException">The file system has no hard links.</exception>
+    public void Link(Disk disk, string file)
+    {
+        VmDisks.MakeDirectory(disk.Folder);
+        OwnFiles.Delete(disk.Pending);
+        _files.Add(Host.Files.TryLink(file, disk.Pending)
+            ? (new SparseFile(Host.Files.Open(disk.Pending, OpenMode.Write)), disk.Spec.Bytes)
+            : throw new IOException($"{file} cannot be linked to {disk.Pending}"));
+        HypervisorUser.Give(disk.Pending);
     }
 
     /// <inheritdoc cref="Add"/>

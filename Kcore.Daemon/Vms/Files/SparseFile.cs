@@ -10,8 +10,12 @@ internal sealed class SparseFile : IDisposable
     /// <summary>Callers write blocks of this size, so that holes are aligned with the blocks of the file system.</summary>
     public const int BlockBytes = 64 * 1024;
 
+    /// <summary>Only flushed data can leave the page cache.</summary>
+    public const long UnflushedBytesMax = 128 << 20;
+
     private readonly HostFile _file;
     private bool _isClosed;
+    private long _unflushed;
 
     /// <summary>Opens or creates the file, and continues at its end.</summary>
     public SparseFile(string path)
@@ -30,11 +34,18 @@ internal sealed class SparseFile : IDisposable
 
     public HostFile Handle => _file;
 
+    /// <summary>False for disks, whose guests have caches of their own.</summary>
+    public bool IsCached { get; init; } = true;
+
     public void Write(ReadOnlySpan<byte> content)
     {
         if (content.ContainsAnyExcept((byte)0))
         {
             _file.WriteAt(content, Length);
+            if (!IsCached)
+            {
+                LeaveCache(content.Length);
+            }
         }
 
         Length += content.Length;
@@ -84,6 +95,10 @@ internal sealed class SparseFile : IDisposable
     {
         SetLength(_file, Length);
         _file.Sync();
+        if (!IsCached)
+        {
+            _file.Uncache();
+        }
     }
 
     /// <summary>Sets the length, so that a hole at the end is kept and a download can continue there.</summary>
@@ -96,6 +111,16 @@ internal sealed class SparseFile : IDisposable
             {
                 _file.SetLength(Length);
             }
+        }
+    }
+
+    private void LeaveCache(int written)
+    {
+        _file.NoteCopied(written);
+        if ((_unflushed += written) >= UnflushedBytesMax)
+        {
+            _unflushed = 0;
+            _file.Sync(isDataOnly: true);
         }
     }
 }

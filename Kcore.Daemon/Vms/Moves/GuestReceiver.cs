@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -83,6 +84,12 @@ internal sealed class GuestReceiver(
             foreach (Disk disk in _store.Of(vm))
             {
                 disk.Flush();
+                if (vm.Protection?.Peer == self.Id)
+                {
+                    // The disks on the other node become the copy, which then lacks only the writes from now on.
+                    await new DirtyBitmaps(monitor, disk.Node)
+                        .AddAsync(DiskChanges.AfterMove(vm.Move!.Attempt), DirtyBitmaps.MirrorBlockBytes, isRecording: true, token);
+                }
             }
 
             new ConsoleLog(files.ConsoleLog).Write(log);

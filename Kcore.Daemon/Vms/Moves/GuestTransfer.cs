@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -15,8 +16,10 @@ namespace Kcore.Daemon.Vms.Moves;
 /// </summary>
 /// <param name="guest">The hypervisor that runs the guest.</param>
 /// <param name="move">Names the target node.</param>
+/// <param name="copy">The copy that the target node offers. Null if all data must be sent.</param>
 internal sealed class GuestTransfer(
-    QmpMonitor guest, VmRecord vm, DiskSet disks, VmMove move, VmFiles files, IVmDestination destination, TimeProvider time) : IAsyncDisposable
+    QmpMonitor guest, VmRecord vm, DiskSet disks, VmMove move, CopyBases? copy, VmFiles files, IVmDestination destination, TimeProvider time)
+    : IAsyncDisposable
 {
     /// <summary>Name of the copy of the disk on the other node, as a block node and as a job. Those of data disks begin with it.</summary>
     private const string Copy = "copy";
@@ -32,12 +35,13 @@ internal sealed class GuestTransfer(
     /// <summary>Returns the progress of copying all disks of a VM.</summary>
     public static TransferProgress ProgressOf(VmRecord vm, long doneBytes, long totalBytes) => new(vm.Disks.IsEmpty ? "disk" : "disks", doneBytes, totalBytes);
 
-    /// <summary>Sends the small files of the VM. The other node creates empty disks of the same sizes.</summary>
+    /// <summary>Sends the small files of the VM. The other node creates empty disks of the same sizes, or takes its copy.</summary>
     public Task SendFilesAsync(CancellationToken token)
     {
         _logSent = _log.Length;
         return destination.SendDiskAsync(
-            move.Peer, vm.Id, (to, t) => DiskStream.SendAsync(disks, files.FirmwareVariables, to, _ => { }, t, files.Others, isEmpty: true), token);
+            move.Peer, vm.Id, copy is null ? null : new CopyBases([]),
+            (to, t) => DiskStream.SendAsync(disks, files.FirmwareVariables, to, _ => { }, t, files.Others, isEmpty: true), token);
     }
 
     /// <summary>Copies all disks while the guest uses them. Afterwards each write of the guest goes to both nodes, until the end of this object.</summary>
@@ -49,6 +53,12 @@ internal sealed class GuestTransfer(
             // QEMU has connected when the command returns, so the next disk can use the same socket.
             await RelayAsync(PeerConnection.Disk, token);
             await guest.Mirrors.ConnectAsync(disk.Own(Copy), files.SocketOf(PeerConnection.Disk), disk.Node, reconnectSeconds: 0, token);
+        }
+
+        if (copy is not null)
+        {
+            await UpdateCopyAsync(copy, report, token);
+            return;
         }
 
         // QEMU limits the rate of each job, so a limit for the move needs one job after the other. Writes of the guest are not limited.
@@ -150,6 +160,49 @@ internal sealed class GuestTransfer(
         {
             await connection.DisposeAsync();
         }
+    }
+
+    /// <summary>Sends what the copy lacks, and then mirrors only new writes.</summary>
+    private async Task UpdateCopyAsync(CopyBases present, Action<TransferProgress> report, CancellationToken token)
+    {
+        DiskChanges[] changes = [.. disks.Select(disk => new DiskChanges(guest, files, vm.Protection!.Copy, disk))];
+        List<PeerConnection> connections = [];
+        try
+        {
+            List<(DiskChanges, CopyClient)> connected = [];
+            foreach (DiskChanges disk in changes)
+            {
+                // An earlier attempt may have been interrupted by a restart of the daemon.
+                await disk.EndReadingAsync(token);
+                connections.Add(await destination.ConnectAsync(move.Peer, vm.Id, PeerConnection.Copy + disk.Disk.Name, token));
+                connected.Add((disk, await CopyClient.ConnectAsync(connections[^1].Stream, token)));
+            }
+
+            var copying = new GuestCopy(guest, [.. connected]);
+            await copying.CatchUpAsync(present.Bases, move.Limits?.Pace(time), report, token);
+            using var limit = new TimeLimit(PauseTimeout, time, token);
+            await copying.SwitchAsync(() => BeginMirrorsAsync(limit.Token), limit.Token);
+        }
+        finally
+        {
+            foreach (PeerConnection connection in connections)
+            {
+                await connection.DisposeAsync();
+            }
+
+            // If QEMU waits for a mirror, the next user of the disks ends the exports.
+            await Task.WhenAll(changes.Select(disk => disk.EndReadingAsync(CancellationToken.None))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task BeginMirrorsAsync(CancellationToken token)
+    {
+        foreach (Disk disk in disks)
+        {
+            await guest.Mirrors.BeginAsync(disk.Own(Copy), disk, disk.Own(Copy), copiesAll: false, bytesPerSecond: 0, token);
+        }
+
+        await guest.Mirrors.UntilAsync(jobs => JobsIn(jobs, disks.Count).All(j => j.IsReady), token);
     }
 
     private async Task AskAsync(byte[] message, CancellationToken token)

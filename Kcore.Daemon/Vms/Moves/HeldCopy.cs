@@ -29,6 +29,7 @@ internal sealed class HeldCopy(VmDirectories directories, VmDisks disks, DiskDis
         if (Exists(copy) && Host.Files.Exists(directories.Of(copy.Name).Disk))
         {
             // The record of its move is lost.
+            Unshare(copy);
             disposal.SetAside(Aside(copy));
         }
 
@@ -45,12 +46,33 @@ internal sealed class HeldCopy(VmDirectories directories, VmDisks disks, DiskDis
     {
         if (Host.Files.DirectoryExists(directories.Of(Aside(vm).Name).Directory))
         {
+            Unshare(vm);
             disposal.Discard(Aside(vm), new DiskWarrant.Newer(history), "the disk that has moved to this node does not provably descend from it");
         }
     }
 
-    /// <summary>Names of VMs have no dots.</summary>
-    private static VmRecord Aside(VmRecord vm) => vm with { Name = vm.Name + ".copy" };
+    /// <summary>
+    /// Ends a copy whose files are also the disks of the move (<see cref="ReusedCopy"/>). Call this if these disks stay, because a write to the copy would
+    /// change them.
+    /// </summary>
+    public void Unshare(VmRecord vm)
+    {
+        (Disk Held, Disk Own)[] shared = [.. _store.Of(Aside(vm)).Zip(_store.Of(vm)).Where(d => Host.Files.IsSameFile(d.First.Path, d.Second.Path))];
+        foreach ((Disk disk, _) in shared)
+        {
+            Host.Files.Move(disk.Path, disk.Pending, overwrite: true);
+            OwnFiles.Delete(disk.Pending);
+            Host.Files.FlushDirectory(disk.Folder);
+        }
+
+        if (shared.Length > 0)
+        {
+            disposal.SetAside(Aside(vm));
+        }
+    }
+
+    /// <summary>Returns the record under whose name the copy waits. Names of VMs have no dots.</summary>
+    public static VmRecord Aside(VmRecord vm) => vm with { Name = vm.Name + ".copy" };
 
     private void Move(string from, string to)
     {

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
@@ -18,10 +19,16 @@ internal interface IVmDestination
     /// <exception cref="RefusedException">The node cannot be reached or cannot take the VM.</exception>
     Task<ImmutableArray<string>> AnnounceAsync(NodeId node, VmRecord vm, ImmutableArray<long> dataBytes, CancellationToken token);
 
+    /// <summary>Asks for the copy that the node has of a protected VM. It can then be updated by <see cref="PeerConnection.Copy"/>.</summary>
+    /// <returns>Null if the node has no copy that the move can use.</returns>
+    /// <exception cref="RefusedException">The node cannot be reached.</exception>
+    Task<CopyBases?> OfferCopyAsync(NodeId node, UInt128 vm, CancellationToken token);
+
     /// <summary>Sends all disks. Returns when the other node has flushed them to its own disks.</summary>
     /// <param name="write">Writes the content in the format of <see cref="Disks.DiskStream"/>.</param>
+    /// <param name="copy">The stamps for <see cref="ReusedCopy.Link"/> if the copy becomes the disks, which are then sent without data. Otherwise null.</param>
     /// <exception cref="RefusedException">The transfer was interrupted, or the node could not store the disk.</exception>
-    Task SendDiskAsync(NodeId node, UInt128 vm, Func<Stream, CancellationToken, Task> write, CancellationToken token);
+    Task SendDiskAsync(NodeId node, UInt128 vm, CopyBases? copy, Func<Stream, CancellationToken, Task> write, CancellationToken token);
 
     /// <summary>Sends a snapshot. The disk must have been sent before.</summary>
     /// <inheritdoc cref="SendDiskAsync"/>

@@ -7,11 +7,13 @@ using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -37,6 +39,7 @@ internal sealed class VmArrivals(
     private readonly SemaphoreSlim _taking = new(1, 1);
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
+    private readonly ReusedCopy _reused = new(directories, disks);
 
     /// <summary>When the other node last sent something.</summary>
     private readonly ConcurrentDictionary<UInt128, long> _heardAt = [];
@@ -119,12 +122,17 @@ internal sealed class VmArrivals(
         return [.. placed.Where(d => d.MissingStorage is not null).Select(d => $"disk '{d.Name}' is in {directories.Data}, because node {self.Name} has no storage '{d.MissingStorage}'")];
     }
 
+    /// <summary>Serves <see cref="IVmDestination.OfferCopyAsync"/>.</summary>
+    public Task<CopyBases?> OfferCopyAsync(UInt128 id) => _reused.OfferAsync(Arriving(id) is { Move.IsReceived: false } vm ? vm : throw Missing(id));
+
     /// <summary>Stores the disk. A new call for the same VM cancels an earlier one, whose connection may have been lost without notice.</summary>
+    /// <param name="copy">As for <see cref="IVmDestination.SendDiskAsync"/>.</param>
     /// <exception cref="RefusedException">NotFound, or the disk could not be stored.</exception>
-    public Task ReceiveAsync(UInt128 id, Stream body, CancellationToken token) => ReceiveAsync(id, (vm, ended) => StoreAsync(vm, body, ended), token);
+    public Task ReceiveAsync(UInt128 id, Stream body, CancellationToken token, CopyBases? copy = null) =>
+        ReceiveAsync(id, (vm, ended) => StoreAsync(vm, copy, body, ended), token);
 
     /// <summary>Stores a snapshot of a VM whose disk was received.</summary>
-    /// <inheritdoc cref="ReceiveAsync(UInt128, Stream, CancellationToken)"/>
+    /// <inheritdoc cref="ReceiveAsync(UInt128, Stream, CancellationToken, CopyBases?)"/>
     public Task ReceiveSnapshotAsync(UInt128 id, MovingSnapshot snapshot, Stream body, CancellationToken token) =>
         ReceiveAsync(id, (vm, ended) => new SnapshotTransfer(directories).ReceiveAsync(directories.Of(vm.Name), snapshot, table.Current.Current, body, ended), token);
 
@@ -168,10 +176,26 @@ internal sealed class VmArrivals(
         table.Change(vm, v => v with { Continued = continued });
     }
 
+    /// <summary>Serves <see cref="IVmDestination.ConnectAsync"/>.</summary>
+    /// <param name="accept">Returns the connection to the other node.</param>
+    /// <param name="token">Only for the time before. It is cancelled as soon as the other node closes the connection, when data may still be in a buffer.</param>
+    public async Task ServeAsync(UInt128 id, string connection, Func<Task<Stream>> accept, CancellationToken token)
+    {
+        if (connection.StartsWith(PeerConnection.Copy, StringComparison.Ordinal))
+        {
+            _ = await _reused.TryServeAsync(Arriving(id), connection[PeerConnection.Copy.Length..], accept, token) ? true : throw Missing(id);
+            _heardAt[id] = time.GetTimestamp();
+            return;
+        }
+
+        await using Stream? hypervisor = connection == PeerConnection.End ? null : await ConnectAsync(id, connection, token);
+        await using Stream sender = await accept();
+        await (hypervisor is null ? EndGuestAsync(id, sender, CancellationToken.None) : Splice.RunAsync(sender, hypervisor, CancellationToken.None));
+    }
+
     /// <summary>Connects to a socket of the waiting hypervisor.</summary>
-    /// <param name="connection">A name of <see cref="PeerConnection"/>.</param>
     /// <exception cref="RefusedException">No hypervisor waits for this guest.</exception>
-    public async Task<Stream> ConnectAsync(UInt128 id, string connection, CancellationToken token)
+    private async Task<Stream> ConnectAsync(UInt128 id, string connection, CancellationToken token)
     {
         VmRecord vm = Arriving(id);
         try
@@ -187,7 +211,7 @@ internal sealed class VmArrivals(
     }
 
     /// <summary>Serves <see cref="PeerConnection.End"/>: receives the end of a running guest, and continues it when the other node says so.</summary>
-    public async Task EndGuestAsync(UInt128 id, Stream sender, CancellationToken token)
+    private async Task EndGuestAsync(UInt128 id, Stream sender, CancellationToken token)
     {
         VmRecord vm = Arriving(id);
         try
@@ -196,6 +220,7 @@ internal sealed class VmArrivals(
             await sender.ReadExactlyAsync(length, token);
             byte[] log = new byte[Math.Clamp(BinaryPrimitives.ReadInt32BigEndian(length), 0, ConsoleLog.MaxBytes)];
             await sender.ReadExactlyAsync(log, token);
+            await _reused.CloseAsync(id);
             await guests.CompleteAsync(vm, log, token);
             _heardAt[id] = time.GetTimestamp();
             table.Change(vm, v => v.Move is { } move ? v with { Move = move with { IsReceived = true } } : v);
@@ -258,6 +283,7 @@ internal sealed class VmArrivals(
         if (table.Current.Current.Find(id) is { } receiving)
         {
             await jobs.CancelAsync(receiving.Name, Job.Receive);
+            await _reused.CloseAsync(id);
         }
 
         if (table.Current.Current.Find(id) is { Phase: VmPhase.Arriving } vm)
@@ -326,7 +352,10 @@ internal sealed class VmArrivals(
     {
         string?[] storages = [null, .. placed.Select(d => d.Storage)];
         Array.ForEach(storages, s => _store.CheckStorage(s, table.Current.Current));
-        DiskSpace.Check(storages.Zip(dataBytes, (storage, bytes) => (_store.RootOf(storage), bytes)), $"VM '{vm.Name}' with its snapshots on node {self.Name}", isForGuests: false);
+        bool hasCopy = table.Current.Current.Find(vm.Id) is { Phase: VmPhase.Standby or VmPhase.Arriving };
+        VmRecord copy = (held.Exists(vm) ? HeldCopy.Aside(vm) : vm) with { Disks = placed };
+        IEnumerable<long> needed = hasCopy ? dataBytes.Zip(_reused.DataBytesOf(copy), (bytes, present) => Math.Max(0, bytes - present)) : dataBytes;
+        DiskSpace.Check(storages.Zip(needed, (storage, bytes) => (_store.RootOf(storage), bytes)), $"VM '{vm.Name}' with its snapshots on node {self.Name}", isForGuests: false);
     }
 
     /// <summary>
@@ -366,16 +395,28 @@ internal sealed class VmArrivals(
         return ready;
     }
 
-    /// <summary>If this node had the copy of a protected VM, the copy is made on the previous node of the VM.</summary>
-    private VmProtection? ProtectionAfter(VmRecord vm) => vm.Protection is { } protection && protection.Peer == self.Id ? new VmProtection(vm.Move?.Peer, Uid.NewRandom()) { IsAlone = true } : vm.Protection;
+    /// <summary>If this node had the copy of a protected VM, the disks on its previous node become the copy. Both nodes name it after the move.</summary>
+    private VmProtection? ProtectionAfter(VmRecord vm) => vm.Protection is { } protection && protection.Peer == self.Id
+        ? new VmProtection(vm.Move?.Peer, vm.Move is { IsBegun: true } move ? move.Attempt : Uid.NewRandom()) { IsAlone = true }
+        : vm.Protection;
 
-    private void DiscardReceived(VmRecord vm) => disposal.Discard(vm, DiskWarrant.Unused, "its label does not say that it is left from a move that failed");
+    private void DiscardReceived(VmRecord vm)
+    {
+        if (!disks.Permit(vm, DiskWarrant.Unused))
+        {
+            held.Unshare(vm);
+        }
 
-    private async Task StoreAsync(VmRecord vm, Stream body, CancellationToken token)
+        disposal.Discard(vm, DiskWarrant.Unused, "its label does not say that it is left from a move that failed");
+    }
+
+    private async Task StoreAsync(VmRecord vm, CopyBases? copy, Stream body, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
         DiskSet set = _store.AttachedOf(vm);
         string variables = Disk.PendingOf(files.FirmwareVariables);
+
+        await (vm.Move?.IsLive == true ? Task.CompletedTask : _reused.CloseAsync(vm.Id));
 
         // Delete what an earlier transfer of this VM has left.
         DiscardReceived(vm);
@@ -387,7 +428,15 @@ internal sealed class VmArrivals(
         try
         {
             using var fresh = new NewDisks();
-            fresh.AddRange(set);
+            if (copy is null)
+            {
+                fresh.AddRange(set);
+            }
+            else
+            {
+                _reused.Link(vm, copy.Bases, fresh);
+            }
+
 
             using var variablesFile = new SparseFile(variables);
             await DiskStream.ReceiveAsync(body, fresh.Files, variablesFile, others, token);
@@ -418,6 +467,12 @@ internal sealed class VmArrivals(
             {
                 HypervisorUser.Give(file);
             }
+        }
+
+        // The disks on the other node become the copy. With equal stamps, nobody needs to compare them.
+        foreach (Disk disk in set.Where(d => copy?.Bases.ContainsKey(d.Name) == true))
+        {
+            DiskStamp.Give(disk.Pending, copy!.Bases[disk.Name]);
         }
 
         NewDisks.Commit(set.BootLast);

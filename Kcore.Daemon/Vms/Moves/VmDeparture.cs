@@ -12,6 +12,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -30,11 +31,15 @@ internal sealed class VmDeparture(
     LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, IOwnerRows ownership, VmRunner runner, VmNics own,
     MoveService nics, ICatalog catalog, IConfirmedCatalog log, IVmDestination destination, ConsoleHub consoles, TimeProvider time)
 {
+    /// <summary>A running guest needs two connections for each disk whose copy is updated, and a node accepts 24.</summary>
+    private const int ReusedDisksMax = 10;
+
     private static readonly TimeSpan Again = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DiskStore _store = new(directories);
     private readonly SnapshotTransfer _snapshots = new(directories);
+    private readonly LeftDisks _left = new(directories, disks);
 
     /// <summary>Performs the next step of the move.</summary>
     /// <param name="vm">A VM in the phase <see cref="VmPhase.Leaving"/>.</param>
@@ -217,7 +222,31 @@ internal sealed class VmDeparture(
         progress is null ? [] : [$"it had reached {progress.Text()}"],
         move.IsLive ? $"kctl move vm {vm.Name} --to {NameOf(move)}" : $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
 
-    private SendingPace? PaceOf(VmMove move) => move.Limits?.BytesPerSecond is { } rate ? new SendingPace(rate, time) : null;
+    /// <summary>Returns the copy that the target node has of a protected VM. Null if all data must be sent.</summary>
+    private async Task<CopyBases?> CopyOnAsync(VmRecord vm, VmMove move, CancellationToken token) =>
+        vm.Protection?.Peer == move.Peer && catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.ReuseLevel
+        && !vm.Disks.Any(d => d.IsLeaving) && (!move.IsLive || vm.AllDisks.Length <= ReusedDisksMax)
+            ? await destination.OfferCopyAsync(move.Peer, vm.Id, token)
+            : null;
+
+    /// <summary>Makes the copy on the target node equal to the disks of a stopped VM.</summary>
+    /// <returns>The stamps of the disks. Null if the node has no copy.</returns>
+    private async Task<CopyBases?> UpdateCopyAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
+    {
+        if (await CopyOnAsync(vm, move, token) is not { } present)
+        {
+            return null;
+        }
+
+        SortedDictionary<string, string> stamps = DiskStamp.Of(_store.AllOf(vm));
+        foreach (Disk disk in _store.AllOf(vm).Where(d => present.Bases.GetValueOrDefault(d.Name) != stamps[d.Name]))
+        {
+            await using PeerConnection connection = await destination.ConnectAsync(move.Peer, vm.Id, PeerConnection.Copy + disk.Name, token);
+            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection.Stream, move.Limits?.Pace(time), p => Report(local, p), time, token);
+        }
+
+        return new CopyBases(stamps);
+    }
 
     private async Task SendDiskAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
@@ -234,12 +263,14 @@ internal sealed class VmDeparture(
         DiskSet set = _store.AllOf(vm);
         long total = set.Sum(d => d.DataBytes());
         ImmutableArray<string> others = catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.LiveLevel ? files.Others : [];
+        CopyBases? copy = await UpdateCopyAsync(vm, local, move, token);
         await destination.SendDiskAsync(
             move.Peer,
             vm.Id,
+            copy,
             (to, t) => DiskStream.SendAsync(
                 set, files.FirmwareVariables, to, sent => Report(local, GuestTransfer.ProgressOf(vm, sent, total)), t, others,
-                pace: PaceOf(move)),
+                isEmpty: copy is not null, move.Limits?.Pace(time)),
             token);
 
         await SendSnapshotsAsync(vm, local, move, token);
@@ -260,7 +291,8 @@ internal sealed class VmDeparture(
         foreach (SnapshotFiles snapshot in SnapshotFiles.Of(directories.Of(vm.Name)))
         {
             await destination.SendSnapshotAsync(
-                move.Peer, vm.Id, _snapshots.Describe(snapshot), (to, t) => _snapshots.SendAsync(snapshot, to, p => Report(local, p), t, PaceOf(move)), token);
+                move.Peer, vm.Id, _snapshots.Describe(snapshot),
+                (to, t) => _snapshots.SendAsync(snapshot, to, p => Report(local, p), t, move.Limits?.Pace(time)), token);
         }
     }
 
@@ -276,7 +308,10 @@ internal sealed class VmDeparture(
         await BeginAsync(vm, local, move, token);
         var passes = MemoryPasses.For(LiveGuest.KindOf(CommandLineOf(await runner.LookAsync(vm, files, token))), guest.Version, move.Limits);
         ImmutableArray<MoveId> moves = await nics.PrepareAsync(vm.Name, vm.Nics.Select(n => n.Network), move.Peer, force: false, token);
-        await using var transfer = new GuestTransfer(guest, vm, _store.AllOf(vm), move, files, destination, time);
+
+        // A guest that has suspended itself cannot be paused for the last changes.
+        CopyBases? copy = await guest.RunStateAsync(token) == "suspended" ? null : await CopyOnAsync(vm, move, token);
+        await using var transfer = new GuestTransfer(guest, vm, _store.AllOf(vm), move, copy, files, destination, time);
         await transfer.SendFilesAsync(token);
         await SendSnapshotsAsync(vm, local, move, token);
         await destination.StartGuestAsync(move.Peer, vm.Id, token);
@@ -444,9 +479,24 @@ internal sealed class VmDeparture(
         // The hypervisor of a guest that moved while it ran has nothing left to write.
         await runner.KillAsync(vm, directories.Of(vm.Name), token);
         await runner.RemoveAsync(vm, table.Current.Current.Records.Values, token);
-        disposal.Discard(vm, new DiskWarrant.Moved(move.History), $"it is not the disk that has moved to node {NameOf(move)}");
+        bool staysAsCopy = catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row
+            && (row.Owner, row.Copy) == (move.Peer, self.Id) && _left.TryMakeCopy(vm, move, time.GetUtcNow());
+        if (!staysAsCopy)
+        {
+            disposal.Discard(vm, new DiskWarrant.Moved(move.History), $"it is not the disk that has moved to node {NameOf(move)}");
+        }
+
         local.Event("VmMoved", $" moved from node {self.Name} to node {NameOf(move)}");
-        table.Remove(vm);
+        if (staysAsCopy)
+        {
+            var protection = new VmProtection(move.Peer, move.Attempt);
+            table.Change(vm, v => v with { Phase = VmPhase.Standby, Move = null, Continued = null, Predecessor = null, Protection = protection });
+        }
+        else
+        {
+            table.Remove(vm);
+        }
+
         local.Report(s => s with { MoveEnd = new VmMoveEnd(move.Attempt, null, s.MoveReceipt) });
     }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
@@ -24,7 +25,8 @@ internal sealed class CopyIntake(
     /// <exception cref="RefusedException">This node cannot keep the copy.</exception>
     public async Task<CopyBases> ReceiveAsync(NodeId from, VmRecord vm, CopyAnnouncement announcement, CancellationToken token)
     {
-        bool isClosed = table.Current.Current.Find(vm.Name) is { Phase: VmPhase.Standby } held && held.Id == vm.Id && !store.IsOpen(vm.Id);
+        bool isClosed = table.Current.Current.Find(vm.Name) is { Phase: VmPhase.Standby or VmPhase.Leaving } held && held.Id == vm.Id
+            && (held.Phase == VmPhase.Leaving || !store.IsOpen(vm.Id));
         if (catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is not { } row || row.Owner != from || row.Copy != self.Id
             || vm.Protection is null || isClosed || (row.IsComplete && announcement.History is not null))
         {

@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -18,7 +19,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>Makes the copies of this node's protected VMs, keeps them up to date, and checks them. <see cref="ProtectionLoop"/> decides when.</summary>
 internal sealed class CopySource(
     LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
-    VmOwnership ownership, ICatalog catalog, ICopyHost copies, TimeProvider time)
+    VmOwnership ownership, ICatalog catalog, ICopyHost copies, CopyLimit limit, TimeProvider time)
 {
     private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(20);
@@ -294,7 +295,7 @@ internal sealed class CopySource(
     private async Task MirrorAsync(VmRecord vm, LocalVm local, CopyBases present, CancellationToken token)
     {
         DiskMirror mirror = await MirrorOfAsync(vm) ?? throw new IOException("its hypervisor does not answer");
-        await mirror.SynchronizeAsync(present.Bases, local.HoldAsync, p => vms.Of(vm).Progress = p, token);
+        await mirror.SynchronizeAsync(present.Bases, local.HoldAsync, p => vms.Of(vm).Progress = p, token, limit.Pace(time));
     }
 
     private async Task CopyStoppedAsync(NodeId peer, VmRecord vm, SortedDictionary<string, string> stamps, CopyBases present, CancellationToken token)
@@ -302,7 +303,7 @@ internal sealed class CopySource(
         foreach (Disk disk in _store.Of(vm).Reachable.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
         {
             await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, token);
-            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection, p => vms.Of(vm).Progress = p, time, token);
+            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection.Stream, limit.Pace(time), p => vms.Of(vm).Progress = p, time, token);
         }
     }
 
@@ -339,8 +340,7 @@ internal sealed class CopySource(
         }
     }
 
-    private SortedDictionary<string, string> StampsOf(VmRecord vm, bool isExact = true) =>
-        new(_store.Of(vm).Reachable.ToDictionary(d => d.Name, d => DiskStamp.Of(d.Path, isExact), StringComparer.Ordinal), StringComparer.Ordinal);
+    private SortedDictionary<string, string> StampsOf(VmRecord vm, bool isExact = true) => DiskStamp.Of(_store.Of(vm).Reachable, isExact);
 
     /// <summary>Returns the control of the disks. Null unless the VM runs and answers.</summary>
     private async Task<DiskMirror?> MirrorOfAsync(VmRecord vm)

@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
@@ -89,8 +90,8 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
                 using HostFile disk = Host.Files.Open(path, OpenMode.Write, followsLinks: true);
                 var server = new CopyServer(disk, disk.Length, isSound: SoundLabel(vm) is { } label && !IsAtRest(label))
                 {
-                    BeforeUpdate = () => Relabel(vm, l => l with { Role = DiskRole.OutdatedCopy, Bases = WithoutStamp(l, name) }),
-                    AfterFlush = state => Relabel(vm, l => l with { Bases = new(l.Bases ?? [], StringComparer.Ordinal) { [name] = state } }),
+                    BeforeUpdate = () => Relabel(vm, l => CopyLabels.Outdated(l, name)),
+                    AfterFlush = state => Relabel(vm, l => CopyLabels.Flushed(l, name, state)),
                 };
                 await using Stream client = await accept();
                 try
@@ -287,10 +288,6 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
     }
 
     private static bool IsAtRest(DiskLabel label) => label.Bases is { Count: > 0 } bases && bases.Values.All(DiskStamp.Is);
-
-    /// <summary>A dirty bitmap stays true while the copy is written, because it is never reset. A stamp does not.</summary>
-    private static SortedDictionary<string, string> WithoutStamp(DiskLabel label, string disk) =>
-        new((label.Bases ?? []).Where(b => b.Key != disk || !DiskStamp.Is(b.Value)).ToDictionary(StringComparer.Ordinal), StringComparer.Ordinal);
 
     private static string NameOf(DiskHistory history) => string.Create(CultureInfo.InvariantCulture, $"/{history.Last.Id}.{history.Last.Flush}");
 

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -19,9 +20,6 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <param name="disks">All disks of the VM.</param>
 internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<MirroredDisk> disks, TimeProvider time) : IAsyncDisposable
 {
-    /// <summary>A round of copying that is smaller than this takes less time than the preparation of the next one.</summary>
-    private const long SmallRound = 1024 * 1024;
-
     /// <summary>How long a write may wait before the copy counts as silent.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
@@ -61,22 +59,25 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
 
     /// <summary>
     /// Makes the copies equal to the disks, and mirrors each later write. Copies only what has changed since they were last flushed, if QEMU has recorded it. Otherwise it
-    /// copies everything except holes. At the end, the guest stands still for some milliseconds.
+    /// compares checksums. At the end, the guest stands still for some milliseconds.
     /// </summary>
-    /// <param name="bases">As <see cref="DiskLabel.Bases"/>. A disk is copied completely unless QEMU still has the bitmap that its copy names.</param>
+    /// <param name="bases">As for <see cref="GuestCopy.CatchUpAsync"/>.</param>
     /// <param name="pause">Runs a step during which nobody else may continue the paused guest.</param>
     /// <exception cref="IOException">The disks were not copied. The guest goes on without a copy.</exception>
     /// <exception cref="Catalog.RefusedException">As from the connections of the disks.</exception>
     public async Task SynchronizeAsync(
-        IReadOnlyDictionary<string, string> bases, Func<Func<Task>, Task> pause, Action<TransferProgress> report, CancellationToken token)
+        IReadOnlyDictionary<string, string> bases, Func<Func<Task>, Task> pause, Action<TransferProgress> report, CancellationToken token,
+        SendingPace? pace = null)
     {
         await ReleaseAsync(token);
         _isCopying = true;
         using var limit = new TimeLimit(CopyTimeout, time, token);
         try
         {
-            await EachAsync(d => d.ConnectAsync(limit.Token));
-            await CopyRunningAsync(bases, progress =>
+            List<(DiskChanges, CopyClient)> connected = [];
+            await EachAsync(async d => connected.Add(await d.ConnectAsync(limit.Token)));
+            var copying = new GuestCopy(guest, [.. connected]);
+            await copying.CatchUpAsync(bases, pace, progress =>
             {
                 limit.Restart();
                 report(progress);
@@ -84,7 +85,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             await pause(async () =>
             {
                 using var standstill = new TimeLimit(PauseTimeout, time, limit.Token);
-                await SwitchAsync(standstill.Token);
+                await copying.SwitchAsync(() => EachAsync(d => d.BeginAsync(standstill.Token)), standstill.Token);
             });
 
             // The last round is not flushed yet.
@@ -208,47 +209,6 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         foreach (MirroredDisk disk in disks)
         {
             await step(disk);
-        }
-    }
-
-    /// <summary>Copies the disks while the guest uses them. All are copied in the same rounds, so that little is left of each of them at the end.</summary>
-    private async Task CopyRunningAsync(IReadOnlyDictionary<string, string> bases, Action<TransferProgress> report, CancellationToken token)
-    {
-        await EachAsync(d => d.CopyBaseAsync(bases.GetValueOrDefault(d.Disk.Name), report, token));
-        long last, size = long.MaxValue;
-        do
-        {
-            (last, size) = (size, 0);
-            await EachAsync(async d => size += await d.CopyChangesAsync(report, token));
-        }
-        while (size > SmallRound && size <= last / 2);
-
-        await EachAsync(d => d.PreparePauseAsync(token));
-    }
-
-    /// <summary>Pauses the guest, copies the rest of all disks, and begins their mirrors.</summary>
-    private async Task SwitchAsync(CancellationToken token)
-    {
-        string status = await guest.RunStateAsync(token);
-        if (status == "suspended")
-        {
-            throw new IOException("the guest has suspended itself, and could wake up before its disk has a mirror");
-        }
-
-        // In all other states the guest stands still already, and QEMU must remember why.
-        bool isRunning = status == "running";
-        try
-        {
-            await (isRunning ? guest.PauseAsync(token) : Task.CompletedTask);
-            await EachAsync(d => d.CopyRestAsync(token));
-            await EachAsync(d => d.BeginAsync(token));
-        }
-        finally
-        {
-            if (isRunning)
-            {
-                await guest.ContinueAsync(CancellationToken.None);
-            }
         }
     }
 }

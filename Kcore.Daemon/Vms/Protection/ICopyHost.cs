@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
@@ -36,9 +37,6 @@ internal interface ICopyHost
 /// <param name="History">That of the disks, which are about to be copied. Null if only the configuration has changed.</param>
 internal sealed record CopyAnnouncement(byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null);
 
-/// <param name="Bases">As <see cref="DiskLabel.Bases"/>. A disk without a base must be copied completely.</param>
-internal sealed record CopyBases(SortedDictionary<string, string> Bases);
-
 /// <summary>What the node of a VM knows about the copy. The numbers are sent, so they must not change.</summary>
 internal enum CopyNews
 {
@@ -67,9 +65,13 @@ internal sealed record CopyAnswer(string? Obstacle);
 /// <param name="FlushedAt">As <see cref="DiskLabel.FlushedAt"/>.</param>
 internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt);
 
+/// <summary>The answer to <see cref="IVmDestination.OfferCopyAsync"/>.</summary>
+internal sealed record CopyOffer(CopyBases? Copy);
+
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
 [JsonSerializable(typeof(CopyAnnouncement))]
 [JsonSerializable(typeof(CopyBases))]
+[JsonSerializable(typeof(CopyOffer))]
 [JsonSerializable(typeof(CopyReport))]
 [JsonSerializable(typeof(CopyAnswer))]
 [JsonSerializable(typeof(VmHolding))]

@@ -3,6 +3,7 @@ using System.Text;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
 
@@ -184,7 +185,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
             {
                 using var limit = new TimeLimit(ConnectTimeout, _time, token);
                 connection = await _connect(limit.Token);
-                if (await CopyProtocol.ChooseAsync(connection.Stream, CopyProtocol.Continued, limit.Token) == _bytes)
+                if ((await CopyProtocol.ChooseAsync(connection.Stream, CopyProtocol.Continued, limit.Token)).Bytes == _bytes)
                 {
                     return connection;
                 }
@@ -240,8 +241,8 @@ internal sealed class MirrorRelay : IAsyncDisposable
             await qemu.ReadExactlyAsync(buffer.AsMemory(0, CopyRequest.HeaderBytes), token);
             CopyRequest request = CopyRequest.Read(buffer);
 
-            // Only this daemon may name the state of the copy.
-            if (request.Command is CopyCommand.Disconnect or CopyCommand.Checkpoint)
+            // Only this daemon may use the requests that are not part of NBD.
+            if (request.Command is CopyCommand.Disconnect or CopyCommand.Checkpoint or CopyCommand.Sums)
             {
                 return;
             }

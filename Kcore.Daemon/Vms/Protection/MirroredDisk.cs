@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -25,10 +26,6 @@ internal sealed class MirroredDisk(
 
     /// <summary>The connection with the copy until the mirror uses it.</summary>
     private PeerConnection? _connection;
-    private CopyClient? _to;
-
-    /// <summary>The bitmap of what the copy lacks.</summary>
-    private string _since = "";
 
     public Disk Disk => disk;
 
@@ -44,33 +41,10 @@ internal sealed class MirroredDisk(
     /// <summary>Returns the size that QEMU expects of the copy. A mirror must be able to end even if the file of its disk is lost.</summary>
     public static long SizeOf(Disk disk) => disk.Exists ? Host.Files.LengthOf(disk.Path) : disk.Spec.Bytes;
 
-    public async Task ConnectAsync(CancellationToken token)
+    public async Task<(DiskChanges, CopyClient)> ConnectAsync(CancellationToken token)
     {
         _connection = await connect(token);
-        _to = await CopyClient.ConnectAsync(_connection.Stream, token);
-    }
-
-    /// <summary>Copies the whole disk, unless only the changes since an earlier copy are missing.</summary>
-    /// <param name="stored">As for <see cref="DiskChanges.FirstAsync"/>.</param>
-    public async Task CopyBaseAsync(string? stored, Action<TransferProgress> report, CancellationToken token) =>
-        _since = await _changes.FirstAsync(stored, _to!, report, token);
-
-    /// <summary>Copies what the guest has changed meanwhile.</summary>
-    /// <returns>The number of copied bytes.</returns>
-    public async Task<long> CopyChangesAsync(Action<TransferProgress> report, CancellationToken token)
-    {
-        (_since, long copied) = await _changes.CopyRoundAsync(_since, _to!, report, token);
-        return copied;
-    }
-
-    /// <summary>Does what would take longer while the guest stands still.</summary>
-    public Task PreparePauseAsync(CancellationToken token) => _changes.PreparePauseAsync(token);
-
-    /// <summary>Copies the last changes. The guest is paused.</summary>
-    public async Task CopyRestAsync(CancellationToken token)
-    {
-        await _changes.CopyAsync(_since, _to!, _ => { }, token);
-        await _to!.SettleAsync(token);
+        return (_changes, await CopyClient.ConnectAsync(_connection.Stream, token));
     }
 
     /// <summary>Begins the mirror. The guest is paused, and the copy equals the disk.</summary>

@@ -198,7 +198,8 @@ internal sealed class VmOwnership(
                 return;
             }
 
-            if (there is { Phase: VmPhase.Leaving } || (there is null && !now.View.Vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Id)))
+            if (there is { Phase: VmPhase.Leaving or VmPhase.Standby }
+                || (there is null && !now.View.Vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Id)))
             {
                 throw NotOwner(vm, row, now);
             }

@@ -101,7 +101,7 @@ internal sealed class VmStandby(
 
             store.Open(vm.Id);
         });
-        local.Report(_ => new VmStatus(VmState.Moving));
+        local.Report(s => new VmStatus(VmState.Moving) { MoveEnd = s.MoveEnd });
     }
 
     /// <summary>Returns when this process has first seen the present claim in the log. Null if there is no claim.</summary>

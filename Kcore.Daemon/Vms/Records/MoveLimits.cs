@@ -22,4 +22,7 @@ internal sealed record MoveLimits(long? BytesPerSecond, int? Seconds)
         { TimeoutSeconds: < 1 or > MostSeconds } => throw new RefusedException(ErrorCode.InvalidArgument, "the time-out must be 1 second to 7 days"),
         _ => new MoveLimits(request.BytesPerSecond, request.TimeoutSeconds),
     };
+
+    /// <summary>Returns the pace for one transfer. Null if it has no limit.</summary>
+    public SendingPace? Pace(TimeProvider time) => BytesPerSecond is { } rate ? new SendingPace(rate, time) : null;
 }

@@ -20,11 +20,23 @@ internal static class DiskStamp
     public static string Of(string path, bool isExact = true) =>
         string.Create(CultureInfo.InvariantCulture, $"{Prefix}{Host.Files.LengthOf(path)}:{Host.Files.LastWriteOf(path).Ticks}") + (isExact ? "" : Inexact);
 
+    /// <summary>Returns the stamps of disks by their names.</summary>
+    public static SortedDictionary<string, string> Of(IEnumerable<Disk> disks, bool isExact = true) =>
+        new(disks.ToDictionary(d => d.Name, d => Of(d.Path, isExact), StringComparer.Ordinal), StringComparer.Ordinal);
+
     /// <summary>Whether a base in a label is a stamp, and not the name of a bitmap in QEMU.</summary>
     public static bool Is(string name) => name.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>Whether two stamps name the same state of a file, exactly or not.</summary>
     public static bool IsSameFile(string? one, string? other) => one is not null && one.TrimEnd(Inexact) == other?.TrimEnd(Inexact);
+
+    /// <summary>Gives a file the stamp of another one that has the same content.</summary>
+    /// <exception cref="InvalidDataException">The text is not an exact stamp.</exception>
+    public static void Give(string path, string stamp) => SnapshotFiles.Date(
+        path,
+        long.TryParse(stamp.Split(':')[^1], NumberStyles.None, CultureInfo.InvariantCulture, out long ticks) && ticks <= DateTime.MaxValue.Ticks
+            ? new DateTimeOffset(ticks, TimeSpan.Zero)
+            : throw new InvalidDataException($"'{stamp}' does not name the state of a file"));
 
     /// <summary>Returns the name of the bitmap in QEMU that has all changes since a stamp. There is none for a stamp that is not exact.</summary>
     public static string BitmapOf(string stamp) => DirtyBitmaps.Mirrored + stamp;

@@ -11,8 +11,8 @@ public sealed class FloorTests
     /// <summary>A floor may use those before it. The last one is the room's own folder, with the commands.</summary>
     private static readonly string[] BottomToTop =
     [
-        "Records", "Files", "Images", "Seed", "Disks", "Drivers", "Requests", "Monitors", "Consoles", "Running", "Backups", "Snapshots", "Moves", "Protection",
-        "Schedules", "Vms",
+        "Records", "Files", "Images", "Seed", "Disks", "Drivers", "Requests", "Monitors", "Consoles", "Running", "Backups", "Snapshots", "Copies", "Moves",
+        "Protection", "Schedules", "Vms",
     ];
 
     private static readonly Type[] Types = [.. typeof(VmLoop).Assembly.GetTypes().Where(type => FloorOf(type.Namespace) is not null)];

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;

@@ -68,7 +68,19 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
         Note($"renames {from} to", to);
     }
 
-    public bool TryLink(string from, string to) => false;
+    public bool TryLink(string from, string to)
+    {
+        if (Find(from) is not { } file || Find(to) is not null || file.Volume != VolumeOf(to) || !DirectoryExists(Path.GetDirectoryName(to)!))
+        {
+            return false;
+        }
+
+        Add(to, file);
+        Note($"links {from} to", to);
+        return true;
+    }
+
+    public bool IsSameFile(string one, string other) => Find(one) is { } file && file == Find(other);
 
     public void Delete(string path)
     {
@@ -173,6 +185,10 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
         {
             process.BeforeChange();
             file.Sync(isDataOnly);
+        }
+
+        public override void Uncache()
+        {
         }
 
         private bool Change(FileContent content)

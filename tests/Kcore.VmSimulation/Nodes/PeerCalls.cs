@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
@@ -21,8 +22,11 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
         call => call.Get<VmArrivals>().AnnounceAsync(self.Id, VmJson.Read(VmJson.Write(vm))!, dataBytes, RuntimeInformation.OSArchitecture, call.Aborted),
         token);
 
-    public Task SendDiskAsync(NodeId node, UInt128 vm, Func<Stream, CancellationToken, Task> write, CancellationToken token) =>
-        SendAsync(node, call => call.Get<VmArrivals>().ReceiveAsync(vm, call.Body, call.Aborted), write, token);
+    public Task<CopyBases?> OfferCopyAsync(NodeId node, UInt128 vm, CancellationToken token) =>
+        CallAsync(node, call => call.Get<VmArrivals>().OfferCopyAsync(vm), token);
+
+    public Task SendDiskAsync(NodeId node, UInt128 vm, CopyBases? copy, Func<Stream, CancellationToken, Task> write, CancellationToken token) =>
+        SendAsync(node, call => call.Get<VmArrivals>().ReceiveAsync(vm, call.Body, call.Aborted, copy), write, token);
 
     public Task SendSnapshotAsync(NodeId node, UInt128 vm, MovingSnapshot snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token) =>
         SendAsync(node, call => call.Get<VmArrivals>().ReceiveSnapshotAsync(vm, snapshot, call.Body, call.Aborted), write, token);
@@ -30,19 +34,8 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
     public Task StartGuestAsync(NodeId node, UInt128 vm, CancellationToken token) =>
         SendAsync(node, call => call.Get<VmArrivals>().StartGuestAsync(vm, call.Aborted), null, token);
 
-    public Task<PeerConnection> ConnectAsync(NodeId node, UInt128 vm, string connection, CancellationToken token) => OpenAsync(
-        node,
-        async call =>
-        {
-            VmArrivals arrivals = call.Get<VmArrivals>();
-            await using Stream? hypervisor = connection == PeerConnection.End ? null : await arrivals.ConnectAsync(vm, connection, call.Aborted);
-            Stream sender = await call.AcceptAsync();
-            await (hypervisor is null
-                ? arrivals.EndGuestAsync(vm, sender, CancellationToken.None)
-                : Splice.RunAsync(sender, hypervisor, CancellationToken.None));
-        },
-        null,
-        token);
+    public Task<PeerConnection> ConnectAsync(NodeId node, UInt128 vm, string connection, CancellationToken token) =>
+        OpenAsync(node, call => call.Get<VmArrivals>().ServeAsync(vm, connection, call.AcceptAsync, call.Aborted), null, token);
 
     public Task<VmReceipt> TakeOverAsync(NodeId node, UInt128 vm, UInt128 attempt, CancellationToken token) => CallAsync(
         node, async call => await call.Get<VmMoves>().TakeOverAsync(await call.Get<VmArrivals>().TakeOverAsync(vm, attempt, call.Aborted), call.Aborted),

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.VmSimulation.Machines;
 

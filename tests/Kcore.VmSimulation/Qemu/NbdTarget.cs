@@ -1,3 +1,4 @@
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.VmSimulation.Machines;
 
@@ -18,7 +19,7 @@ internal sealed class NbdTarget(SimulatedProcess qemu, string socket, string exp
     public async Task ConnectAsync()
     {
         _server = await qemu.ConnectAsync(socket, CancellationToken.None);
-        Bytes = await CopyProtocol.ChooseAsync(_server, export, CancellationToken.None);
+        (Bytes, _) = await CopyProtocol.ChooseAsync(_server, export, CancellationToken.None);
     }
 
     public async Task<bool> TrySendAsync(CopyCommand command, long at, byte[] data)

@@ -9,6 +9,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -278,7 +279,10 @@ public sealed class VmMoveTests : IAsyncLifetime
         public Task<ImmutableArray<string>> AnnounceAsync(NodeId node, VmRecord vm, ImmutableArray<long> dataBytes, CancellationToken token) =>
             isAccepting ? Task.FromResult<ImmutableArray<string>>([]) : throw Refusal();
 
-        public Task SendDiskAsync(NodeId node, UInt128 vm, Func<Stream, CancellationToken, Task> write, CancellationToken token) => throw Refusal();
+        public Task<CopyBases?> OfferCopyAsync(NodeId node, UInt128 vm, CancellationToken token) => throw Refusal();
+
+        public Task SendDiskAsync(NodeId node, UInt128 vm, CopyBases? copy, Func<Stream, CancellationToken, Task> write, CancellationToken token) =>
+            throw Refusal();
 
         public Task SendSnapshotAsync(NodeId node, UInt128 vm, MovingSnapshot snapshot, Func<Stream, CancellationToken, Task> write, CancellationToken token) => throw Refusal();
 

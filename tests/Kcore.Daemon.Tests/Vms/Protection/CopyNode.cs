@@ -7,6 +7,7 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -127,7 +128,7 @@ internal sealed class CopyNode : IAsyncDisposable
         {
             await (serving.IsCompleted ? serving : Task.CompletedTask);
             await StoppedDisk.CopyAsync(
-                VmSample.DiskAt(name, source), StampOf(content), new PeerConnection(stream, stream), _ => { }, TimeProvider.System, default);
+                VmSample.DiskAt(name, source), StampOf(content), stream, null, _ => { }, TimeProvider.System, default);
         }
 
         await serving;

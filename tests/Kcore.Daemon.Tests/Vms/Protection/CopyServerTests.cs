@@ -1,3 +1,4 @@
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 

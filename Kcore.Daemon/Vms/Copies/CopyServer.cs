@@ -1,9 +1,12 @@
+using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Files;
 
-namespace Kcore.Daemon.Vms.Protection;
+namespace Kcore.Daemon.Vms.Copies;
 
 /// <summary>Lets the node of a protected VM write the copy of its disk, by the protocol NBD (<see cref="CopyProtocol"/>).</summary>
 /// <param name="disk">A raw file, open for reading and writing.</param>
@@ -34,11 +37,19 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     /// <summary>Why the copy lacks something that was written. Null if it lacks nothing.</summary>
     private IOException? _failure;
 
+    /// <summary>What was written since the last flush while the first update runs. Null afterwards, because a guest then waits for each write.</summary>
+    private long? _unflushed;
+
+    private bool _hasCompared;
+
     /// <summary>Called before a client begins to make the copy equal to the disk. Until it is done, the copy may mix several times.</summary>
     public Action? BeforeUpdate { get; init; }
 
     /// <summary>Stores the name of the state that was just flushed (<see cref="CopyCommand.Checkpoint"/>).</summary>
     public Action<string>? AfterFlush { get; init; }
+
+    /// <summary>Returns the length of the reply to <see cref="CopyCommand.Sums"/>.</summary>
+    public static int SumBytesOf(long length) => (int)((length + BlockSum.BlockBytes - 1) / BlockSum.BlockBytes) * BlockSum.Bytes;
 
     /// <summary>Serves a client until it disconnects or sends something unknown.</summary>
     /// <exception cref="IOException">
@@ -55,6 +66,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             if (export == CopyProtocol.Synchronized)
             {
                 Use(() => BeforeUpdate?.Invoke());
+                _unflushed = 0;
             }
 
             bool isServed = export is not null;
@@ -75,6 +87,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
                     await client.ReadExactlyAsync(state, end.Token);
 
                     // Writes that come later do not wait for it.
+                    _unflushed = null;
                     await flushing;
                     flushing = FlushAsync(client, request, Encoding.UTF8.GetString(state), end);
                 }
@@ -111,6 +124,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             case CopyCommand.Read:
                 await ReadAsync(client, request, token);
                 return;
+            case CopyCommand.Sums:
+                await ReplyAsync(client, request, token, SumsOf(request));
+                return;
             case CopyCommand.Write:
                 await WriteAsync(client, request, token);
                 break;
@@ -137,19 +153,43 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         for (long done = 0; done < request.Length;)
         {
             int length = (int)Math.Min(piece.Length, request.Length - done);
-            Use(() =>
-            {
-                if (disk.ReadAt(piece.AsSpan(0, length), (long)request.At + done) != length)
-                {
-                    throw new IOException("the file of the copy is too short");
-                }
-            });
+            Read(piece.AsMemory(0, length), (long)request.At + done);
             await client.WriteAsync(piece.AsMemory(0, length), token);
             done += length;
         }
 
         await client.FlushAsync(token);
     }
+
+    private byte[] SumsOf(CopyRequest request)
+    {
+        if (!_hasCompared)
+        {
+            // After a failed flush, the page cache shows data that the disk does not have.
+            Use(() => disk.Sync(isDataOnly: true));
+            disk.Uncache();
+            _hasCompared = true;
+        }
+
+        byte[] piece = PieceFor(request), sums = new byte[SumBytesOf(request.Length)];
+        for (int done = 0; done < request.Length; done += BlockSum.BlockBytes)
+        {
+            Memory<byte> block = piece.AsMemory(0, (int)Math.Min(BlockSum.BlockBytes, request.Length - done));
+            Read(block, (long)request.At + done);
+            BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), BlockSum.Of(block.Span));
+        }
+
+        disk.NoteCopied(request.Length);
+        return sums;
+    }
+
+    private void Read(Memory<byte> into, long at) => Use(() =>
+    {
+        if (disk.ReadAt(into.Span, at) != into.Length)
+        {
+            throw new IOException("the file of the copy is too short");
+        }
+    });
 
     private async Task WriteAsync(Stream client, CopyRequest request, CancellationToken token)
     {
@@ -161,6 +201,13 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             await client.ReadExactlyAsync(piece.AsMemory(0, length), token);
             Use(() => disk.WriteAt(piece.AsSpan(0, length), (long)request.At + done));
             done += length;
+        }
+
+        disk.NoteCopied(request.Length);
+        if ((_unflushed += request.Length) >= SparseFile.UnflushedBytesMax)
+        {
+            _unflushed = 0;
+            Use(() => disk.Sync(isDataOnly: true));
         }
     }
 
@@ -201,6 +248,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         void Flush()
         {
             disk.Sync(isDataOnly: true);
+            disk.Uncache();
             if (request.Command == CopyCommand.Checkpoint)
             {
                 AfterFlush?.Invoke(state);
@@ -208,9 +256,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         }
     }
 
-    private async Task ReplyAsync(Stream client, CopyRequest request, CancellationToken token)
+    private async Task ReplyAsync(Stream client, CopyRequest request, CancellationToken token, byte[]? data = null)
     {
-        byte[] reply = new byte[CopyReply.HeaderBytes];
+        byte[] reply = [.. new byte[CopyReply.HeaderBytes], .. data ?? []];
         new CopyReply(0, request.Cookie).Write(reply);
         using Turn turn = await Turn.TakeAsync(_replying, token);
         await client.WriteAsync(reply, token);

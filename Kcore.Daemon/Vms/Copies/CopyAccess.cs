@@ -1,6 +1,6 @@
 using Kcore.Daemon.Reconciliation;
 
-namespace Kcore.Daemon.Vms.Protection;
+namespace Kcore.Daemon.Vms.Copies;
 
 /// <summary>
 /// Lets one connection at a time write the copy of each disk of a VM. After a reconnection, QEMU repeats its last writes. If an earlier connection still had one of them in a

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace Kcore.Daemon.Vms.Protection;
+namespace Kcore.Daemon.Vms.Copies;
 
 /// <summary>A kind of request (NBD_CMD_*).</summary>
 internal enum CopyCommand : ushort
@@ -15,6 +15,9 @@ internal enum CopyCommand : ushort
 
     /// <summary>Not part of NBD. Flushes the copy, and then stores the data of the request in its label, as the name of the flushed state.</summary>
     Checkpoint = 0x4b43,
+
+    /// <summary>Not part of NBD. The data of the reply is the <see cref="Contracts.BlockSum"/> of each block, counted from the start of the range.</summary>
+    Sums = 0x4b53,
 }
 
 /// <summary>The header of a request. The data of a write follows it.</summary>
@@ -102,6 +105,9 @@ internal static class CopyProtocol
     /// <summary>NBD_FLAG_HAS_FLAGS, SEND_FLUSH, SEND_TRIM and SEND_WRITE_ZEROES.</summary>
     private const ushort Abilities = 1 | 4 | 32 | 64;
 
+    /// <summary>Not part of NBD. The export <see cref="Synchronized"/> has this flag if the server knows <see cref="CopyCommand.Sums"/>.</summary>
+    private const ushort SendsSums = 0x8000;
+
     /// <summary>A client needs fewer options than this, and shorter ones.</summary>
     private const int OptionsMax = 100;
     private const int OptionBytesMax = 8 * 1024;
@@ -124,7 +130,6 @@ internal static class CopyProtocol
         await TakeAsync(client, sizeof(uint), token);
         byte[] disk = new byte[12];
         BinaryPrimitives.WriteInt64BigEndian(disk.AsSpan(2), bytes);
-        BinaryPrimitives.WriteUInt16BigEndian(disk.AsSpan(10), Abilities);
         for (int i = 0; i < OptionsMax; i++)
         {
             byte[] header = await TakeAsync(client, 16, token);
@@ -138,6 +143,7 @@ internal static class CopyProtocol
             bool isDisk = option is Go or Information && NameIn(data) is { } name && (name == Synchronized || (isSound && name == Continued));
             if (isDisk)
             {
+                BinaryPrimitives.WriteUInt16BigEndian(disk.AsSpan(10), (ushort)(Abilities | (NameIn(data) == Synchronized ? SendsSums : 0)));
                 await SendAsync(client, Reply(option, Described, disk), token);
             }
 
@@ -160,10 +166,10 @@ internal static class CopyProtocol
 
     /// <summary>Chooses the copy of a server.</summary>
     /// <param name="export"><see cref="Synchronized"/> or <see cref="Continued"/>.</param>
-    /// <returns>The size of the copy in bytes.</returns>
+    /// <returns>The size of the copy, and whether the server knows <see cref="CopyCommand.Sums"/>.</returns>
     /// <exception cref="InvalidDataException">The server does not speak the protocol, or does not have this export.</exception>
     /// <exception cref="IOException">The connection has ended.</exception>
-    public static async Task<long> ChooseAsync(Stream server, string export, CancellationToken token)
+    public static async Task<(long Bytes, bool HasSums)> ChooseAsync(Stream server, string export, CancellationToken token)
     {
         if (BinaryPrimitives.ReadUInt64BigEndian(await TakeAsync(server, 18, token)) != Greeting)
         {
@@ -179,7 +185,7 @@ internal static class CopyProtocol
         BinaryPrimitives.WriteInt32BigEndian(choice.AsSpan(20), name.Length);
         name.CopyTo(choice, 24);
         await SendAsync(server, choice, token);
-        long? size = null;
+        (long, bool)? offer = null;
         for (int i = 0; i < OptionsMax; i++)
         {
             byte[] header = await TakeAsync(server, 20, token);
@@ -190,9 +196,9 @@ internal static class CopyProtocol
             }
 
             byte[] data = await TakeAsync(server, (int)length, token);
-            if (type == Acknowledged && size is { } bytes)
+            if (type == Acknowledged && offer is { } chosen)
             {
-                return bytes;
+                return chosen;
             }
 
             if (type != Described)
@@ -201,7 +207,9 @@ internal static class CopyProtocol
             }
 
             // The information about the size has the type 0.
-            size = data is [0, 0, _, _, _, _, _, _, _, _, ..] ? BinaryPrimitives.ReadInt64BigEndian(data.AsSpan(2)) : size;
+            offer = data is [0, 0, _, _, _, _, _, _, _, _, _, _]
+                ? (BinaryPrimitives.ReadInt64BigEndian(data.AsSpan(2)), (BinaryPrimitives.ReadUInt16BigEndian(data.AsSpan(10)) & SendsSums) != 0)
+                : offer;
         }
 
         throw new InvalidDataException("the NBD server does not offer the disk");

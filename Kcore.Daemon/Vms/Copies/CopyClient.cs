@@ -1,6 +1,13 @@
 using System.Text;
+using Kcore.Contracts;
 
-namespace Kcore.Daemon.Vms.Protection;
+namespace Kcore.Daemon.Vms.Copies;
+
+/// <param name="Reply">Filled when the reply arrives.</param>
+internal sealed record AskedSums(ulong Cookie, byte[] Reply);
+
+/// <param name="Bases">As <see cref="Files.DiskLabel.Bases"/>. A disk without a base must be compared completely.</param>
+internal sealed record CopyBases(SortedDictionary<string, string> Bases);
 
 /// <summary>
 /// Writes a copy on another node (<see cref="CopyServer"/>). A call returns when its request is sent, so that many small requests do not wait for each other's replies.
@@ -13,13 +20,20 @@ internal sealed class CopyClient
 
     private readonly Stream _server;
     private readonly byte[] _header = new byte[CopyRequest.HeaderBytes];
+
+    /// <summary>The requests for checksums that have no reply yet. The server answers them in order.</summary>
+    private readonly Queue<AskedSums> _asked = [];
+
     private ulong _sent;
     private ulong _answered;
 
-    private CopyClient(Stream server, long bytes) => (_server, Bytes) = (server, bytes);
+    private CopyClient(Stream server, (long Bytes, bool HasSums) offer) => (_server, (Bytes, HasSums)) = (server, offer);
 
     /// <summary>The size of the copy.</summary>
     public long Bytes { get; }
+
+    /// <summary>False if the other node has an older version, which cannot answer <see cref="AskSumsAsync"/>.</summary>
+    public bool HasSums { get; }
 
     /// <exception cref="IOException">The connection has ended, or the other node does not serve a copy.</exception>
     public static async Task<CopyClient> ConnectAsync(Stream server, CancellationToken token)
@@ -44,6 +58,27 @@ internal sealed class CopyClient
         {
             await SendAsync(CopyCommand.WriteZeroes, at, (uint)Math.Min(length, Most), default, token);
         }
+    }
+
+    /// <summary>Asks for the checksums of the blocks in a range, as they are after all earlier requests.</summary>
+    public async Task<AskedSums> AskSumsAsync(long at, int length, CancellationToken token)
+    {
+        await SendAsync(CopyCommand.Sums, at, (uint)length, default, token);
+        var asked = new AskedSums(_sent, new byte[CopyServer.SumBytesOf(length)]);
+        _asked.Enqueue(asked);
+        return asked;
+    }
+
+    /// <summary>Waits for the reply to <see cref="AskSumsAsync"/>.</summary>
+    /// <returns>One <see cref="BlockSum"/> after the other.</returns>
+    public async Task<byte[]> SumsAsync(AskedSums asked, CancellationToken token)
+    {
+        while (_answered < asked.Cookie)
+        {
+            await AnswerAsync(token);
+        }
+
+        return asked.Reply;
     }
 
     /// <summary>Returns when the copy has everything that was sent, and it survives a power failure.</summary>
@@ -86,6 +121,11 @@ internal sealed class CopyClient
         if (CopyReply.Read(reply.Span).Error is not 0 and var error)
         {
             throw new IOException($"the copy reports error {error}");
+        }
+
+        if (_asked.TryPeek(out AskedSums? asked) && asked.Cookie == _answered)
+        {
+            await _server.ReadExactlyAsync(_asked.Dequeue().Reply, token);
         }
     }
 }

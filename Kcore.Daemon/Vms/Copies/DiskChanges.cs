@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
@@ -8,7 +7,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Running;
 
-namespace Kcore.Daemon.Vms.Protection;
+namespace Kcore.Daemon.Vms.Copies;
 
 /// <summary>
 /// Copies a disk of a running guest in rounds. QEMU tracks which blocks the guest writes during a round, and the next one copies only these. A bitmap is never reset, so an
@@ -18,7 +17,7 @@ namespace Kcore.Daemon.Vms.Protection;
 internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk)
 {
     /// <summary>The first bitmap of a new copy. It is never the base of a copy, which lacks older data until its first flush.</summary>
-    private const string Unfinished = DirtyBitmaps.Mirrored + "unfinished";
+    public const string Unfinished = DirtyBitmaps.Mirrored + "unfinished";
 
     /// <summary>How long QEMU may take to read a part of the disk.</summary>
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
@@ -30,15 +29,21 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     private readonly DirtyBitmaps _bitmaps = new(guest, disk.Node);
     private readonly DiskExports _exports = new(guest, files);
 
+    public Disk Disk => disk;
+
     /// <summary>Names the mirror of a copy, and precedes the numbers of its bitmaps.</summary>
     public static string NameOf(UInt128 copy) => string.Create(CultureInfo.InvariantCulture, $"{DirtyBitmaps.Mirrored}{copy:x32}");
 
+    /// <summary>Names the bitmap that begins when a running guest arrives by a move. The disks that it leaves behind are a copy with this base.</summary>
+    public static string AfterMove(UInt128 copy) => NameOf(copy) + ".0";
+
     /// <summary>Copies the changes in a bitmap, and flushes the copy, which then lacks only later changes.</summary>
     /// <returns>The bitmap of what the copy lacks now, and the number of copied bytes.</returns>
-    public async Task<(string Next, long Bytes)> CopyRoundAsync(string since, CopyClient to, Action<TransferProgress> report, CancellationToken token)
+    public async Task<(string Next, long Bytes)> CopyRoundAsync(
+        string since, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
         string next = await BeginAsync(token);
-        long size = await CopyAsync(since, to, report, token);
+        long size = await CopyAsync(since, to, pace, report, token);
         await EndReadingAsync(token);
         await to.CheckpointAsync(next, token);
         await KeepAsync(1, token);
@@ -53,9 +58,9 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         file.Sync(isDataOnly: true);
     }
 
-    /// <summary>Returns the bitmap of what must be copied next. If there is none, copies the whole disk first.</summary>
+    /// <summary>Returns the bitmap of what must be copied next. If there is none, compares the whole disk with the copy first.</summary>
     /// <param name="stored">The name that the other node has stored after the last flush of the copy. Null if there is none.</param>
-    public async Task<string> FirstAsync(string? stored, CopyClient to, Action<TransferProgress> report, CancellationToken token)
+    public async Task<string> FirstAsync(string? stored, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
         DirtyBitmap[] all = await _bitmaps.AllAsync(token);
         string? since = stored is not null && DiskStamp.Is(stored) ? DiskStamp.BitmapOf(stored) : BitmapsIn(all).FirstOrDefault(r => r == stored);
@@ -71,7 +76,7 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
 
         await _bitmaps.AddAsync(Unfinished, DirtyBitmaps.MirrorBlockBytes, isRecording: true, token);
         await _exports.AddAsync(_reading, disk.Node, _reading, null, null, token);
-        await SendAsync(null, to, report, token);
+        await SendAsync(null, to, pace, report, token);
         await _exports.RemoveAsync(_reading, token);
         return Unfinished;
     }
@@ -80,16 +85,16 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     /// Copies what is in a bitmap. The caller has begun a new one before, and keeps the old one until the copy is flushed. Call <see cref="EndReadingAsync"/> afterwards.
     /// </summary>
     /// <returns>The number of copied bytes.</returns>
-    public async Task<long> CopyAsync(string since, CopyClient to, Action<TransferProgress> report, CancellationToken token)
+    public async Task<long> CopyAsync(string since, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
         await _bitmaps.CopyAsync(since, DirtyBitmaps.MirrorBlockBytes, token);
         await _exports.AddAsync(_reading, disk.Node, _reading, null, DirtyBitmaps.Frozen + since, token, disk.Node);
-        return await SendAsync(since, to, report, token);
+        return await SendAsync(since, to, pace, report, token);
     }
 
     /// <param name="since">A bitmap whose frozen copy is exported. Null for the whole disk.</param>
     /// <returns>The number of copied bytes.</returns>
-    private async Task<long> SendAsync(string? since, CopyClient to, Action<TransferProgress> report, CancellationToken token)
+    private async Task<long> SendAsync(string? since, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
         await using Stream stream = await Host.Current.ConnectAsync(files.Reading, token);
         stream.ReadTimeout = stream.WriteTimeout = (int)ReadTimeout.TotalMilliseconds;
@@ -99,27 +104,14 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
             throw new IOException($"the disk has {from.Size} bytes, and its copy {to.Bytes}");
         }
 
-        long copied = 0;
-        byte[] piece = ArrayPool<byte>.Shared.Rent(NbdClient.PieceMax);
-        foreach (DiskPart part in from.Changes().SelectMany(c => from.Parts(c.At, c.Length)))
+        return await new DiskSender(disk, ReadAsync, to, pace, report)
+            .SendAsync(from.Changes().SelectMany(c => from.Parts(c.At, c.Length)), compares: since is null, token);
+
+        ValueTask ReadAsync(long at, Memory<byte> data)
         {
-            if (part.IsZero)
-            {
-                await to.WriteZeroesAsync(part.At, part.Length, token);
-            }
-
-            for (long at = part.At; !part.IsZero && at < part.At + part.Length; at += NbdClient.PieceMax)
-            {
-                Memory<byte> data = piece.AsMemory(0, (int)Math.Min(NbdClient.PieceMax, part.At + part.Length - at));
-                from.Read(at, data.Span);
-                await (data.Span.ContainsAnyExcept((byte)0) ? to.WriteAsync(at, data, token) : to.WriteZeroesAsync(at, data.Length, token));
-                copied += data.Length;
-                report(new TransferProgress(disk.IsBoot ? "disk" : $"disk {disk.Name}", at + data.Length, from.Size));
-            }
+            from.Read(at, data.Span);
+            return ValueTask.CompletedTask;
         }
-
-        ArrayPool<byte>.Shared.Return(piece);
-        return copied;
     }
 
     /// <summary>Ends what <see cref="CopyAsync"/> has begun. Idempotent.</summary>

@@ -1,0 +1,89 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using Kcore.Contracts;
+using Kcore.Daemon.Vms.Disks;
+
+namespace Kcore.Daemon.Vms.Copies;
+
+/// <summary>Sends parts of a disk to its copy.</summary>
+/// <param name="read">Fills a buffer with the data at a position of the disk.</param>
+/// <param name="pace">Counts the bytes that are read, because guests use the same disk. Null is no limit.</param>
+internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> read, CopyClient to, SendingPace? pace, Action<TransferProgress> report)
+{
+    /// <summary>The other node computes the checksums of this many pieces in advance, so that both nodes work at the same time.</summary>
+    private const int PiecesAhead = 8;
+
+    /// <param name="parts">In ascending order.</param>
+    /// <param name="compares">Whether the copy may have some of the data already. Only blocks whose checksums differ are sent then.</param>
+    /// <returns>The number of bytes that were read.</returns>
+    public async Task<long> SendAsync(IEnumerable<DiskPart> parts, bool compares, CancellationToken token)
+    {
+        Queue<(DiskPart Piece, AskedSums? Sums)> ahead = [];
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(NbdClient.PieceMax);
+        long bytes = 0;
+        foreach (DiskPart part in parts)
+        {
+            await to.WriteZeroesAsync(part.At, part.IsZero ? part.Length : 0, token);
+            for (long at = part.At; !part.IsZero && at < part.At + part.Length; at += NbdClient.PieceMax)
+            {
+                int length = (int)Math.Min(NbdClient.PieceMax, part.At + part.Length - at);
+                ahead.Enqueue((new DiskPart(at, length, IsZero: false), compares && to.HasSums ? await to.AskSumsAsync(at, length, token) : null));
+                await SendAllButAsync(PiecesAhead);
+            }
+        }
+
+        await SendAllButAsync(0);
+        ArrayPool<byte>.Shared.Return(buffer);
+        return bytes;
+
+        async Task SendAllButAsync(int pieces)
+        {
+            while (ahead.Count > pieces)
+            {
+                (DiskPart piece, AskedSums? asked) = ahead.Dequeue();
+                Memory<byte> data = buffer.AsMemory(0, (int)piece.Length);
+                await read(piece.At, data);
+                await WriteAsync(piece.At, data, asked is null ? null : await to.SumsAsync(asked, token), token);
+                bytes += data.Length;
+                report(new TransferProgress(disk.IsBoot ? "disk" : $"disk {disk.Name}", piece.At + piece.Length, to.Bytes));
+                await (pace?.WaitAsync(data.Length, token) ?? Task.CompletedTask);
+            }
+        }
+    }
+
+    /// <summary>Sends the blocks of a piece that the copy lacks. Neighbours of the same kind share a request.</summary>
+    /// <param name="sums">Those of the copy. Null if they are unknown.</param>
+    private async Task WriteAsync(long at, ReadOnlyMemory<byte> data, byte[]? sums, CancellationToken token)
+    {
+        (int from, Need kind) = (0, Need.Nothing);
+        for (int offset = 0; offset < data.Length; offset += BlockSum.BlockBytes)
+        {
+            UInt128? present = sums is null ? null : BinaryPrimitives.ReadUInt128BigEndian(sums.AsSpan(CopyServer.SumBytesOf(offset)));
+            if (NeedOf(data.Span[offset..Math.Min(offset + BlockSum.BlockBytes, data.Length)], present) is var next && next != kind)
+            {
+                await WriteUntilAsync(offset);
+                (from, kind) = (offset, next);
+            }
+        }
+
+        await WriteUntilAsync(data.Length);
+
+        Task WriteUntilAsync(int end) => kind switch
+        {
+            Need.Data => to.WriteAsync(at + from, data[from..end], token),
+            Need.Zeros => to.WriteZeroesAsync(at + from, end - from, token),
+            _ => Task.CompletedTask,
+        };
+    }
+
+    /// <summary>A block of zeros is always cleared, because this also frees its space. A new copy costs no checksums.</summary>
+    private static Need NeedOf(ReadOnlySpan<byte> block, UInt128? present) =>
+        !block.ContainsAnyExcept((byte)0) ? Need.Zeros : present > UInt128.Zero && present == BlockSum.Of(block) ? Need.Nothing : Need.Data;
+
+    private enum Need
+    {
+        Nothing,
+        Zeros,
+        Data,
+    }
+}
