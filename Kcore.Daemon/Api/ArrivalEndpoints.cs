@@ -5,7 +5,6 @@ using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
-using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;

@@ -2,7 +2,6 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;

@@ -31,14 +31,12 @@ internal sealed class VmDeparture(
     LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, IOwnerRows ownership, VmRunner runner, VmNics own,
     MoveService nics, ICatalog catalog, IConfirmedCatalog log, IVmDestination destination, ConsoleHub consoles, TimeProvider time)
 {
-    /// <summary>A running guest needs two connections for each disk whose copy is updated, and a node accepts 24.</summary>
-    private const int ReusedDisksMax = 10;
-
     private static readonly TimeSpan Again = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DiskStore _store = new(directories);
     private readonly SnapshotTransfer _snapshots = new(directories);
+    private readonly TargetCopy _target = new(catalog, directories, destination, time);
     private readonly LeftDisks _left = new(directories, disks);
 
     /// <summary>Performs the next step of the move.</summary>
@@ -222,32 +220,6 @@ internal sealed class VmDeparture(
         progress is null ? [] : [$"it had reached {progress.Text()}"],
         move.IsLive ? $"kctl move vm {vm.Name} --to {NameOf(move)}" : $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
 
-    /// <summary>Returns the copy that the target node has of a protected VM. Null if all data must be sent.</summary>
-    private async Task<CopyBases?> CopyOnAsync(VmRecord vm, VmMove move, CancellationToken token) =>
-        vm.Protection?.Peer == move.Peer && catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.ReuseLevel
-        && !vm.Disks.Any(d => d.IsLeaving) && (!move.IsLive || vm.AllDisks.Length <= ReusedDisksMax)
-            ? await destination.OfferCopyAsync(move.Peer, vm.Id, token)
-            : null;
-
-    /// <summary>Makes the copy on the target node equal to the disks of a stopped VM.</summary>
-    /// <returns>The stamps of the disks. Null if the node has no copy.</returns>
-    private async Task<CopyBases?> UpdateCopyAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
-    {
-        if (await CopyOnAsync(vm, move, token) is not { } present)
-        {
-            return null;
-        }
-
-        SortedDictionary<string, string> stamps = DiskStamp.Of(_store.AllOf(vm));
-        foreach (Disk disk in _store.AllOf(vm).Where(d => present.Bases.GetValueOrDefault(d.Name) != stamps[d.Name]))
-        {
-            await using PeerConnection connection = await destination.ConnectAsync(move.Peer, vm.Id, PeerConnection.Copy + disk.Name, token);
-            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection.Stream, move.Limits?.Pace(time), p => Report(local, p), time, token);
-        }
-
-        return new CopyBases(stamps);
-    }
-
     private async Task SendDiskAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
         VmFiles files = directories.Of(vm.Name);
@@ -263,7 +235,7 @@ internal sealed class VmDeparture(
         DiskSet set = _store.AllOf(vm);
         long total = set.Sum(d => d.DataBytes());
         ImmutableArray<string> others = catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.LiveLevel ? files.Others : [];
-        CopyBases? copy = await UpdateCopyAsync(vm, local, move, token);
+        CopyBases? copy = await _target.UpdateAsync(vm, move, p => Report(local, p), token);
         await destination.SendDiskAsync(
             move.Peer,
             vm.Id,
@@ -310,7 +282,7 @@ internal sealed class VmDeparture(
         ImmutableArray<MoveId> moves = await nics.PrepareAsync(vm.Name, vm.Nics.Select(n => n.Network), move.Peer, force: false, token);
 
         // A guest that has suspended itself cannot be paused for the last changes.
-        CopyBases? copy = await guest.RunStateAsync(token) == "suspended" ? null : await CopyOnAsync(vm, move, token);
+        CopyBases? copy = await guest.RunStateAsync(token) == "suspended" ? null : await _target.FindAsync(vm, move, token);
         await using var transfer = new GuestTransfer(guest, vm, _store.AllOf(vm), move, copy, files, destination, time);
         await transfer.SendFilesAsync(token);
         await SendSnapshotsAsync(vm, local, move, token);

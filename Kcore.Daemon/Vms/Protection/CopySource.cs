@@ -130,6 +130,7 @@ internal sealed class CopySource(
     public async Task ReleaseAsync(VmRecord vm, CancellationToken token)
     {
         RunningProcess? process = locals.Of(vm).Status.Current.Process;
+        vms.Of(vm).DistrustMirror();
         if (process is not null)
         {
             guard.End(vm.Name, process);
@@ -249,6 +250,7 @@ internal sealed class CopySource(
     /// </summary>
     private async Task UnblockAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
+        vms.Of(vm).DistrustMirror();
         await (vms.Of(vm).Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
         VmFiles files = directories.Of(vm.Name);
         Task answered = AnsweredAsync();

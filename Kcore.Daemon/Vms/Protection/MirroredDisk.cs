@@ -1,4 +1,3 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;

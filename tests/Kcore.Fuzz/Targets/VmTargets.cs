@@ -6,7 +6,6 @@ using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.Fuzz.Mutators;
@@ -152,6 +151,7 @@ internal static class VmTargets
             [
                 [.. flags, .. "IHAVEOPT"u8, 0, 0, 0, 8, 0, 0, 0, 0, .. go, .. Request(CopyCommand.Write, 4096, 5), 1, 2, 3, 4, 5, .. Request(CopyCommand.Flush, 0, 0), .. Request(CopyCommand.Disconnect, 0, 0)],
                 [.. flags, .. go, .. Request(CopyCommand.Read, 0, 512), .. Request(CopyCommand.WriteZeroes, Size - 5, 5), .. Request(CopyCommand.Trim, 0, 4096)],
+                [.. flags, .. go, .. Request(CopyCommand.Sums, 5, Size - 5), .. Request(CopyCommand.Sums, 0, 0)],
                 [.. flags, .. go, .. Request(CopyCommand.Checkpoint, 0, 8), .. "mirror.1"u8, .. Request(CopyCommand.Disconnect, 0, 0)],
             ],
             bytes =>

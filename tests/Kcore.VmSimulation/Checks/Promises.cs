@@ -111,6 +111,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
             foreach (VmRecord vm in node.Hears(node) ? node.Daemon!.Table.Current.Current.Records.Values : [])
             {
                 Demand(MayStartTwice(node, vm) ? "the host could start the guest while the target of its move does" : null, vm.Name, node);
+                Demand(FaultAfterTakeover(node, vm) is { } lack ? $"a takeover would use the copy, but {lack}" : null, vm.Name, node);
                 Demand(IsProtected(node, vm) && FaultOfCopy(node, vm) is { } fault ? $"the status says protected, but {fault}" : null, vm.Name, node);
             }
         }
@@ -153,6 +154,16 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         vm is { Phase: VmPhase.Leaving, Move.Stage: MoveStage.Sending or MoveStage.Asking or MoveStage.HandedOver }
         && Machine.Directories.Of(vm.Name).Start is var path && node.Daemon!.Process.Run(() => Host.Files.Exists(path) && VmStart.Read(path).Held is null);
 
+    /// <summary>The node of a copy does not know the status on the owner. It starts the VM if the log and its own labels say that the copy is good.</summary>
+    private string? FaultAfterTakeover(SimulatedNode node, VmRecord vm) =>
+        vm.Phase == VmPhase.Standby && cluster.Log.Protections.GetValueOrDefault(vm.Id) is { IsComplete: true } row && row.Copy == node.Id
+        && FaultOfFiles(node, vm) is { } fault && !node.Machine.Volumes.Any(volume => volume.IsFailing)
+        && node.Daemon!.Process.Run(() => node.Daemon.Get<CopyStore>().IsSound(vm)) ? fault : null;
+
+    private string? FaultOfFiles(SimulatedNode node, VmRecord vm) => Store.Of(vm)
+        .Select(disk => node.Machine.Find(disk.Path) is { } copy ? writes.FaultOf(vm.Name, disk.Node, copy.Content) : $"{node.Name} lacks {disk.Path}")
+        .FirstOrDefault(fault => fault is not null);
+
     private string? FaultOfCopy(SimulatedNode owner, VmRecord vm)
     {
         SimulatedNode peer = cluster[vm.Protection!.Peer!.Value];
@@ -171,9 +182,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         TimeSpan unconfirmed = (owner.Daemon!.Process.Uptime - owner.Daemon.Get<ProtectedVms>().Of(vm).Confirmation.At) / owner.Machine.ClockRate;
         bool mayBeStale = peer.Machine.Volumes.Any(volume => volume.IsFailing)
             || (_harmedAt.TryGetValue(peer, out TimeSpan harmed) && Scheduler.Now - harmed < unconfirmed + TimeSpan.FromMilliseconds(1));
-        return mayBeStale || peer.Daemon?.Table.Current.Current.Find(vm.Name) is { IsHere: true } ? null : Store.Of(vm)
-            .Select(disk => peer.Machine.Find(disk.Path) is { } copy ? writes.FaultOf(vm.Name, disk.Node, copy.Content) : $"{peer.Name} lacks {disk.Path}")
-            .FirstOrDefault(fault => fault is not null);
+        return mayBeStale || peer.Daemon?.Table.Current.Current.Find(vm.Name) is { IsHere: true } ? null : FaultOfFiles(peer, vm);
     }
 
     private void FollowRollBacks()

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Moves;

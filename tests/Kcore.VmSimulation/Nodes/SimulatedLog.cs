@@ -24,6 +24,7 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     private readonly MoveWatch _moves = new();
     private Configuration _group = null!;
     private Publication? _facts;
+    private Dictionary<UInt128, ProtectionFact>? _protections;
 
     public LedgerState State { get; private set; } = new();
 
@@ -32,6 +33,10 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     public Publication Facts => _facts ??= new Publication(
         new LogMark(State.Epoch, State.AppliedIndex),
         [.. State.EnumerateAll().OfType<LedgerChange.Put>().Select(put => Publication.Entry(NodeId.Raft, FactCodec.Publish(put.Fact)))]);
+
+    /// <summary>The committed rows of protected VMs.</summary>
+    public Dictionary<UInt128, ProtectionFact> Protections =>
+        _protections ??= State.EnumerateAll().OfType<LedgerChange.Put>().Select(put => put.Fact).OfType<ProtectionFact>().ToDictionary(row => row.Vm);
 
     public void Found()
     {
@@ -48,7 +53,7 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
     {
         _entries.Add(command);
         LedgerResult result = State.Apply((ulong)_entries.Count, CommandCodec.Encode(command)).Result;
-        _facts = null;
+        (_facts, _protections) = (null, null);
         cluster.Scheduler.Note($"log {_entries.Count}: {Describe(command)} {(result as LedgerResult.Refused)?.Text}");
         cluster.Spread();
         return result;

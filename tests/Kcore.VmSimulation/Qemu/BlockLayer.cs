@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Copies;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
 using Kcore.Daemon.Vms.Copies;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;

@@ -1,5 +1,4 @@
 using Kcore.Daemon.Vms.Copies;
-using Kcore.Daemon.Vms.Protection;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;

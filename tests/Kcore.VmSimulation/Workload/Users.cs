@@ -166,7 +166,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
     private async Task CancelMoveAsync(SimulatedNode node, SimulatedDaemon daemon, string vm, MoveVmRequest move, CancellationToken token)
     {
         Send(node, Command.Move, vm, (_, connection) => MoveAsync(daemon, vm, move, connection));
-        await Task.Delay(Scheduler.Between(0.05, 4), daemon.Process, token);
+        await Task.Delay(Scheduler.Between(0.005, 4), daemon.Process, token);
         await MoveAsync(daemon, vm, new MoveVmRequest { To = node.Name }, token);
     }
 

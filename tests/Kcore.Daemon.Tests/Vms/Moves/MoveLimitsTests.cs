@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
 

@@ -89,6 +89,8 @@ internal sealed class CopyNode : IAsyncDisposable
 
     public string[] Kept => [.. Files.Kept.All().Select(k => File.ReadAllText(k.Path)).Order(StringComparer.Ordinal)];
 
+    public static string StampOf(string content) => $"file:{content}:{DateTime.UnixEpoch.Ticks}";
+
     public string[] PathsOf(VmRecord vm) => [Directories.Of(vm.Name).Disk, .. vm.Disks.Select(d => Files.PathOf(vm.Name, d))];
 
     public string[] ContentOf(VmRecord vm) => [.. PathsOf(vm).Select(File.ReadAllText)];
@@ -114,7 +116,8 @@ internal sealed class CopyNode : IAsyncDisposable
     }
 
     /// <summary>Sends one disk as the daemon does.</summary>
-    public async Task SendAsync(string name, string content)
+    /// <param name="isMove">Whether a move to this node updates the copy.</param>
+    public async Task SendAsync(string name, string content, bool isMove = false)
     {
         string source = Path.Combine(_directory, "source"), path = Path.Combine(_directory, Guid.NewGuid().ToString("n"));
         await File.WriteAllTextAsync(source, content);
@@ -123,7 +126,10 @@ internal sealed class CopyNode : IAsyncDisposable
         listener.Listen();
         using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         await socket.ConnectAsync(new UnixDomainSocketEndPoint(path));
-        Task serving = Store.ServeAsync(Vm.Id, 1, name, async () => new NetworkStream(await listener.AcceptAsync(), ownsSocket: true), default);
+        async Task<Stream> AcceptAsync() => new NetworkStream(await listener.AcceptAsync(), ownsSocket: true);
+        Task serving = isMove
+            ? Arrivals.ServeAsync(Vm.Id, PeerConnection.Copy + name, AcceptAsync, default)
+            : Store.ServeAsync(Vm.Id, 1, name, AcceptAsync, default);
         await using (var stream = new NetworkStream(socket, ownsSocket: true))
         {
             await (serving.IsCompleted ? serving : Task.CompletedTask);
@@ -150,8 +156,6 @@ internal sealed class CopyNode : IAsyncDisposable
         _database.Dispose();
         Directory.Delete(_directory, recursive: true);
     }
-
-    private static string StampOf(string content) => $"file:{content}";
 
     private static IEnumerable<string> NamesOf(VmRecord vm) => vm.Disks.Select(d => d.Name).Prepend(VmDisk.Boot);
 }

@@ -1,6 +1,7 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
@@ -59,6 +60,41 @@ public sealed class CopyServerTests : IAsyncLifetime
             byte[] found = await File.ReadAllBytesAsync(_copy.Path);
             Assert.True(expected.AsSpan().SequenceEqual(found));
         }
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public async Task A_stopped_disk_sends_only_the_blocks_that_its_copy_lacks(int seed)
+    {
+        var random = new Random(seed);
+        byte[] disk = new byte[Size];
+        random.NextBytes(disk);
+        await File.WriteAllBytesAsync(_copy.Path, disk);
+        const int Changes = 4;
+        for (int i = 0; i < Changes; i++)
+        {
+            disk[random.Next(Size)] ^= 1;
+        }
+
+        // The disk ends with zeros and a hole, where the copy has data.
+        int end = random.Next(Size / 2, Size - 300_000);
+        Array.Clear(disk, end, Size - end);
+        string path = Path.Combine(_directory, "source");
+        await using (FileStream file = File.Create(path))
+        {
+            await file.WriteAsync(disk.AsMemory(0, end + 200_000));
+            file.SetLength(Size);
+        }
+
+        await using PeerConnection connection = await _copy.ConnectAsync(default);
+        await StoppedDisk.CopyAsync(VmSample.DiskAt(VmDisk.Boot, path), "file:1", connection.Stream, null, _ => { }, TimeProvider.System, default);
+
+        byte[] found = await File.ReadAllBytesAsync(_copy.Path);
+        Assert.True(disk.AsSpan().SequenceEqual(found));
+        Assert.InRange(_copy.Received, 1, (Changes + 2) * BlockSum.BlockBytes);
+        Assert.Equal("file:1", _copy.Base);
     }
 
     [Theory]

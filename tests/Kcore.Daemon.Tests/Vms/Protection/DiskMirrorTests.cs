@@ -261,12 +261,18 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     [SkippableTheory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task After_a_start_only_the_changes_are_sent_if_the_copy_was_exact(bool isExact)
+    public async Task After_a_start_only_the_differences_are_sent_also_if_the_copy_was_not_exact(bool isExact)
     {
         WrittenDisk disk = await DiskAsync(1);
         await disk.WriteAsync(100);
         File.Copy(_files.Disk, _copy.Path, overwrite: true);
         _copy.Base = DiskStamp.Of(_files.Disk, isExact);
+        if (!isExact)
+        {
+            // A write that a killed hypervisor had completed on the other node only.
+            await using FileStream copy = File.OpenWrite(_copy.Path);
+            await copy.WriteAsync("unfinished"u8.ToArray());
+        }
 
         await DiskStamp.BeginAsync(
             _monitor, [VmSample.DiskAt(VmDisk.Boot, _files.Disk), VmSample.DiskAt("unplugged", DataPath)], DateTimeOffset.UnixEpoch, default);
@@ -275,7 +281,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         await SynchronizeAsync(disk);
 
         AssertEqual(disk, "synchronized");
-        Assert.Equal(isExact, _copy.Received < disk.Content.Count(b => b != 0) / 2);
+        Assert.InRange(_copy.Received, 1, disk.Content.Count(b => b != 0) / 2);
     }
 
     [SkippableFact]

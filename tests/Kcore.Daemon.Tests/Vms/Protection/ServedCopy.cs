@@ -2,7 +2,6 @@ using System.Net.Sockets;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Moves;
-using Kcore.Daemon.Vms.Protection;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;

@@ -1,0 +1,45 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+
+namespace Kcore.Daemon.Vms.Moves;
+
+/// <summary>The copy of a protected VM on the target node of its move, as the source node sees it. <see cref="ReusedCopy"/> is the other side.</summary>
+internal sealed class TargetCopy(ICatalog catalog, VmDirectories directories, IVmDestination destination, TimeProvider time)
+{
+    /// <summary>A running guest needs two connections for each disk whose copy is updated, and a node accepts 24.</summary>
+    private const int RunningDisksMax = 10;
+
+    private readonly DiskStore _store = new(directories);
+
+    /// <returns>Null if all data must be sent.</returns>
+    public async Task<CopyBases?> FindAsync(VmRecord vm, VmMove move, CancellationToken token) =>
+        vm.Protection?.Peer == move.Peer && catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.ReuseLevel
+        && !vm.Disks.Any(d => d.IsLeaving) && (!move.IsLive || vm.AllDisks.Length <= RunningDisksMax)
+            ? await destination.OfferCopyAsync(move.Peer, vm.Id, token)
+            : null;
+
+    /// <summary>Makes the copy equal to the disks of a stopped VM.</summary>
+    /// <returns>The stamps of the disks. Null if all data must be sent.</returns>
+    public async Task<CopyBases?> UpdateAsync(VmRecord vm, VmMove move, Action<TransferProgress> report, CancellationToken token)
+    {
+        if (await FindAsync(vm, move, token) is not { } present)
+        {
+            return null;
+        }
+
+        DiskSet disks = _store.AllOf(vm);
+        SortedDictionary<string, string> stamps = DiskStamp.Of(disks);
+        foreach (Disk disk in disks.Where(d => present.Bases.GetValueOrDefault(d.Name) != stamps[d.Name]))
+        {
+            await using PeerConnection connection = await destination.ConnectAsync(move.Peer, vm.Id, PeerConnection.Copy + disk.Name, token);
+            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection.Stream, move.Limits?.Pace(time), report, time, token);
+        }
+
+        return new CopyBases(stamps);
+    }
+}

@@ -1,0 +1,103 @@
+using System.Runtime.InteropServices;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using static Kcore.Daemon.Tests.Vms.Protection.CopyNode;
+
+namespace Kcore.Daemon.Tests.Vms.Protection;
+
+/// <summary>A stopped VM moves to the node of its copy.</summary>
+public sealed class ReusedCopyTests : IAsyncLifetime
+{
+    private static readonly string[] Before = ["boot", "data1", "log"], After = ["boot", "DATA2", "log"];
+
+    private readonly CopyNode _node = new();
+
+    public Task InitializeAsync() => _node.CopyAsync(Before);
+
+    public async Task DisposeAsync() => await _node.DisposeAsync();
+
+    [Fact]
+    public async Task The_updated_copy_becomes_the_disks()
+    {
+        Assert.Equal(StampsOf(Before).Bases, (await OfferAsync(_node.History.NextEpoch()))?.Bases);
+        await _node.SendAsync("data", After[1], isMove: true);
+        await ReceiveAsync(After);
+        await _node.Arrivals.TakeOverAsync(Vm.Id, 1, default);
+
+        Assert.Equal(After, _node.ContentOf(Vm));
+        Assert.Empty(_node.Kept);
+        Assert.DoesNotContain(_node.Files.FoldersOf(Vm.Name + ".copy"), Directory.Exists);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_failed_move_leaves_the_copy_and_calls_it_outdated_only_if_it_was_written(bool isWritten)
+    {
+        string[] content = isWritten ? After : Before;
+        await OfferAsync(_node.History.NextEpoch());
+        await (isWritten ? _node.SendAsync("data", After[1], isMove: true) : Task.CompletedTask);
+        await ReceiveAsync(content);
+        await _node.Arrivals.ForgetAsync(Vm.Id);
+        _node.Held.Restore(_node.Record);
+
+        Assert.Equal(content, _node.ContentOf(Vm));
+        DiskLabel label = new DiskLabels(_node.Directories).Common(Vm)!;
+        Assert.Equal(isWritten ? DiskRole.OutdatedCopy : DiskRole.Copy, label.Role);
+        Assert.Equal(StampsOf(content).Bases, label.Bases);
+        Assert.Empty(_node.Kept);
+    }
+
+    [Fact]
+    public async Task A_copy_that_has_another_state_than_the_source_assumes_is_refused()
+    {
+        await OfferAsync(_node.History.NextEpoch());
+
+        await Assert.ThrowsAsync<RefusedException>(() => ReceiveAsync(After));
+        await Assert.ThrowsAsync<RefusedException>(() => _node.Arrivals.TakeOverAsync(Vm.Id, 1, default));
+    }
+
+    [Fact]
+    public async Task A_copy_from_which_the_disks_do_not_descend_is_not_overwritten()
+    {
+        Assert.Null(await OfferAsync(DiskHistory.New()));
+
+        await Assert.ThrowsAsync<RefusedException>(() => _node.SendAsync("data", After[1], isMove: true));
+    }
+
+    [Fact]
+    public async Task No_kept_disk_is_a_second_name_of_a_disk_if_the_record_of_the_move_is_lost()
+    {
+        await OfferAsync(_node.History.NextEpoch());
+        await ReceiveAsync(Before);
+
+        _node.Held.Restore(Vm);
+
+        Assert.Equal(Before, _node.ContentOf(Vm));
+        Assert.Empty(_node.Kept);
+    }
+
+    private static CopyBases StampsOf(string[] content) =>
+        new(new(Vm.AllDisks.Select(d => d.Name).Zip(content.Select(StampOf)).ToDictionary(StringComparer.Ordinal), StringComparer.Ordinal));
+
+    private async Task<CopyBases?> OfferAsync(DiskHistory history)
+    {
+        VmRecord moving = Vm with { Move = new VmMove(1, TestFacts.B, MoveStage.Copying) { History = history } };
+        await _node.Arrivals.AnnounceAsync(TestFacts.B, moving, [1, 1, 1], RuntimeInformation.OSArchitecture, default);
+        return await _node.Arrivals.OfferCopyAsync(Vm.Id);
+    }
+
+    private async Task ReceiveAsync(string[] content)
+    {
+        string[] sources = [.. content.Select(text => Path.Combine(_node.Directories.Data, text))];
+        await Task.WhenAll(sources.Zip(content, (path, text) => File.WriteAllTextAsync(path, text)));
+        using var body = new MemoryStream();
+        await DiskStream.SendAsync(VmSample.DisksAt(sources), "/nonexistent", body, _ => { }, default, isEmpty: true);
+        body.Position = 0;
+        await _node.Arrivals.ReceiveAsync(Vm.Id, body, default, StampsOf(content));
+    }
+}

@@ -1,0 +1,86 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Microsoft.Win32.SafeHandles;
+using Xunit.Abstractions;
+using static Kcore.SystemTests.Vms.ProtectedCluster;
+
+namespace Kcore.SystemTests.Vms;
+
+/// <summary>Nodes do not send data of a protected VM that the other node has already.</summary>
+public sealed class ReusedCopyTests(ITestOutputHelper output)
+{
+    private const string Vm = "db";
+    private const int DataBytes = 128 << 20;
+
+    [SkippableFact]
+    public Task Restarts_and_moves_between_the_two_nodes_send_only_differences() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync(Vm, "--stopped");
+        (await c.A.KctlAsync("attach", "disk", Vm, "--name", "data", "--size", "1G")).OrThrow();
+        byte[] data = RandomNumberGenerator.GetBytes(DataBytes);
+        Put(c.A, data);
+        await UntilAsync("the copy has the data", () => Has(c.B, data));
+        await ProtectedAsync(c.A, Vm);
+
+        await CheapAsync("a start", c.A, () => KctlAsync(c.A, "start", "vm", Vm));
+        await CheapAsync("a killed hypervisor", c.A, async () =>
+        {
+            int pid = Assert.Single(await c.A.HypervisorsAsync(Vm));
+            using Process hypervisor = Process.GetProcessById(pid);
+            hypervisor.Kill();
+            await Until.SeenAsync(Patience, "the VM runs again", async () => await c.A.HypervisorsAsync(Vm) is [var next] && next != pid ? null : "not yet");
+            await IsAsync(c.A, Vm, "Running");
+        });
+        await CheapAsync("a live move to the copy", c.B, () => KctlAsync(c.A, "move", "vm", Vm, "--to", c.B.Name));
+        await CheapAsync("the way back", c.A, () => KctlAsync(c.B, "move", "vm", Vm, "--to", c.A.Name));
+        await CheapAsync("an offline move", c.B, () => KctlAsync(c.A, "move", "vm", Vm, "--to", c.B.Name, "--offline"));
+        await CheapAsync("a change while the VM is off, and a move", c.A, async () =>
+        {
+            await KctlAsync(c.B, "stop", "vm", Vm, "--force");
+            RandomNumberGenerator.Fill(data.AsSpan(12_345, 100_000));
+            Put(c.B, data.AsSpan(0, 1 << 20));
+            await KctlAsync(c.B, "move", "vm", Vm, "--to", c.A.Name);
+        });
+        Assert.All(c.Lan.Nodes, node => Assert.Empty(KeptOn(node)));
+
+        async Task CheapAsync(string what, LanNode owner, Func<Task> step)
+        {
+            long before = await SentAsync();
+            await step();
+            await ProtectedAsync(owner, Vm);
+            long sent = await SentAsync() - before;
+            output.WriteLine($"{what}: {sent >> 10} KiB");
+            Assert.True(sent < DataBytes / 20, $"{what} has sent {sent >> 10} KiB");
+            Assert.True(Has(c.A, data) && Has(c.B, data), $"both nodes have the data after {what}");
+        }
+
+        async Task<long> SentAsync() => (await Task.WhenAll(c.Lan.Nodes.Select(node => node.SentBytesAsync()))).Sum();
+    });
+
+    private static async Task KctlAsync(LanNode node, params string[] words) => (await node.KctlAsync(words)).OrThrow();
+
+    private static SafeFileHandle Open(LanNode node, FileAccess access) =>
+        File.OpenHandle(Path.Combine(node.VmDirectory, "vms", Vm, "attached-data.raw"), FileMode.Open, access, FileShare.ReadWrite);
+
+    private static void Put(LanNode node, ReadOnlySpan<byte> data)
+    {
+        using SafeFileHandle file = Open(node, FileAccess.Write);
+        RandomAccess.Write(file, data, 0);
+    }
+
+    private static bool Has(LanNode node, byte[] data)
+    {
+        try
+        {
+            byte[] found = new byte[data.Length];
+            using SafeFileHandle file = Open(node, FileAccess.Read);
+            return RandomAccess.Read(file, found, 0) == data.Length && found.AsSpan().SequenceEqual(data);
+        }
+        catch (FileNotFoundException)
+        {
+            return false;
+        }
+    }
+}
