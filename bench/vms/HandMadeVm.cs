@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.TestKit.Lan;
@@ -14,6 +15,7 @@ namespace Kcore.Bench.Vms;
 internal sealed class HandMadeVm : IAsyncDisposable
 {
     private const string Disk = "disk0";
+    private const string Key = "key";
     private const string DiskPort = "10810";
     private const string MemoryPort = "10811";
 
@@ -45,7 +47,7 @@ internal sealed class HandMadeVm : IAsyncDisposable
         string[] arguments = start["Arguments"].Deserialize<string[]>()!;
 
         string directory = Directory.CreateDirectory(Path.Combine(lab.Directory, name)).FullName;
-        await Command.OutputAsync("cp", "--recursive", "--sparse=always", files, Path.Combine(directory, "0"));
+        (await Command.RunAsync("cp", ["--recursive", "--sparse=always", files, Path.Combine(directory, "0")], limit: TimeSpan.FromMinutes(30))).OrThrow();
         for (int side = 0; side < 2; side++)
         {
             await VmLab.Run(lab.Tunnel.Hosts[side], $"tuntap add dev {device} mode tap vnet_hdr");
@@ -60,7 +62,7 @@ internal sealed class HandMadeVm : IAsyncDisposable
     /// Moves the running VM with its disk to the other host of the tunnel. Returns when the guest runs there. The bridges learn its new place from the
     /// packets that it sends.
     /// </summary>
-    public async Task MoveAsync()
+    public async Task MoveAsync(bool usesTls)
     {
         int to = 1 - _side;
         string old = DirectoryOf(_side), target = Directory.CreateDirectory(DirectoryOf(to)).FullName;
@@ -80,11 +82,13 @@ internal sealed class HandMadeVm : IAsyncDisposable
         {
             // A mirror of the disk receives each write of the guest from now on.
             string host = _lab.Tunnel.AddressOf(to);
-            await b.RunAsync("nbd-server-start", new() { ["addr"] = new JsonObject { ["type"] = "inet", ["data"] = Inet(host, DiskPort) } });
+            await (usesTls ? ShareKeyAsync(a, b) : Task.CompletedTask);
+            await b.RunAsync("nbd-server-start", Secured(new() { ["addr"] = new JsonObject { ["type"] = "inet", ["data"] = Inet(host, DiskPort) } }));
             await b.RunAsync("block-export-add", new() { ["type"] = "nbd", ["id"] = Disk, ["node-name"] = Disk, ["name"] = Disk, ["writable"] = true });
             JsonObject server = Inet(host, DiskPort);
             server["type"] = "inet";
-            await a.RunAsync("blockdev-add", new() { ["driver"] = "nbd", ["node-name"] = "copy", ["server"] = server, ["export"] = Disk, ["discard"] = "unmap" });
+            await a.RunAsync(
+                "blockdev-add", Secured(new() { ["driver"] = "nbd", ["node-name"] = "copy", ["server"] = server, ["export"] = Disk, ["discard"] = "unmap" }));
             await a.RunAsync("blockdev-mirror", new()
             {
                 ["job-id"] = "copy",
@@ -98,6 +102,7 @@ internal sealed class HandMadeVm : IAsyncDisposable
             foreach (QmpConnection each in (QmpConnection[])[a, b])
             {
                 await each.RunAsync("migrate-set-capabilities", new() { ["capabilities"] = new JsonArray(Enabled("events"), Enabled("pause-before-switchover")) });
+                await each.RunAsync("migrate-set-parameters", Secured([]));
             }
 
             string uri = $"tcp:{host}:{MemoryPort}";
@@ -123,6 +128,16 @@ internal sealed class HandMadeVm : IAsyncDisposable
         await _hypervisor.DisposeAsync();
         Directory.Delete(old, recursive: true);
         (_hypervisor, _side) = (arriving, to);
+
+        JsonObject Secured(JsonObject arguments)
+        {
+            if (usesTls)
+            {
+                arguments["tls-creds"] = Key;
+            }
+
+            return arguments;
+        }
     }
 
     public async ValueTask DisposeAsync()
@@ -137,6 +152,16 @@ internal sealed class HandMadeVm : IAsyncDisposable
     private static JsonObject Inet(string host, string port) => new() { ["host"] = host, ["port"] = port };
 
     private static JsonObject Enabled(string capability) => new() { ["capability"] = capability, ["state"] = true };
+
+    /// <summary>Gives both hypervisors a pre-shared key for TLS. Each can get one only once.</summary>
+    private async Task ShareKeyAsync(QmpConnection client, QmpConnection server)
+    {
+        await File.WriteAllTextAsync(Path.Combine(_directory, "keys.psk"), $"qemu:{RandomNumberGenerator.GetHexString(64)}\n");
+        await client.RunAsync("object-add", Credentials("client"));
+        await server.RunAsync("object-add", Credentials("server"));
+
+        JsonObject Credentials(string endpoint) => new() { ["qom-type"] = "tls-creds-psk", ["id"] = Key, ["dir"] = _directory, ["endpoint"] = endpoint };
+    }
 
     private string DirectoryOf(int side) => Path.Combine(_directory, side.ToString(CultureInfo.InvariantCulture));
 

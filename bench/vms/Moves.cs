@@ -33,7 +33,7 @@ internal static class Moves
         Way[] ways =
         [
             new("kctl move vm", kcore, async () => (await lab.Node.KctlAsync(["move", "vm", vm.Name, "--to", places[++moves % 2].Name], _limit)).OrThrow()),
-            new("by hand", hand, byHand.MoveAsync),
+            new("by hand", hand, () => byHand.MoveAsync(usesTls: false)),
         ];
         for (int move = 0; move < rounds * 2; move++)
         {

@@ -4,7 +4,7 @@ using Kcore.Bench.Vms;
 // Compares virtual machines with the same hypervisor started manually. Without a word, it runs all measurements. 'faults'
 // measures nothing: it checks moves of a running VM while something fails, for about ten minutes. 'protect' cuts the power of
 // the node of a protected VM again and again, for about a minute each time. 'install' installs Debian from an ISO file on the screen of a VM.
-// 'storm' mixes all commands with faults and power cuts, and checks that no flushed write is lost.
+// 'storm' mixes all commands with faults and power cuts, and checks that no flushed write is lost. 'big' measures copies of disks with much data.
 if (args is ["faults"])
 {
     return await Faults.RunAsync() == 0 ? 0 : 1;
@@ -23,9 +23,10 @@ if (args is ["install"])
 
 List<string> words = [];
 Dictionary<string, int> numbers = new(StringComparer.Ordinal) { ["--rounds"] = 10, ["--vms"] = 20, ["--backups"] = 50, ["--minutes"] = 60, ["--seed"] = 1 };
+numbers["--gibibytes"] = 4;
 for (int i = 0; i < args.Length; i++)
 {
-    if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm")
+    if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm" or "big" or "protection" or "empty")
     {
         words.Add(args[i]);
     }
@@ -37,6 +38,7 @@ for (int i = 0; i < args.Length; i++)
     {
         Console.Error.WriteLine("usage: vms [create] [traffic] [moves] [backups] [memory] [--rounds N] [--vms N] [--backups N], vms protect [--cuts N], vms faults, or vms install");
         Console.Error.WriteLine("       vms storm [--minutes N] [--seed N]");
+        Console.Error.WriteLine("       vms big [backups] [moves] [protection] [empty] [--gibibytes N]");
         return 2;
     }
 }
@@ -44,6 +46,12 @@ for (int i = 0; i < args.Length; i++)
 if (words.Contains("storm"))
 {
     return await Storm.RunAsync(TimeSpan.FromMinutes(numbers["--minutes"]), numbers["--seed"]) ? 0 : 1;
+}
+
+if (words.Remove("big"))
+{
+    await using VmLab three = await VmLab.CreateAsync(nodes: 3);
+    return await new Big(three, numbers["--gibibytes"]).RunAsync(words) == 0 ? 0 : 1;
 }
 
 await using VmLab lab = await VmLab.CreateAsync();

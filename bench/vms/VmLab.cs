@@ -1,4 +1,5 @@
 using Kcore.TestKit;
+using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
@@ -27,6 +28,8 @@ internal sealed class VmLab : IAsyncDisposable
     /// <summary>The node that runs the VMs.</summary>
     public LanNode Node => _lan.Nodes[0];
 
+    public IReadOnlyList<LanNode> Nodes => _lan.Nodes;
+
     /// <summary>The guest on the other node, in its own namespace.</summary>
     public Guest Guest { get; }
 
@@ -44,10 +47,11 @@ internal sealed class VmLab : IAsyncDisposable
         return image.Path ?? throw new InvalidOperationException($"the tiny guest cannot be built: {image.MissingBecause}");
     }
 
-    public static async Task<VmLab> CreateAsync()
+    /// <param name="nodes">Protection needs a third node.</param>
+    public static async Task<VmLab> CreateAsync(int nodes = 2)
     {
         string image = await ImageAsync();
-        NodeLan lan = await NodeLan.CreateAsync(2);
+        NodeLan lan = await NodeLan.CreateAsync(nodes);
         try
         {
             foreach (LanNode node in lan.Nodes)
@@ -56,6 +60,7 @@ internal sealed class VmLab : IAsyncDisposable
             }
 
             await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromMinutes(2));
+            await (nodes > 2 ? FaultCourse.VotersAsync(lan, 3) : Task.CompletedTask);
             (await lan.Nodes[0].KctlAsync("create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.90.0.1", "--wait")).OrThrow();
             Guest guest = await lan.AttachAsync(lan.Nodes[1], Network, "visitor");
             HandMadeTunnel tunnel = await HandMadeTunnel.CreateAsync(lan, 101, Subnet);

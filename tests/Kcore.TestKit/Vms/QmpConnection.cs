@@ -7,7 +7,7 @@ namespace Kcore.TestKit.Vms;
 /// <summary>The control connection of a QEMU process (docs/interop/qmp-spec.txt of QEMU). For one caller at a time.</summary>
 public sealed class QmpConnection : IDisposable
 {
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(10);
 
     private readonly StreamReader _reader;
     private readonly NetworkStream _stream;

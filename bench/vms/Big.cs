@@ -1,0 +1,171 @@
+using System.Diagnostics;
+using System.Globalization;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
+
+namespace Kcore.Bench.Vms;
+
+/// <summary>Backs up, restores, moves and protects a running VM with much data, and one with a large empty disk. Each copy of the data is compared.</summary>
+internal sealed class Big(VmLab lab, int gibibytes)
+{
+    private const string Vm = "big";
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(30);
+
+    private readonly BigMeter _meter = new(lab.Nodes);
+    private readonly long _bytes = (long)gibibytes << 30;
+    private string _sum = "";
+    private int _wrong;
+
+    private LanNode A => lab.Nodes[0];
+
+    private LanNode B => lab.Nodes[1];
+
+    /// <param name="parts">Any of backups, moves, protection and empty. None is all.</param>
+    /// <returns>The number of disks with wrong data.</returns>
+    public async Task<int> RunAsync(IReadOnlyCollection<string> parts)
+    {
+        if (Wants("backups") || Wants("moves") || Wants("protection"))
+        {
+            string size = string.Create(CultureInfo.InvariantCulture, $"{gibibytes * 10}G");
+            TestVm vm = await TestVm.CreateAsync(A, Vm, VmLab.Network, lab.Image, "--disk", size, "--stopped");
+            _sum = BigData.Write(DiskOf(A, Vm), _bytes);
+            await KctlAsync(A, "start", "vm", Vm);
+            await vm.ServesAsync(lab.Guest, _limit);
+            BigMeter.PrintHeading($"{gibibytes} GiB of data in a disk of {gibibytes * 10} GiB");
+            await (Wants("backups") ? BackUpAsync(vm) : Task.CompletedTask);
+            await (Wants("moves") ? MoveAsync(vm) : Task.CompletedTask);
+            await (Wants("protection") ? ProtectAsync() : Task.CompletedTask);
+            await vm.DeleteAsync();
+        }
+
+        await (Wants("empty") ? EmptyAsync() : Task.CompletedTask);
+        return _wrong;
+
+        bool Wants(string part) => parts.Count == 0 || parts.Contains(part, StringComparer.Ordinal);
+    }
+
+    private static string DiskOf(LanNode node, string vm) => Path.Combine(node.VmDirectory, "vms", vm, "disk0.raw");
+
+    private static async Task KctlAsync(LanNode node, params string[] words) => (await node.KctlAsync(words, _limit)).OrThrow();
+
+    /// <summary>Reads past the page cache and flushes the result, as Kcore does.</summary>
+    private static async Task ConvertAsync(params string[] words)
+    {
+        (await Command.RunAsync("qemu-img", ["convert", "-U", "-T", "none", .. words], limit: _limit)).OrThrow();
+        (await Command.RunAsync("sync", [words[^1]], limit: _limit)).OrThrow();
+    }
+
+    private static Task<TimeSpan> ProtectedAsync(LanNode owner, string vm) =>
+        Until.SeenAsync(_limit, $"{vm} is protected", async () => (await owner.VmAsync(vm)).Copy is { IsComplete: true } ? null : "not yet");
+
+    private async Task BackUpAsync(TestVm vm)
+    {
+        string plain = Path.Combine(lab.Directory, "plain.qcow2"), raw = Path.Combine(lab.Directory, "plain.raw"), share = NewShare();
+        TimeSpan packed = await _meter.MeasureAsync(
+            "qemu-img convert with zstd", () => ConvertAsync("-f", "raw", "-O", "qcow2", "-c", "-o", "compression_type=zstd", DiskOf(A, Vm), plain));
+        TimeSpan unpacked = await _meter.MeasureAsync("qemu-img convert back", () => ConvertAsync("-f", "qcow2", "-O", "raw", plain, raw));
+        long plainBytes = new FileInfo(plain).Length;
+        File.Delete(plain);
+        File.Delete(raw);
+
+        await _meter.MeasureAsync("first backup", () => KctlAsync(A, "backup", "vm", Vm, "--to", share, "--new"), packed);
+        long bytes = new DirectoryInfo(share).EnumerateFiles("*", SearchOption.AllDirectories).Sum(f => f.Length);
+        Console.WriteLine($"    its files have {bytes >> 20} MiB, {(double)bytes / plainBytes:0.00} of the peer's");
+        await _meter.MeasureAsync("restore", () => KctlAsync(A, "restore", "vm", Vm, "--from", share, "--as", "restored", "--stopped"), unpacked);
+        Compare(A, "restored");
+        await KctlAsync(A, "delete", "vm", "restored", "--force");
+
+        share = NewShare();
+        await _meter.MeasureAsync("first backup from another host", () => KctlAsync(B, "backup", "vm", Vm, "--to", share, "--new"), packed);
+        await KctlAsync(A, "stop", "vm", Vm);
+        await KctlAsync(A, "start", "vm", Vm);
+        await vm.ServesAsync(lab.Guest, _limit);
+        await _meter.MeasureAsync("the next one, after a restart", () => KctlAsync(B, "backup", "vm", Vm, "--to", share));
+    }
+
+    private async Task MoveAsync(TestVm vm)
+    {
+        TimeSpan peer;
+        await using (HandMadeVm byHand = await HandMadeVm.StartAsync(lab, vm, "by-hand"))
+        {
+            await lab.HandMadeServesAsync(vm, _limit);
+            (await Command.RunAsync("sync", [], limit: _limit)).OrThrow();
+            peer = await _meter.MeasureAsync("live move by hand with TLS", () => byHand.MoveAsync(usesTls: true));
+        }
+
+        Directory.Delete(Path.Combine(lab.Directory, "by-hand"), recursive: true);
+        await _meter.MeasureAsync("live move", () => KctlAsync(A, "move", "vm", Vm, "--to", B.Name), peer);
+        Compare(B, Vm);
+        await _meter.MeasureAsync("live move back", () => KctlAsync(B, "move", "vm", Vm, "--to", A.Name), peer);
+        if (Path.Combine(lab.Directory, "share") is var share && Directory.Exists(share))
+        {
+            await _meter.MeasureAsync("backup from another host, after the moves", () => KctlAsync(B, "backup", "vm", Vm, "--to", share));
+        }
+    }
+
+    private async Task ProtectAsync()
+    {
+        await UntilProtectedAsync("first copy", A, () => KctlAsync(A, "set", "vm", Vm, "--copy-on", B.Name));
+        await KctlAsync(A, "stop", "vm", Vm);
+        await ProtectedAsync(A, Vm);
+        await UntilProtectedAsync("protected after a start", A, () => KctlAsync(A, "start", "vm", Vm));
+        await UntilProtectedAsync("protected after a killed hypervisor", A, async () =>
+        {
+            int pid = (await A.HypervisorsAsync(Vm)).Single();
+            using Process hypervisor = Process.GetProcessById(pid);
+            hypervisor.Kill();
+            await Until.SeenAsync(_limit, "the VM runs again", async () => await A.HypervisorsAsync(Vm) is [var next] && next != pid ? null : "not yet");
+        });
+        await B.KillAsync();
+        await Until.SeenAsync(_limit, "the VM runs without its copy", async () => (await A.VmAsync(Vm)).Copy is { IsComplete: false } ? null : "not yet");
+        await UntilProtectedAsync("protected after the return of the copy's host", A, () =>
+        {
+            B.Start();
+            return B.AnswersAsync(_limit);
+        });
+        await UntilProtectedAsync("live move to the copy, and protected", B, () => KctlAsync(A, "move", "vm", Vm, "--to", B.Name));
+        await UntilProtectedAsync("the way back, and protected", A, () => KctlAsync(B, "move", "vm", Vm, "--to", A.Name));
+        Compare(A, Vm);
+        Compare(B, Vm);
+    }
+
+    private async Task EmptyAsync()
+    {
+        TestVm vm = await TestVm.CreateAsync(A, "empty", VmLab.Network, lab.Image, "--disk", "4T");
+        await vm.ServesAsync(lab.Guest, _limit);
+        string share = NewShare();
+        BigMeter.PrintHeading("A disk of 4 TiB with only the system of the guest");
+        await _meter.MeasureAsync("live move", () => KctlAsync(A, "move", "vm", vm.Name, "--to", B.Name));
+        await UntilProtectedAsync("first copy", B, () => KctlAsync(B, "set", "vm", vm.Name, "--copy-on", A.Name), vm.Name);
+        await _meter.MeasureAsync("first backup", () => KctlAsync(B, "backup", "vm", vm.Name, "--to", share, "--new"));
+        await _meter.MeasureAsync("restore", () => KctlAsync(B, "restore", "vm", vm.Name, "--from", share, "--as", "restored", "--stopped"));
+    }
+
+    private Task<TimeSpan> UntilProtectedAsync(string name, LanNode owner, Func<Task> step, string vm = Vm) => _meter.MeasureAsync(name, async () =>
+    {
+        await step();
+        await ProtectedAsync(owner, vm);
+    });
+
+    private string NewShare()
+    {
+        string share = Path.Combine(lab.Directory, "share");
+        if (Directory.Exists(share))
+        {
+            Directory.Delete(share, recursive: true);
+        }
+
+        return Directory.CreateDirectory(share).FullName;
+    }
+
+    private void Compare(LanNode node, string vm)
+    {
+        if (BigData.SumOf(DiskOf(node, vm), _bytes) != _sum)
+        {
+            _wrong++;
+            Console.WriteLine($"WRONG: the disk of {vm} on {node.Name} has other data");
+        }
+    }
+}
