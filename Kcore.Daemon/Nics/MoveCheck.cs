@@ -125,9 +125,7 @@ internal static class MoveCheck
     {
         CheckPresence(to, now);
         NodeFact node = now.View.Nodes[to];
-
-        // If a VM cannot leave a drained node, its NICs must return there. If its own node fails, the copy of its disk may be on a drained one.
-        if (node.Drained && !now.View.Vms.Any(v => v.Node == to && v.Fact.Name == nic) && !now.View.HasCopyOf(nic, to))
+        if (node.Drained && !now.View.NeedsNicsOf(nic, to))
         {
             throw Precondition($"node {node.Name} is drained and takes no NICs", $"kctl node drain {node.Name} --undo", "--to can name another node");
         }

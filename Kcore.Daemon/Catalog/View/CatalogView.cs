@@ -112,8 +112,12 @@ internal sealed record CatalogView
     /// <summary>The protected VMs, by VM id.</summary>
     public required FrozenDictionary<UInt128, ProtectionFact> Protections { get; init; }
 
-    /// <summary>Whether the node is the one that starts a protected VM if the VM's own node fails.</summary>
-    public bool HasCopyOf(string vm, NodeId node) => Protections.Values.Any(p => p.Copy == node && p.Name == vm && p.Ending == CopyEnding.None);
+    /// <summary>
+    /// Whether a node takes the NICs of a VM even while it is drained. If a VM cannot leave a drained node, its NICs must return there. If its own node fails,
+    /// the copy of its disk may be on a drained one.
+    /// </summary>
+    public bool NeedsNicsOf(string vm, NodeId node) =>
+        Vms.Any(v => v.Node == node && v.Fact.Name == vm) || Protections.Values.Any(p => p.Copy == node && p.Name == vm && p.Ending == CopyEnding.None);
 
     /// <summary>NICs that the target node of a move publishes already, although the source node still owns them. Each attachment occurs once.</summary>
     public required FrozenDictionary<AttachmentId, HostedNic> Arriving { get; init; }
