@@ -65,6 +65,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(CreateBackupRequest))]
 [JsonSerializable(typeof(RunBackupRequest))]
 [JsonSerializable(typeof(RestoreBackupRequest))]
+[JsonSerializable(typeof(ImmutableArray<SingleBackup>))]
 [JsonSerializable(typeof(ImmutableArray<BackupSummary>))]
 [JsonSerializable(typeof(CreateGroupRequest))]
 [JsonSerializable(typeof(ImmutableArray<GroupSummary>))]

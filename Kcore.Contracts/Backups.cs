@@ -27,6 +27,15 @@ public sealed record CreateBackupRequest
 
     /// <inheritdoc cref="KeepDaily"/>
     public int? KeepMonthly { get; init; }
+
+    /// <summary>Limits the transfer of each backup, such as <c>100M</c> (<see cref="TransferRate"/>). Null is no limit.</summary>
+    public string? Limit { get; init; }
+
+    /// <summary>Whether each backup is followed by <c>kctl backup check</c> for its VM.</summary>
+    public bool? Check { get; init; }
+
+    /// <summary>Whether the check also starts a temporary copy. It implies <see cref="Check"/>.</summary>
+    public bool? Boot { get; init; }
 }
 
 /// <summary>Body of <c>POST /v1/backups/{name}/run</c>.</summary>
@@ -42,8 +51,60 @@ public sealed record RestoreBackupRequest
     /// <summary>Name of the VM in the backups.</summary>
     public required string Vm { get; init; }
 
-    /// <summary>Name of a copy, which gets addresses and an identity of its own. Null restores the VM itself, which must not exist any more.</summary>
+    /// <summary>Name of a copy, which gets addresses and an identity of its own. Null restores the VM itself, which must not exist without <see cref="Replace"/>.</summary>
     public string? As { get; init; }
+
+    /// <summary>As <see cref="SingleBackup.Name"/>. Null means the latest one.</summary>
+    public string? Backup { get; init; }
+
+    /// <summary>If true, the VM is off afterwards.</summary>
+    public bool? Stopped { get; init; }
+
+    /// <summary>Null means the node that has the backups.</summary>
+    public string? TargetNode { get; init; }
+
+    /// <summary>The only network of the VM. Null means those that it had.</summary>
+    public string? Network { get; init; }
+
+    /// <summary>Limits the transfer, such as <c>100M</c>. Null is no limit.</summary>
+    public string? Limit { get; init; }
+
+    /// <summary>If true and the VM exists, it gets the disks of the backup. Its present disks become a snapshot.</summary>
+    public bool? Replace { get; init; }
+
+    /// <inheritdoc cref="RollbackRequest.Force"/>
+    public bool? Force { get; init; }
+
+    /// <summary>Restores only this disk, and attaches it read-only to <see cref="AttachTo"/>.</summary>
+    public string? Disk { get; init; }
+
+    /// <summary>The VM that gets <see cref="Disk"/>. Null means <see cref="Vm"/>.</summary>
+    public string? AttachTo { get; init; }
+}
+
+/// <summary>One backup of a VM: a row of <c>kctl backup list</c>.</summary>
+/// <param name="Name">The name of its files, such as <c>20261222T010000Z</c>.</param>
+/// <param name="Bytes">Size of its own files. They have only what has changed since the backup before it.</param>
+/// <param name="File">The file of the disk from which the VM boots.</param>
+public sealed record SingleBackup(string Vm, string Name, DateTimeOffset Time, long Bytes, ImmutableArray<string> Disks, string File)
+{
+    /// <summary>As <see cref="DiskConsistency"/>. Null if the description is damaged.</summary>
+    public string? Consistency { get; init; }
+
+    /// <summary>Null for a backup that no command merges.</summary>
+    public string? Series { get; init; }
+
+    /// <summary>Why the backup cannot be restored. Null if nothing was found. Only <c>kctl backup check</c> reads the data.</summary>
+    public string? Damage { get; init; }
+
+    /// <summary>The sign of life that <c>kctl backup check --boot</c> has seen. Null if there was none, or if the backup was not started.</summary>
+    public string? SignOfLife { get; init; }
+}
+
+/// <summary>The names of the temporary VMs and networks of <c>kctl backup check --boot</c>. Schedules do not back these VMs up.</summary>
+public static class BootCheckNames
+{
+    public const string Prefix = "kcore-check-";
 }
 
 /// <summary>A schedule and its backups, as all nodes know them.</summary>

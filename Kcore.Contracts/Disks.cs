@@ -18,6 +18,9 @@ public sealed record AttachDiskRequest
 
     /// <summary>Name of a kept disk on the VM's node (<c>kctl get disks</c>). Null creates an empty disk.</summary>
     public string? From { get; init; }
+
+    /// <summary>If true, the guest cannot write to the disk. The VM can then neither move nor be protected.</summary>
+    public bool? ReadOnly { get; init; }
 }
 
 /// <summary>Request of <c>kctl set disk</c>.</summary>
@@ -43,6 +46,9 @@ public sealed record DiskInfo(string Name, string? Vm, string Node, string State
 
     /// <summary>Why the disk is not attached or detached yet. Null otherwise.</summary>
     public string? Reason { get; init; }
+
+    /// <summary>True if the guest cannot write to the disk. Null otherwise.</summary>
+    public bool? ReadOnly { get; init; }
 }
 
 /// <param name="Disks">Sorted by VM and name. Kept disks come last.</param>

@@ -73,6 +73,7 @@ namespace Kcore.Contracts;
 /// <item><c>GET /v1/backups</c> → array of <see cref="BackupSummary"/>; <c>POST /v1/backups[?dryRun=true][&amp;update=true]</c> <see cref="CreateBackupRequest"/> and
 /// <c>DELETE /v1/backups/{name}</c> → <see cref="ChangeReceipt"/>; <c>POST /v1/backups/{name}/run</c> <see cref="RunBackupRequest"/> requests backups now →
 /// <see cref="ChangeReceipt"/>; <c>POST /v1/backups/{name}/restore</c> <see cref="RestoreBackupRequest"/> → lines of <see cref="VmProgress"/></item>
+/// <item><c>GET /v1/backups/{name}/vms/{vm}</c> → array of <see cref="SingleBackup"/>, the oldest one first</item>
 /// <item><c>GET /v1/groups</c> → array of <see cref="GroupSummary"/>; <c>GET /v1/groups/{name}</c> → <see cref="GroupDetail"/>, with <c>local=true</c> only the counts
 /// of the serving node; <c>POST /v1/groups[?dryRun=true][&amp;update=true]</c> <see cref="CreateGroupRequest"/> and <c>DELETE /v1/groups/{name}</c> →
 /// <see cref="ChangeReceipt"/></item>
@@ -139,6 +140,12 @@ public static class Routes
     /// <summary>Below a VM: its UEFI variables, compressed with gzip. Empty if it has none.</summary>
     public const string UefiVariables = "/uefi-variables";
 
+    /// <summary>Below a VM: the state of its TPM, compressed with gzip. Empty if it has none. Below <see cref="Disks"/> and a name: receives it.</summary>
+    public const string Tpm = "/tpm";
+
+    /// <summary>Below a VM, followed by an id: disks that <c>kctl restore</c> sends to the node of the VM. The name of a disk can follow.</summary>
+    public const string Transfers = "/transfers";
+
     /// <summary>The snapshots of all VMs.</summary>
     public const string Snapshots = "/v1/snapshots";
 
@@ -180,6 +187,9 @@ public static class Routes
 
     /// <inheritdoc cref="Run"/>
     public const string Restore = "/restore";
+
+    /// <summary>Suffix of a backup schedule's path. The name of a VM follows.</summary>
+    public const string BackupVms = "/vms";
 
     /// <summary>Groups of guests, and who may connect to them.</summary>
     public const string Groups = "/v1/groups";

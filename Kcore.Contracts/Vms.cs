@@ -321,6 +321,8 @@ public sealed record VmProgress
 
     public SnapshotInfo? Snapshot { get; init; }
 
+    public DiskInfo? Disk { get; init; }
+
     public Problem? Problem { get; init; }
 }
 

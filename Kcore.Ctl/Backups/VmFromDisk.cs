@@ -6,13 +6,25 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Backups;
 
-/// <summary>Creates a VM on the serving node with the content of existing disks: a backup, or the disks of another VM.</summary>
+/// <summary>Creates a VM with the content of existing disks: a backup, or the disks of another VM.</summary>
 /// <param name="Open">Calls its argument with the name and the content of each disk. The VM boots from the first one.</param>
 /// <param name="UefiVariables">The content of <see cref="Routes.UefiVariables"/>.</param>
 /// <param name="Instance">The id by which cloud-init in the guest recognises its VM. Null for a copy, which is configured as a new VM.</param>
 /// <param name="Uuid">The UUID of the VM. Null for a copy, which gets a new one.</param>
 internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byte[] UefiVariables, string? Instance = null, string? Uuid = null)
 {
+    /// <summary>The content of <see cref="Routes.Tpm"/>.</summary>
+    public byte[] Tpm { get; init; } = [];
+
+    /// <summary>Null is no limit.</summary>
+    public SendingPace? Pace { get; init; }
+
+    /// <summary>Receives what the VM does not get as requested. Null writes it to standard error.</summary>
+    public Action<string>? Warn { get; init; }
+
+    /// <summary>The command that helps if a disk cannot be copied.</summary>
+    public string Next { get; init; } = "kctl get vms";
+
     /// <summary>Asks the node whether it would create the VM.</summary>
     /// <param name="bytes">The data on each disk. Null if it is not known yet.</param>
     /// <exception cref="CommandFailure">The node refuses.</exception>
@@ -27,7 +39,9 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     {
         // The name may be taken. Copying the disks can take hours, so ask first.
         request = Placed(session, request);
-        string target = Paths.With($"{Routes.Disks}/{Uri.EscapeDataString(request.Name)}", "id", Guid.NewGuid().ToString("n"));
+        string id = Guid.NewGuid().ToString("n"), disks = $"{Routes.Disks}/{Uri.EscapeDataString(request.Name)}";
+        string OnNode(string path) => Paths.With(Paths.With(path, "id", id), "targetNode", request.TargetNode);
+        string target = OnNode(disks);
         try
         {
             List<long> data = [];
@@ -40,8 +54,13 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
                 RemoteDisk.Use(
                     session,
                     Paths.With(Paths.With(Paths.With(target, "bytes", bytes.ToString(CultureInfo.InvariantCulture)), "disk", further?.Name), "storage", further?.StorageName),
-                    disk => source.CopyTo(session, further is null ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", disk));
+                    disk => source.CopyTo(session, further is null ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", disk, Pace));
             });
+            if (Tpm.Length > 0)
+            {
+                session.Client.Post(OnNode(disks + Routes.Tpm), Tpm);
+            }
+
             string complete = Paths.With(target, "image", (request.Disks ?? []).FirstOrDefault()?.Image);
             session.Client.Post(Paths.With(Paths.With(complete, "instance", Instance), "uuid", Uuid), UefiVariables);
             try
@@ -50,7 +69,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
             }
             catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.AlreadyExists && request.Nics is { } nics && nics.Any(n => n.Ip is not null))
             {
-                session.Surroundings.Error.WriteLine(Printable.Of($"Warning: VM '{request.Name}' gets a new address: {failure.Problem.Message}"));
+                Report(session, $"VM '{request.Name}' gets a new address: {failure.Problem.Message}");
                 return CreateVm.Send(session, Routes.Vms, request with { Nics = [.. nics.Select(n => n with { Ip = null })] });
             }
         }
@@ -64,13 +83,13 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
             }
 
             throw e as CommandFailure
-                ?? new CommandFailure(new Problem(ErrorCode.Unavailable, $"VM '{request.Name}' was not created: {e.Message}", ["the disk that was copied is not affected, and the command can be repeated"], "kctl get vms"));
+                ?? new CommandFailure(new Problem(ErrorCode.Unavailable, $"VM '{request.Name}' was not created: {e.Message}", ["the disk that was copied is not affected, and the command can be repeated"], Next));
         }
     }
 
     /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, the data disks are placed in its usual directory.</summary>
     /// <exception cref="CommandFailure">The node refuses.</exception>
-    private static CreateVmRequest Placed(Session session, CreateVmRequest request)
+    private CreateVmRequest Placed(Session session, CreateVmRequest request)
     {
         try
         {
@@ -81,8 +100,10 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
         {
             CreateVmRequest usual = request with { Disks = [.. request.Disks!.Value.Select(d => d with { StorageName = null })] };
             Check(session, usual);
-            session.Surroundings.Error.WriteLine(Printable.Of($"Warning: the data disks of VM '{request.Name}' are placed in the usual directory: {failure.Problem.Message}"));
+            Report(session, $"the data disks of VM '{request.Name}' are placed in the usual directory: {failure.Problem.Message}");
             return usual;
         }
     }
+
+    private void Report(Session session, string warning) => (Warn ?? (text => session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {text}"))))(warning);
 }

@@ -86,7 +86,7 @@ internal static class DiskCommands
         });
     }
 
-    private static void Print(Session session, byte[] body, Action<TextWriter, DiskInfo> text)
+    public static void Print(Session session, byte[] body, Action<TextWriter, DiskInfo> text)
     {
         session.Print(body, Replies.Json.DiskInfo, text, DiskText.NameOf);
         session.Out.Flush();

@@ -17,6 +17,12 @@ internal static class ImpliedKind
         }
 
         string? implied = command.Subcommands is [var only] ? only.Name : command.Name is "attach" or "detach" ? "nic" : null;
+        if (command.Name is "backup" or "restore" && command.Subcommands.All(c => c.Name != word) && ForeignWords.Kind(word) is null
+            && WordDistance.Nearest(["vm", "vms"], word) is null)
+        {
+            // Older versions had only this subcommand, so a VM may have a name that resembles one of the others.
+            return words.Insert(1, "vm");
+        }
 
         // Whoever mistypes the kind gets a suggestion instead.
         return implied is not null && ForeignWords.Kind(word) is null && WordDistance.Nearest([.. command.Subcommands.SelectMany(c => c.Aliases.Prepend(c.Name))], word) is null ? words.Insert(1, implied)

@@ -36,7 +36,17 @@ internal sealed class ManifestRun(Session session)
             return InTurn(ordered, Create);
         }
 
-        var planned = new Queue<byte[]?>(new ManifestCheck(session, Updates).Run(ordered));
+        Queue<byte[]?> planned;
+        try
+        {
+            planned = new Queue<byte[]?>(new ManifestCheck(session, Updates).Run(ordered));
+        }
+        catch (CommandFailure failure) when (failure.ExitCode == ExitCode.Unavailable)
+        {
+            CreateWithoutDeadNodes(ordered);
+            throw;
+        }
+
         return InTurn(ordered, IsDry ? manifest => planned.Dequeue() is { } receipt ? Changed(manifest, receipt) : NotChecked(manifest) : Create);
     }
 
@@ -77,6 +87,27 @@ internal sealed class ManifestRun(Session session)
         }
 
         return isPartial ? ExitCode.Partial : ExitCode.Done;
+    }
+
+    /// <summary>After a disaster, one host that has not come back must not keep the VMs of the others away. Returns only if no VM names such a host.</summary>
+    /// <exception cref="CommandFailure">Partial: names the VMs that were left out.</exception>
+    private void CreateWithoutDeadNodes(ImmutableArray<Manifest> manifests)
+    {
+        NodeSummary[] down = [.. Replies.ReadList(session.Client.Get(Routes.Nodes), Replies.Json.ImmutableArrayNodeSummary).Where(n => n.Status != "alive")];
+        Manifest.Vm[] left = [.. manifests.OfType<Manifest.Vm>().Where(vm => down.Any(n => n.Name == vm.Request.TargetNode || n.Id == vm.Request.TargetNode))];
+        if (left.Length == 0 || left.Length == manifests.Length)
+        {
+            return;
+        }
+
+        Create([.. manifests.Where(m => !left.Contains(m))]);
+        throw new CommandFailure(
+            new Problem(
+                ErrorCode.Unavailable,
+                $"{left.Length} of {manifests.Length} objects were left out, because their nodes are down",
+                [.. left.Select(vm => $"{vm.Place}: VM '{vm.Name}' on node {vm.Request.TargetNode}"), "repeat the command when they are back, or change targetNode"],
+                "kctl get nodes"),
+            ExitCode.Partial);
     }
 
     private static IEnumerable<Manifest> InOrder(ImmutableArray<Manifest> manifests) => manifests.OrderBy(m => m switch { Manifest.Network => 0, Manifest.Group => 1, Manifest.Vm => 2, _ => 3 });

@@ -1,106 +1,105 @@
-using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Contracts;
 using Kcore.Ctl.Backups;
 using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
+using Kcore.Ctl.Restores;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>The command <c>kctl restore vm</c>.</summary>
+/// <summary>The commands <c>kctl restore vm</c> and <c>kctl restore disk</c>.</summary>
 internal static class RestoreVm
 {
     public static Command Build(Func<ParseResult, Session> open)
     {
         Argument<string[]> names = new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "names of the VMs in the backup" };
-        var all = new Option<bool>("--all") { Description = "all VMs of the directory" };
-        var from = new Option<string?>("--from") { Description = "directory of the backups, or the file of one backup (required)", HelpName = "PATH" };
+        var all = new Option<bool>("--all") { Description = "all VMs of the directory, with the groups and schedules of a lost cluster" };
+        Option<string?> from = BackupPlace.Option(), limit = Limit();
         var other = new Option<string?>("--as") { Description = "restore a copy with this name; it gets other addresses and its own identity", HelpName = "NEW" };
+        var stopped = new Option<bool>("--stopped") { Description = "do not start the VM" };
+        var target = new Option<string?>("--target-node") { Description = "the node that gets the VM (default: this one)", HelpName = "NODE" };
+        var networks = new Option<string[]>("--network")
+        {
+            Description = "use this network instead of those in the backup; repeatable, once for each NIC",
+            HelpName = "NETWORK",
+        };
+        var replace = new Option<bool>("--replace") { Description = "if the VM exists, give it the disks of the backup; its present disks become a snapshot" };
+        var force = new Option<bool>("--force") { Description = "with --replace, also while the VM runs: shut it down first, and start it again afterwards" };
         var command = new CommandWithExamples(
             "vm",
-            "Create VMs from backups on this node, and their networks if they are missing.",
+            "Create VMs from backups, with their networks and groups if these are missing.",
             "kctl restore vm web-01 --from /mnt/backup",
-            "kctl restore vm web-01 --from /mnt/backup --as web-01-test",
-            "kctl restore vm --all --from /mnt/backup") { names, all, from, other };
+            "kctl restore vm web-01 --from /mnt/backup --as test-01 --network lab",
+            "kctl restore vm web-01 --from /mnt/backup --replace --force",
+            "kctl restore vm --all --from /mnt/backup") { names, all, from, other, stopped, target, networks, replace, force, limit };
         return command.Does(open, (parsed, session) =>
         {
-            string path = Path.GetFullPath(parsed.Required(from));
-            string[] wanted = parsed.GetValue(all) ? BackupFolder.Vms(path) : parsed.GetValue(names) ?? [];
-            string? copy = parsed.GetValue(other);
-            return copy is null || wanted.Length == 1
-                ? SeveralVms.Change(session, wanted, vm => Restore(session, vm, path, copy))
+            var place = new BackupPlace(parsed.Required(from));
+            string[] given = parsed.GetValue(names) ?? [];
+            string[] wanted = parsed.GetValue(all) || (given.Length == 0 && place.HasOneVm) ? place.Vms() : given;
+            var restore = new VmRestore(session, place)
+            {
+                Copy = Trimmed(parsed.GetValue(other)),
+                IsAll = parsed.GetValue(all),
+                IsStopped = parsed.GetValue(stopped),
+                TargetNode = Trimmed(parsed.GetValue(target)),
+                Networks = [.. (parsed.GetValue(networks) ?? []).Select(network => network.Trim())],
+                Pace = PaceOf(session, parsed.GetValue(limit)),
+                Replaces = parsed.GetValue(replace),
+                Forces = parsed.GetValue(force),
+            };
+            return restore.Copy is null || wanted.Length == 1
+                ? SeveralVms.Change(session, wanted, restore.Run)
                 : throw CommandFailure.Invalid($"--as names one copy, but {wanted.Length} VMs were given", "kctl help restore vm");
         });
     }
 
-    private static byte[] Restore(Session session, string vm, string path, string? copy)
+    public static Command BuildDisk(Func<ParseResult, Session> open)
     {
-        ImmutableArray<NetworkSummary> known = Replies.ReadList(session.Client.Get(Paths.With(Routes.Networks, "all", "true")), Replies.Json.ImmutableArrayNetworkSummary);
-        string disk = File.Exists(path) ? path : BackupFolder.All(path, vm).Values.LastOrDefault() ?? throw CommandFailure.Invalid($"{path} has no backup of VM '{vm}'", $"ls {path}");
-        RefuseDamaged(disk, vm, copy);
-        ImmutableArray<Manifest> manifests = ManifestFile.Read(BackupFolder.ManifestOf(disk), session.Surroundings.Input);
-        CreateVmRequest request = manifests.OfType<Manifest.Vm>().Single().Request;
-        if (disk == path && !string.Equals(request.Name, vm, StringComparison.OrdinalIgnoreCase))
+        Argument<string?> name = new("VM") { Arity = ArgumentArity.ZeroOrOne, Description = "name of the VM in the backup" };
+        Option<string?> from = BackupPlace.Option(), limit = Limit();
+        var disk = new Option<string?>("--disk") { Description = "name of the disk in the backup (default: disk0, from which the VM boots)", HelpName = "NAME" };
+        var to = new Option<string?>("--attach-to") { Description = "the VM that gets the disk (default: the VM of the backup)", HelpName = "VM" };
+        var command = new CommandWithExamples(
+            "disk",
+            "Attach one disk of a backup read-only to a VM, to fetch single files.",
+            "kctl restore disk web-01 --from /mnt/backup",
+            "kctl restore disk db-01 --from /mnt/backup --disk data --attach-to rescue") { name, from, disk, to, limit };
+        return command.Does(open, (parsed, session) =>
         {
-            throw CommandFailure.Invalid($"{disk} is a backup of VM '{request.Name}'", $"kctl restore vm {request.Name} --from {path} --as {copy ?? vm}");
-        }
-
-        // The disk has a system. The ISO files from which it was installed may not exist any more.
-        request = request with { Name = copy ?? request.Name, TargetNode = null, Isos = null };
-        if (copy is not null)
-        {
-            request = request with { Nics = [.. (request.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })] };
-        }
-
-        string[] disks = [NbdClient.BootDisk, .. RemoteDisk.Further(request).Select(d => d.Name!)];
-        if (Array.Find(disks, d => !File.Exists(BackupFolder.DiskOf(disk, d))) is { } missing)
-        {
-            string file = BackupFolder.DiskOf(disk, missing);
-            throw CommandFailure.Invalid($"the backup lacks disk '{missing}' of VM '{vm}': {file} does not exist", $"ls {Path.GetDirectoryName(disk)}");
-        }
-
-        new ManifestRun(session).Create([.. manifests.OfType<Manifest.Network>().Where(n => known.All(k => k.Name != n.Name))]);
-
-        var source = new VmFromDisk(
-            use => Array.ForEach(disks, d => BackupContent.Use(session, BackupFolder.DiskOf(disk, d), content => use(d, content))),
-            Convert.FromBase64String(BackupFolder.Member(disk, BackupFolder.UefiVariables) ?? ""),
-            copy is null ? BackupFolder.Member(disk, BackupFolder.Instance) : null,
-            copy is null ? BackupFolder.Member(disk, BackupFolder.Uuid) : null);
-        (CreateVmRequest possible, Problem? unprotected) = Protectable(session, request);
-        byte[] receipt = source.Create(session, possible);
-        if (unprotected is not null)
-        {
-            session.Surroundings.Error.WriteLine(Printable.Of($"Warning: VM '{possible.Name}' is not protected as before: {unprotected.Message}"));
-        }
-
-        return receipt;
+            var place = new BackupPlace(parsed.Required(from));
+            string vm = Trimmed(parsed.GetValue(name)) ?? (place.HasOneVm ? place.Vms()[0] : parsed.Required(name));
+            SendingPace? pace = PaceOf(session, parsed.GetValue(limit));
+            var stored = StoredVm.Open(place.Of(vm)[^1], vm, other => $"kctl restore disk {vm} --from {other}");
+            string? asked = Trimmed(parsed.GetValue(disk));
+            string wanted = stored.Disks.FirstOrDefault(d => asked is null ? BackupFolder.DiskOf(stored.Backup, d) == place.Path : d == asked)
+                ?? stored.Disks.FirstOrDefault(d => d.Equals(asked ?? NbdClient.BootDisk, StringComparison.OrdinalIgnoreCase))
+                ?? throw CommandFailure.Instead($"the backup has no disk '{asked}'", asked!, stored.Disks[^1], $"it has {string.Join(", ", stored.Disks)}");
+            Attach(session, stored, wanted, Trimmed(parsed.GetValue(to)) ?? stored.Request.Name, pace);
+        });
     }
 
-    /// <exception cref="CommandFailure">A file of the backup is truncated, missing or cannot be read.</exception>
-    private static void RefuseDamaged(string backup, string vm, string? copy)
+    /// <summary>The disk arrives as a kept one, so that an interruption leaves nothing that <c>kctl get disks</c> does not show.</summary>
+    private static void Attach(Session session, StoredVm stored, string disk, string vm, SendingPace? pace)
     {
-        string own = Path.GetDirectoryName(backup)!;
-        try
+        VmDetail present = Replies.Read(session.Client.Get(Paths.Vm(vm)), Replies.Json.VmDetail);
+        string name = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? "restored" : $"restored-{i}").First(n => present.Disks.All(d => d.Name != n));
+        var request = new AttachDiskRequest { Name = name, From = new DiskTransfer(session, stored, vm, pace).ToKeptDisk(disk, name), ReadOnly = true };
+        DiskCommands.Print(session, session.Client.Post(Paths.Vm(vm) + Routes.VmDisks, request, Replies.Json.AttachDiskRequest), DiskText.WriteAttached);
+        if (session.IsText)
         {
-            var damage = new BackupDamage();
-            if (damage.OfBackup(backup) is { } found)
-            {
-                string? whole = BackupFolder.All(own, "").Values.LastOrDefault(other => damage.OfBackup(other) is null);
-                throw new CommandFailure(new Problem(
-                    ErrorCode.FailedPrecondition,
-                    $"the backup of VM '{vm}' is damaged: {found}",
-                    [whole is null ? "the directory has no whole backup" : $"the latest whole backup is {Path.GetFileName(whole)}"],
-                    whole is null ? $"ls -lR {own}"
-                        : copy is null ? $"kctl restore vm {vm} --from {whole}"
-                        : $"kctl restore vm {vm} --from {whole} --as {copy}"));
-            }
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"the backup of VM '{vm}' cannot be read: {e.Message}", [], $"ls -lR {own}"));
+            session.Surroundings.Error.WriteLine(Printable.Of(
+                $"Detach it before the guest boots again, because its file systems have the UUIDs of the original: kctl detach disk {vm} {name}"));
         }
     }
+
+    private static Option<string?> Limit() => new("--limit") { Description = "limit for the transfer, such as 100M (MiB/s) or 1Gbit (default: none)", HelpName = "RATE" };
+
+    private static string? Trimmed(string? text) => string.IsNullOrWhiteSpace(text) ? null : text.Trim();
+
+    private static SendingPace? PaceOf(Session session, string? limit) => limit is null ? null
+        : TransferRate.Read(limit) is > 0 and var rate ? new SendingPace(rate, session.Surroundings.Time)
+        : throw CommandFailure.Instead($"--limit is not a rate: '{limit}'", limit, "100M", TransferRate.Examples);
 
     /// <summary>
     /// Leaves out a protection that is impossible now, because the VM must return all the same. After the loss of all hosts, the first new one has no other for the copy.

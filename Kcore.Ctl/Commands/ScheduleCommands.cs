@@ -22,11 +22,14 @@ internal static class ScheduleCommands
         var nodes = new Option<string[]>("--node") { Description = "a node that can write to the directory; the first one that is up makes the backups (default: this one); repeatable", HelpName = "NODE" };
         var vms = new Option<string[]>("--vm") { Description = "back up this VM (default: all, also later ones); repeatable", HelpName = "VM" };
         var isNew = new Option<bool>("--new") { Description = "allow a directory that is on the system disk of this node and has no backups yet" };
+        var limit = new Option<string?>("--limit") { Description = "limit for the transfer, such as 100M (MiB/s) or 1Gbit (default: none)", HelpName = "RATE" };
+        var check = new Option<bool>("--check") { Description = "after each backup, read all backups of the VM, as kctl backup check does" };
+        var boot = new Option<bool>("--boot") { Description = "like --check, and start each new backup as a temporary copy" };
         var command = new CommandWithExamples(
             "backup",
             "Back up VMs every day, as kctl backup vm does.",
             "kctl create backup nightly --to /mnt/backup --keep-daily 7 --keep-weekly 4",
-            "kctl create backup nightly --to /mnt/backup --at 01:00 --node node-a --node node-b") { name, to, at, nodes, vms, isNew };
+            "kctl create backup nightly --to /mnt/backup --at 01:00 --node node-a --node node-b") { name, to, at, nodes, vms, isNew, limit, check, boot };
         var keep = new KeepOptions(command);
         return command.Does(open, (parsed, session) =>
         {
@@ -41,6 +44,9 @@ internal static class ScheduleCommands
                 KeepDaily = kept?.Daily,
                 KeepWeekly = kept?.Weekly,
                 KeepMonthly = kept?.Monthly,
+                Limit = parsed.GetValue(limit),
+                Check = parsed.GetValue(check) ? true : null,
+                Boot = parsed.GetValue(boot) ? true : null,
             };
             string here = Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport).Node;
             if (request.Nodes?.Contains(here) != false && string.IsNullOrEmpty(session.Surroundings.Variable(RemoteHost.Variable)))

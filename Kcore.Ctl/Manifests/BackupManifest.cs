@@ -17,6 +17,9 @@ internal static class BackupManifest
             KeepDaily = spec.Number("keepDaily"),
             KeepWeekly = spec.Number("keepWeekly"),
             KeepMonthly = spec.Number("keepMonthly"),
+            Limit = spec.Text("limit"),
+            Check = spec.Flag("check"),
+            Boot = spec.Flag("boot"),
         };
         spec.End();
         return request.Vms is []

@@ -26,6 +26,16 @@ internal static class BackupText
         }
     }
 
+    public static void WriteSingle(TextWriter output, ImmutableArray<SingleBackup> backups, bool isWide) => Table.Write(
+        output,
+        [new("VM"), new("BACKUP"), new("TIME"), new("SIZE", Right: true), new("SERIES"), new("STATE"), .. isWide ? [new("DISKS"), new("FILE")] : Array.Empty<Column>()],
+        backups.Select(b => ImmutableArray.Create(
+        [
+            b.Vm, b.Name, EventText.Time(b.Time), ByteSize.Text(b.Bytes), b.Series ?? "",
+            b.Damage is not null ? $"Damaged{(isWide ? $": {b.Damage}" : "")}" : b.SignOfLife is { } sign ? $"ok, {sign}" : "ok",
+            .. isWide ? [string.Join(',', b.Disks), b.File] : Array.Empty<string>(),
+        ])));
+
     public static void WriteDetail(TextWriter output, BackupSummary backup, TimeText times)
     {
         CreateBackupRequest spec = backup.Spec;
@@ -39,6 +49,8 @@ internal static class BackupText
             .Add("Nodes", string.Join(", ", spec.Nodes ?? []))
             .Add("VMs", spec.Vms is { } some ? string.Join(", ", some) : "all")
             .Add("Keeps", kept.Length == 0 ? "all backups" : $"the last backup of {string.Join(", ", kept)}")
+            .Add("Limit", spec.Limit)
+            .Add("Check", spec.Boot == true ? "reads the backups, and starts the latest one" : spec.Check == true ? "reads the backups" : null)
             .Add("Next", EventText.Time(backup.Next))
             .Add("Last success", backup.LastSuccess is { } last ? EventText.Time(last) : "-")
             .Write(output);

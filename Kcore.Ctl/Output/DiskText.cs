@@ -10,7 +10,7 @@ internal static class DiskText
 
     public static void WriteAttached(TextWriter output, DiskInfo disk)
     {
-        output.WriteLine(Printable.Of($"attached disk '{disk.Name}' to VM '{disk.Vm}' on node {disk.Node}"));
+        output.WriteLine(Printable.Of($"attached disk '{disk.Name}' {(disk.ReadOnly == true ? "read-only " : "")}to VM '{disk.Vm}' on node {disk.Node}"));
         new Labels("  ").Add("Size", ByteSize.Text(disk.SizeBytes)).Add("Linux", $"/dev/disk/by-id/virtio-{disk.Name}").Write(output);
     }
 
@@ -21,6 +21,8 @@ internal static class DiskText
 
     public static void WriteChanged(TextWriter output, DiskInfo disk) =>
         output.WriteLine(Printable.Of($"updated disk '{disk.Name}' of VM '{disk.Vm}' on node {disk.Node} ({ByteSize.Text(disk.SizeBytes)})"));
+
+    private static string StateOf(DiskInfo disk) => disk.ReadOnly == true ? $"{disk.State}, read-only" : disk.State;
 
     /// <summary>Returns what is not done yet, or null.</summary>
     public static string? Remark(DiskInfo disk) => disk switch
@@ -43,6 +45,6 @@ internal static class DiskText
             output,
             [new("VM"), new("DISK"), new("SIZE", Right: true), new("USED", Right: true), new("STATE"), new("STORAGE"), new("NODE"), .. isWide ? [new("PATH")] : Array.Empty<Column>()],
             disks.Select(d => ImmutableArray.Create(
-                [d.Vm ?? "", d.Name, ByteSize.Text(d.SizeBytes), ByteSize.Text(d.UsedBytes), d.State, d.StorageName ?? "", d.Node, .. isWide ? [d.Path] : Array.Empty<string>()])));
+                [d.Vm ?? "", d.Name, ByteSize.Text(d.SizeBytes), ByteSize.Text(d.UsedBytes), StateOf(d), d.StorageName ?? "", d.Node, .. isWide ? [d.Path] : Array.Empty<string>()])));
     }
 }

@@ -10,7 +10,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Kcore.Daemon.Api;
 
-/// <summary>Serves the routes of backup schedules. All nodes know them, so only a restore is forwarded, to the node that has the files.</summary>
+/// <summary>Serves the routes of backup schedules. All nodes know them, so only requests for single backups are forwarded, to the node that has the files.</summary>
 /// <param name="schedules">The schedules of the cluster.</param>
 /// <param name="reports">What they have done.</param>
 /// <param name="restores">Restores VMs.</param>
@@ -33,6 +33,25 @@ internal sealed class BackupEndpoints(
         routes.MapPost(Routes.Backups + "/{name}" + Routes.Run, ApiMessage.Serve(
             ApiJson.Default.RunBackupRequest, ApiJson.Default.ChangeReceipt, (context, request, token) => schedules.RunAsync(ApiMessage.Value(context, "name"), request, token)));
         routes.MapPost(Routes.Backups + "/{name}" + Routes.Restore, RestoreAsync);
+        routes.MapGet(Routes.Backups + "/{name}" + Routes.BackupVms + "/{vm}", ListAsync);
+    }
+
+    private async Task ListAsync(HttpContext context)
+    {
+        string vm = ApiMessage.Value(context, "vm");
+        (string node, string directory) = restores.Find(ApiMessage.Value(context, "name"), vm);
+        await (node != self.Name
+            ? proxy.ForwardAsync(context, Find(node, needsLevel: true), $"the backups of VM '{vm}'")
+            : ApiMessage.Reply(context, await restores.ListAsync(directory, vm, context.RequestAborted), ApiJson.Default.ImmutableArraySingleBackup));
+    }
+
+    /// <param name="needsLevel">Whether an older node would ignore a part of the request, and restore something else.</param>
+    private NodeId Find(string node, bool needsLevel)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        BackupSchedules.CheckLevel(needsLevel ? [node] : [], now, "can only restore the latest backup, without options");
+        return now.FindNode(node)
+            ?? throw new RefusedException(ErrorCode.Unavailable, $"node {node}, which has the backups, has left the cluster", next: "kctl get nodes");
     }
 
     private async Task RestoreAsync(HttpContext context)
@@ -41,7 +60,7 @@ internal sealed class BackupEndpoints(
         (string node, string directory) = restores.Find(ApiMessage.Value(context, "name"), request.Vm);
         if (node != self.Name)
         {
-            NodeId target = catalog.Current.Current.FindNode(node) ?? throw new RefusedException(ErrorCode.Unavailable, $"node {node}, which has the backups, has left the cluster", next: "kctl get nodes");
+            NodeId target = Find(node, needsLevel: request != new RestoreBackupRequest { Vm = request.Vm, As = request.As });
             await proxy.ForwardAsync(context, target, $"the backups of VM '{request.Vm}'", request, ApiJson.Default.RestoreBackupRequest);
             return;
         }
@@ -49,7 +68,7 @@ internal sealed class BackupEndpoints(
         await ProgressLines.ServeAsync(context, async lines =>
         {
             await lines.WriteAsync(new VmProgress { State = "Restoring" });
-            await lines.WriteAsync(new VmProgress { Vm = await restores.RunAsync(directory, request, daemon.ApplicationStopping) });
+            await lines.WriteAsync(await restores.RunAsync(directory, request, daemon.ApplicationStopping));
         });
     }
 

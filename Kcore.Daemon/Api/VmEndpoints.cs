@@ -25,8 +25,8 @@ internal sealed class VmEndpoints(
         arrivals.Map(routes);
         routes.MapGet(Routes.Vms, context => ApiMessage.Reply(context, reports.List(), ApiJson.Default.ImmutableArrayVmSummary));
         routes.MapPost(Routes.Vms, CreateAsync);
-        routes.MapGet(Routes.Disks + "/{name}", ReceiveDiskAsync);
-        routes.MapPost(Routes.Disks + "/{name}", async context =>
+        routes.MapGet(Routes.Disks + "/{name}", target.Serve("this disk", ReceiveDiskAsync));
+        routes.MapPost(Routes.Disks + "/{name}", target.Serve("this disk", async context =>
         {
             using var uefiVariables = new MemoryStream();
             await context.Request.Body.CopyToAsync(uefiVariables, context.RequestAborted);
@@ -34,12 +34,12 @@ internal sealed class VmEndpoints(
                 ApiMessage.Value(context, "name"), Query(context, "id"), Query(context, "image"), context.Request.Query["instance"], uefiVariables.ToArray(),
                 context.Request.Query["uuid"]);
             await ApiMessage.Reply(context, new ChangeReceipt("received", "Disk", ApiMessage.Value(context, "name"), self.Name), ApiJson.Default.ChangeReceipt);
-        });
-        routes.MapDelete(Routes.Disks + "/{name}", context =>
+        }));
+        routes.MapDelete(Routes.Disks + "/{name}", target.Serve("this disk", context =>
         {
             writer.Forget(ApiMessage.Value(context, "name"), Query(context, "id"));
             return ApiMessage.Reply(context, new ChangeReceipt("deleted", "Disk", ApiMessage.Value(context, "name"), self.Name), ApiJson.Default.ChangeReceipt);
-        });
+        }));
         vmRoutes.Map(routes.MapGet, "", (context, name) => ApiMessage.Reply(context, reports.Describe(locals.Find(name)), ApiJson.Default.VmDetail));
         vmRoutes.Map(routes.MapPatch, "", async (context, name) =>
         {

@@ -72,6 +72,7 @@ internal static class ApiRoom
             .AddSingleton<IApiEndpoints, DiskEndpoints>()
             .AddSingleton<IApiEndpoints, VmNicEndpoints>()
             .AddSingleton<IApiEndpoints, BackupEndpoints>()
+            .AddSingleton<IApiEndpoints, RestoreEndpoints>()
             .AddSingleton<IApiEndpoints, GroupEndpoints>()
             .AddHostedService<SocketAccess>()
             .Configure<KestrelServerOptions>(kestrel =>

@@ -93,6 +93,7 @@ internal static class VmRoom
                 return snapshots;
             })
             .AddSingleton<VmMoves>()
+            .AddSingleton<VmRestores>()
             .AddSingleton<BackupSchedules>()
             .AddSingleton<BackupReports>()
             .AddSingleton<BackupRestore>()

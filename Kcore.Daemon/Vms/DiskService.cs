@@ -55,7 +55,13 @@ internal sealed class DiskService(
         await ChangeAsync(vm, v =>
         {
             VmDisk.CheckPossible(v);
-            added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.Nics) with { AttachedAt = time.GetUtcNow() };
+            bool isReadOnly = request.ReadOnly == true;
+            if (isReadOnly)
+            {
+                VmDisk.CheckReadOnly(v);
+            }
+
+            added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.Nics) with { AttachedAt = time.GetUtcNow(), IsReadOnly = isReadOnly };
             if (kept is null)
             {
                 _files.Create(name, added);
@@ -102,6 +108,11 @@ internal sealed class DiskService(
         VmDisk found = Find(vm, disk);
         long bytes = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl get disks {name}")
             ?? throw new RefusedException(ErrorCode.InvalidArgument, "the new size is missing", next: $"kctl set disk {name} {disk} --size 200G");
+        if (found.IsReadOnly)
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"disk '{disk}' of VM '{name}' is read-only", next: $"kctl get disks {name}");
+        }
+
         using RunningJob job = await jobs.BeginAsync(name, Job.Resize, token);
         string? cause = await GrowAsync(vm, found, bytes, token);
         DiskInfo changed = Describe(vm, disk);

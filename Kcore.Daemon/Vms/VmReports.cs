@@ -135,6 +135,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
                 return new DiskInfo(d.Name, vm.Name, self.Name, d.IsLeaving ? "Detaching" : reason is null ? "Attached" : "Waiting", d.Bytes, Host.Files.UsedBytes(path), path)
                 {
                     StorageName = d.Storage,
+                    ReadOnly = d.IsReadOnly ? true : null,
                     Reason = reason,
                 };
             }),

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
@@ -90,6 +91,7 @@ internal sealed class VmService(
             locals.CheckReady(vm);
         }
 
+        request = request with { Nics = [.. request.Nics.Select(nic => AsRecorded(vm, nic))] };
         VmComparison difference = VmComparison.Of(vm, asked, request);
         if (difference.Immutable.Length > 0)
         {
@@ -215,6 +217,14 @@ internal sealed class VmService(
         return vm.IsWanted ? await StartAsync(vm.Name, token) : Receipt("stopped", locals.Find(vm.Name), []);
     }
 
+    /// <summary>Leaves out addresses that a NIC has without having requested them. The description of a backup names them, and is no change.</summary>
+    private VmNic AsRecorded(VmRecord vm, VmNic nic) => reports.Describe(vm).Nics.FirstOrDefault(n => n.Network == nic.Network) is not { } present ? nic
+        : nic with
+        {
+            Mac = nic.Mac is { } mac && DerivedNames.MacText(mac) == present.Mac ? null : nic.Mac,
+            Address = nic.Address?.ToString() == present.Address?.Split('/')[0] ? null : nic.Address,
+        };
+
     /// <summary>Waits until a VM and its NICs are removed, so that the caller can use the name again at once.</summary>
     /// <returns>False if it takes unusually long.</returns>
     private Task<bool> GoneAsync(VmRecord vm, CancellationToken token) => TimeLimit.TryAsync(
@@ -310,6 +320,7 @@ internal sealed class VmService(
     {
         if (protect == true || copyOn is not null)
         {
+            VmDisk.CheckWritable(vm, "be protected");
             CheckProtected(vm with { Protection = new VmProtection(null, 0) }, await hypervisors.CapabilitiesAsync(token));
         }
 

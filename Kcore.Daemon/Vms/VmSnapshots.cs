@@ -52,12 +52,18 @@ internal sealed class VmSnapshots(
         return await AloneAsync(vm, async (local, ended) =>
         {
             await copy.TakeAsync(vm, local, snapshot, report, ended);
-            SnapshotFiles.Date(snapshot.Unfinished, now);
-            Change(vm, () => Host.Files.Move(snapshot.Unfinished, snapshot.Disk));
-            Host.Files.FlushDirectory(files.Directory);
-            local.Event("VmSnapshotCreated", $" has a new snapshot {snapshot.Name}");
+            Commit(vm, local, snapshot, now);
             return _snapshots.Describe(snapshot, self.Name);
         }, token);
+    }
+
+    /// <summary>Gives the flushed files of a snapshot their final name. Call this within <see cref="AloneAsync"/>.</summary>
+    public void Commit(VmRecord vm, LocalVm local, SnapshotFiles snapshot, DateTimeOffset date)
+    {
+        SnapshotFiles.Date(snapshot.Unfinished, date);
+        Change(vm, () => Host.Files.Move(snapshot.Unfinished, snapshot.Disk));
+        Host.Files.FlushDirectory(snapshot.Vm.Directory);
+        local.Event("VmSnapshotCreated", $" has a new snapshot {snapshot.Name}");
     }
 
     public async Task DeleteAsync(string name, string snapshot, CancellationToken token)
@@ -122,7 +128,7 @@ internal sealed class VmSnapshots(
     }
 
     /// <summary>Changes the snapshots of a VM, unless this is done already. The work is cancelled if the VM is moved or deleted.</summary>
-    private async Task<T> AloneAsync<T>(VmRecord vm, Func<LocalVm, CancellationToken, Task<T>> work, CancellationToken token)
+    public async Task<T> AloneAsync<T>(VmRecord vm, Func<LocalVm, CancellationToken, Task<T>> work, CancellationToken token)
     {
         using RunningJob job = jobs.Begin(vm.Name, Job.Snapshot, token);
 

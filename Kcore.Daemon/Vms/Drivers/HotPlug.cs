@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Vms.Drivers;
 /// <param name="Id">Name of the block node and of the device in QMP.</param>
 /// <param name="Serial">With it, the guest recognises the disk.</param>
 /// <param name="HasDirectIo">As <see cref="VmLaunch.HasDirectIo"/>.</param>
-internal sealed record PluggedDisk(string Id, int Port, string Path, string Serial, bool HasDirectIo);
+internal sealed record PluggedDisk(string Id, int Port, string Path, string Serial, bool HasDirectIo, bool IsReadOnly = false);
 
 /// <summary>
 /// Devices that a guest can get and lose while it runs. Each has a PCIe port, because no device can be added to the root bus of a running guest. The ports have fixed
@@ -112,7 +112,16 @@ internal static class HotPlug
     }
 
     /// <summary>Returns the arguments of <c>blockdev-add</c>.</summary>
-    public static JsonObject Node(PluggedDisk disk) => Node(disk.Id, disk.Path, disk.HasDirectIo);
+    public static JsonObject Node(PluggedDisk disk)
+    {
+        JsonObject node = Node(disk.Id, disk.Path, disk.HasDirectIo);
+        if (disk.IsReadOnly)
+        {
+            node["read-only"] = true;
+        }
+
+        return node;
+    }
 
     /// <inheritdoc cref="Node(PluggedDisk)"/>
     public static JsonObject Node(string name, string path, bool hasDirectIo) => new()

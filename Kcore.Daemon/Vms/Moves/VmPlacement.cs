@@ -60,6 +60,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move while its disk '{leaving.Name}' is being detached", ["the VM loses the disk when it stops, at the latest"], $"kctl get disks {vm.Name}");
         }
 
+        VmDisk.CheckWritable(vm, "move");
         MoveCheck.CheckPresence(to, now);
         if (!vm.Disks.IsEmpty && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.DataDisksLevel } older)
         {

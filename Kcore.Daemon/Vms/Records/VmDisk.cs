@@ -34,6 +34,10 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     /// <summary>The name that the disk gets as a kept one when the guest has released it. Null while it belongs to the VM.</summary>
     public string? KeptAs { get; init; }
 
+    /// <summary>Whether the guest cannot write to the disk.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsReadOnly { get; init; }
+
     /// <summary>The storage that a user chose, whether the present node has it or not.</summary>
     [JsonIgnore]
     public string? ChosenStorage => MissingStorage ?? Storage;
@@ -77,6 +81,34 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
 
     /// <summary>Whether a VM can have data disks. <see cref="CheckPossible"/> has the reasons.</summary>
     public static bool IsPossible(VmRecord vm) => vm.Hypervisor != HypervisorKind.CloudHypervisor;
+
+    /// <summary>Refuses a read-only disk for a protected VM.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public static void CheckReadOnly(VmRecord vm)
+    {
+        if (vm.Protection is not null)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' is protected, so it can have no read-only disk",
+                ["another VM can have the disk (--attach-to)"],
+                "kctl get vms");
+        }
+    }
+
+    /// <summary>Refuses to copy the disks of a VM to another node while one of them is read-only. QEMU could not write to its copy there.</summary>
+    /// <param name="verb">Such as <c>move</c>.</param>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public static void CheckWritable(VmRecord vm, string verb)
+    {
+        if (vm.Disks.FirstOrDefault(d => d.IsReadOnly) is { } disk)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' cannot {verb} while it has the read-only disk '{disk.Name}'",
+                next: $"kctl detach disk {vm.Name} {disk.Name}");
+        }
+    }
 
     /// <summary>Refuses data disks for VMs that cannot have any yet.</summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>

@@ -150,5 +150,5 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
     }
 
     /// <summary>Returns the description of a disk for the hypervisor.</summary>
-    public static PluggedDisk Of(Disk disk) => new(disk.Node, disk.Spec.Port, disk.Path, disk.Name, Host.Files.HasDirectIo(disk.Path));
+    public static PluggedDisk Of(Disk disk) => new(disk.Node, disk.Spec.Port, disk.Path, disk.Name, Host.Files.HasDirectIo(disk.Path), disk.Spec.IsReadOnly);
 }

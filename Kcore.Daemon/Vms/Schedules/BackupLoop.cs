@@ -56,7 +56,10 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
             case BackupStep.Make(var schedule, var state):
                 DateTimeOffset begun = Time.GetUtcNow();
                 KctlEnd end = await kctl.RunAsync(CommandOf(schedule, state), token);
-                await schedules.UpdateAsync(schedule.Name, [state.Vm], ResultOf(end, begun, Time.GetUtcNow()), token);
+
+                // The result is published after the check. If the daemon ends meanwhile, the next one repeats both, and so removes the temporary VM.
+                KctlEnd? check = end.Code == 0 && CheckOf(schedule, state) is { } words ? await kctl.RunAsync(words, token) : null;
+                await schedules.UpdateAsync(schedule.Name, [state.Vm], ResultOf(end, begun, Time.GetUtcNow(), check), token);
                 break;
             case BackupStep.Forget(var key):
                 await cluster.PutAsync([LocalWrite.Remove(key, (ushort)FactKind.Backup)], token);
@@ -67,13 +70,16 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
     }
 
     /// <summary>Returns the changes of the published fact that the result of kctl causes.</summary>
-    internal static Func<BackupFact, BackupFact> ResultOf(KctlEnd end, DateTimeOffset begun, DateTimeOffset ended)
+    /// <param name="check">The result of <see cref="CheckOf"/>. Null if the schedule has no check.</param>
+    internal static Func<BackupFact, BackupFact> ResultOf(KctlEnd end, DateTimeOffset begun, DateTimeOffset ended, KctlEnd? check = null)
     {
         try
         {
             if (end.Code == 0 && JsonNode.Parse(end.Output) is JsonArray and [JsonObject made])
             {
-                string? warning = (string?)made["damaged"] is { } damaged ? $"the new backup is whole, but older ones are damaged: {damaged}"
+                Problem? failed = check is { Code: not 0 } ? check.Problem : null;
+                string? warning = failed is not null ? $"the backup was made, but its check has failed: {failed.Message}"
+                    : (string?)made["damaged"] is { } damaged ? $"the new backup is whole, but older ones are damaged: {damaged}"
                     : (string?)made["notMerged"] is { } notMerged ? $"older backups are not merged yet: {notMerged}"
                     : null;
                 return fact => fact with
@@ -84,7 +90,7 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
                     TotalBytes = (long?)made["totalBytes"] ?? 0,
                     Failed = warning is null ? null : ended,
                     Failure = warning is null ? null : FactText.Shortened(warning),
-                    Remedy = null,
+                    Remedy = RemedyOf(failed),
                 };
             }
         }
@@ -94,15 +100,19 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
         }
 
         Problem problem = end.Problem;
-        return fact => fact with { Failed = ended, Failure = FactText.Shortened(problem.Message), Remedy = problem.Next is { Length: <= 120 } next ? next : null };
+        return fact => fact with { Failed = ended, Failure = FactText.Shortened(problem.Message), Remedy = RemedyOf(problem) };
     }
+
+    /// <summary>Returns the command that follows a backup. Null if there is none.</summary>
+    internal static string[]? CheckOf(BackupSchedule schedule, VmBackupState state) => schedule.Spec.Check != true ? null
+        : ["backup", "check", state.Vm, "--from", schedule.Spec.To!, .. schedule.Spec.Boot == true ? ["--boot"] : Array.Empty<string>()];
 
     /// <summary>
     /// A backup by hand belongs to no series, so it neither merges others nor is merged. Users often request it when the guest is already broken.
     /// </summary>
     internal static string[] CommandOf(BackupSchedule schedule, VmBackupState state)
     {
-        string[] command = ["backup", "vm", state.Vm, "--to", schedule.Spec.To!];
+        string[] command = ["backup", "vm", state.Vm, "--to", schedule.Spec.To!, .. schedule.Spec.Limit is { } rate ? ["--limit", rate] : Array.Empty<string>()];
         return state.IsByHand ? command :
         [
             .. command,
@@ -112,6 +122,8 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
             .. Keep("--keep-monthly", schedule.Spec.KeepMonthly),
         ];
     }
+
+    private static string? RemedyOf(Problem? problem) => problem?.Next is { Length: <= 120 } next ? next : null;
 
     private static string[] Keep(string option, int? count) => count is { } number ? [option, number.ToString(CultureInfo.InvariantCulture)] : [];
 }

@@ -1,11 +1,13 @@
+using System.Collections.Immutable;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 
 namespace Kcore.Daemon.Vms.Schedules;
 
-/// <summary>Restores VMs from the backups of a schedule.</summary>
+/// <summary>Lists and restores the backups of a schedule.</summary>
 internal sealed class BackupRestore(BackupSchedules schedules, OwnKctl kctl)
 {
     /// <summary>Returns the node that made the latest backup of a VM, and its directory there.</summary>
@@ -19,14 +21,47 @@ internal sealed class BackupRestore(BackupSchedules schedules, OwnKctl kctl)
             : throw new RefusedException(ErrorCode.NotFound, $"backup '{schedule}' has no VM '{vm}'", next: $"kctl describe backup {schedule}");
     }
 
-    /// <summary>Restores a VM on this node from its latest backup.</summary>
+    /// <summary>Returns the backups of a VM in a directory of this node.</summary>
     /// <exception cref="RefusedException">The problem that kctl reports.</exception>
-    public async Task<VmReceipt> RunAsync(string directory, RestoreBackupRequest request, CancellationToken token)
+    public Task<ImmutableArray<SingleBackup>> ListAsync(string directory, string vm, CancellationToken token) =>
+        RunAsync(["backup", "list", vm, "--from", directory], ApiJson.Default.ImmutableArraySingleBackup, token);
+
+    /// <summary>Restores a VM or a disk from a directory of this node.</summary>
+    /// <returns>The last line of the answer.</returns>
+    /// <exception cref="RefusedException">The problem that kctl reports.</exception>
+    public async Task<VmProgress> RunAsync(string directory, RestoreBackupRequest request, CancellationToken token) => request.Disk is null
+        ? new VmProgress { Vm = await RunAsync(CommandOf(directory, request), ApiJson.Default.VmReceipt, token) }
+        : new VmProgress { Disk = await RunAsync(CommandOf(directory, request), ApiJson.Default.DiskInfo, token) };
+
+    /// <summary>Each value is in one word with its option, so that kctl cannot take it for another option.</summary>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    internal static string[] CommandOf(string directory, RestoreBackupRequest request)
     {
-        string[] copy = request.As is { } name ? [$"--as={ObjectName.Check(name, "VM")}"] : [];
-        KctlEnd end = await kctl.RunAsync(["restore", "vm", request.Vm, "--from", directory, .. copy], token);
-        return end.Code == 0 && JsonSerializer.Deserialize(end.Output, ApiJson.Default.VmReceipt) is { } receipt
-            ? receipt
+        string from = request.Backup is { } backup ? Path.Combine(directory, request.Vm, ObjectName.Check(backup, "backup") + ".qcow2") : directory;
+        return
+        [
+            "restore", request.Disk is null ? "vm" : "disk", request.Vm, "--from", from,
+            .. Option("--as", request.As is { } name ? ObjectName.Check(name, "VM") : null),
+            .. Option("--target-node", request.TargetNode),
+            .. Option("--network", request.Network),
+            .. Option("--limit", request.Limit),
+            .. Option("--disk", request.Disk),
+            .. Option("--attach-to", request.AttachTo),
+            .. Flag("--stopped", request.Stopped),
+            .. Flag("--replace", request.Replace),
+            .. Flag("--force", request.Force),
+        ];
+    }
+
+    private static string[] Option(string name, string? value) => string.IsNullOrWhiteSpace(value) ? [] : [$"{name}={value.Trim()}"];
+
+    private static string[] Flag(string name, bool? isSet) => isSet == true ? [name] : [];
+
+    private async Task<T> RunAsync<T>(string[] words, JsonTypeInfo<T> type, CancellationToken token)
+    {
+        KctlEnd end = await kctl.RunAsync(words, token);
+        return end.Code == 0 && JsonSerializer.Deserialize(end.Output, type) is { } result
+            ? result
             : throw new RefusedException(end.Problem.Code, end.Problem.Message, end.Problem.Details, end.Problem.Next);
     }
 }

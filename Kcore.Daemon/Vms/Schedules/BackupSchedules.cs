@@ -21,6 +21,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes make backups.</summary>
     private const int Level = 4;
 
+    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes check, limit and list backups, and know all options of a restore.</summary>
+    private const int OptionsLevel = 12;
+
     // Serializes changes of this node's facts. Otherwise one could undo another.
     private readonly SemaphoreSlim _turn = new(1, 1);
 
@@ -97,6 +100,21 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         await catalog.Current.WhenAsync(now => writes.IsEmpty || now.View.Origins.GetValueOrDefault(self.Id)?.Entries.Any(e => e.Key == writes[^1].Key && e.Value.Span.SequenceEqual(writes[^1].Value.Span)) == true, token);
     }
 
+    /// <summary>Refuses nodes that would ignore the newer options of schedules and restores.</summary>
+    /// <param name="lack">What such a node cannot do.</param>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public static void CheckLevel(ImmutableArray<string> nodes, CatalogSnapshot now, string lack)
+    {
+        if (OlderNodes.AllBelow(OptionsLevel, now).Select(n => n.Value).FirstOrDefault(n => nodes.Contains(n.Name)) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version}, which {lack}",
+                [$"upgrade kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+    }
+
     public void Dispose() => _turn.Dispose();
 
     /// <summary>The facts that this node publishes.</summary>
@@ -127,6 +145,12 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             throw new RefusedException(ErrorCode.InvalidArgument, "the number of backups to keep must not be negative");
         }
 
+        string? limit = string.IsNullOrWhiteSpace(request.Limit) ? null : request.Limit.Trim();
+        if (limit is not null && TransferRate.Read(limit) is not >= ByteSize.MiB)
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, $"the limit '{limit}' is not a rate of at least 1 MiB/s", [TransferRate.Examples]);
+        }
+
         CreateBackupRequest spec = request with
         {
             Name = name,
@@ -137,7 +161,11 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             KeepDaily = request.KeepDaily is 0 ? null : request.KeepDaily,
             KeepWeekly = request.KeepWeekly is 0 ? null : request.KeepWeekly,
             KeepMonthly = request.KeepMonthly is 0 ? null : request.KeepMonthly,
+            Limit = limit,
+            Check = request.Check == true || request.Boot == true ? true : null,
+            Boot = request.Boot == true ? true : null,
         };
+        CheckLevel(spec is { Limit: null, Check: null } ? [] : spec.Nodes.Value, now, "can neither check nor limit backups");
         int bytes = Encoding.UTF8.GetByteCount(new BackupSchedule(spec, DateTimeOffset.MaxValue).Text);
         return bytes <= ValueBytesMax ? spec : throw new RefusedException(
             ErrorCode.InvalidArgument,

@@ -14,7 +14,8 @@ internal sealed class OwnKctl(NodeOptions options, TimeProvider time)
     /// <summary>A directory of a server that is gone can block a program for ever.</summary>
     private static readonly TimeSpan Longest = TimeSpan.FromDays(1);
 
-    private const int AnswerMax = 64 * 1024;
+    /// <summary>Enough for a list of 10,000 backups.</summary>
+    private const int AnswerMax = 8 << 20;
 
     /// <param name="words">The command without options that every command has.</param>
     /// <param name="token">Kills kctl.</param>

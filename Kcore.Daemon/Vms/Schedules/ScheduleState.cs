@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 
@@ -29,7 +30,7 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
         ILookup<string, BackupFact> byVm = facts.ToLookup(b => b.Vm, StringComparer.Ordinal);
         Dictionary<string, DateTimeOffset> created = view.Vms.GroupBy(v => v.Fact.Name, v => v.Fact.CreatedAt, StringComparer.Ordinal)
             .ToDictionary(v => v.Key, v => DateTimeOffset.FromUnixTimeMilliseconds(v.Min()), StringComparer.Ordinal);
-        IEnumerable<string> covered = schedule.Spec.Vms ?? [.. created.Keys];
+        IEnumerable<string> covered = schedule.Spec.Vms ?? [.. created.Keys.Where(vm => !vm.StartsWith(BootCheckNames.Prefix, StringComparison.Ordinal))];
         var scheduled = covered.ToHashSet(StringComparer.Ordinal);
         ImmutableArray<VmBackupState> vms = [.. scheduled.Union(byVm.Select(b => b.Key)).Order(StringComparer.Ordinal).Select(StateOf)];
         Dictionary<string, DateTimeOffset?> latest = vms.ToDictionary(v => v.Vm, v => v.Latest?.Made, StringComparer.Ordinal);
