@@ -2,12 +2,57 @@ using Kcore.Contracts;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Commands;
 using Kcore.Ctl.Output;
+using Kcore.Ctl.Restores;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
 
 public sealed class RestoreVmTests
 {
+    [Fact]
+    public void A_NIC_on_another_network_loses_only_its_address()
+    {
+        VmNicRequest first = new() { Network = "private", Model = "virtio", MacAddress = "52:54:00:00:00:01", Ip = "10.0.0.5" }, second = new() { Network = "dmz" };
+
+        Assert.Equal<VmNicRequest>([first, second], VmRestore.NicsOf([first, second], [], isCopy: false));
+        Assert.Equal<VmNicRequest>([first with { Network = "lab", Ip = null }], VmRestore.NicsOf([first, second], ["lab"], isCopy: false));
+        Assert.Equal<VmNicRequest>([first with { Ip = null, MacAddress = null }, second], VmRestore.NicsOf([first], ["private", "dmz"], isCopy: true));
+    }
+
+    [Theory]
+    [InlineData("8081:shop:80/tcp", "8081:shop:80/tcp")]
+    [InlineData("node-b:8081:shop:80/tcp", "node-b:8081:shop:80/tcp")]
+    [InlineData("lost:53:dns:53/udp", "node-a:53:dns:53/udp")]
+    public void A_port_of_a_lost_node_is_published_on_the_node_of_the_VM(string rule, string expected) =>
+        Assert.Equal(expected, NetworkReturn.OnPresentNode(rule, "node-a", ["node-a", "node-b"]));
+
+    [Fact]
+    public void A_VM_needs_its_groups_and_those_that_their_rules_name()
+    {
+        CreateGroupRequest db = new() { Name = "db", Members = ["db-*"], Allow = ["web:5432"] }, web = new() { Name = "web", Members = ["web-01"] };
+
+        Assert.Equal<CreateGroupRequest>([db, web], GroupReturn.Needed([db, web, new() { Name = "mail", Members = ["db"] }], "db-01"));
+    }
+
+    [Fact]
+    public void A_manifest_is_applied_without_the_VMs_of_a_node_that_is_down()
+    {
+        string file = Path.GetTempFileName();
+        File.WriteAllText(file, "- {kind: VM, metadata: {name: app}, spec: {targetNode: node-c}}\n- {kind: VM, metadata: {name: web-01}, spec: {targetNode: node-a}}");
+        int posts = 0;
+        using var daemon = new FakeDaemon(request => request.StartsWith("GET", StringComparison.Ordinal)
+            ? Reply("""[{"id":"3","name":"node-c","address":"192.0.2.3","status":"dead","role":"voter","vxlanDisabled":false,"networks":0,"version":"1"}]""")
+            : posts++ == 0 ? Reply(Samples.Problem("Unavailable"), 503) : Reply(Samples.VmCreated));
+        using var kctl = new Kctl();
+
+        ExitCode code = kctl.Invoke(daemon.Path, "apply", "-f", file);
+
+        File.Delete(file);
+        Assert.Equal((ExitCode.Partial, 2), (code, posts));
+        Assert.Contains("created VM 'web-01'", kctl.Out, StringComparison.Ordinal);
+        Assert.Contains("VM 'app' on node node-c", kctl.Error, StringComparison.Ordinal);
+    }
+
     /// <summary>The first node of a new cluster refuses every protection. Another one refuses only itself as the place of the copy.</summary>
     [Theory]
     [InlineData(0, true, "node-b")]

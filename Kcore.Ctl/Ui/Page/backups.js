@@ -1,7 +1,7 @@
 import { h, age, size, state } from "./dom.js";
-import { long, send, name as escape } from "./api.js";
+import { send, name as escape } from "./api.js";
 import { ago, button, head, link, read } from "./parts.js";
-import { field, open } from "./dialog.js";
+import { restore } from "./restore.js";
 
 /** How many backups there are, and their size. */
 const amount = vm => vm.latest && `, ${vm.backups === 1 ? "1 backup" : `${vm.backups} backups`}, ${size(vm.totalBytes)}`;
@@ -9,17 +9,6 @@ const amount = vm => vm.latest && `, ${vm.backups === 1 ? "1 backup" : `${vm.bac
 const failure = found => found && h("div", { class: "bad" }, `${found.reason} (${age(found.time)} ago, on ${found.node})`, found.next && [" → ", h("code", null, found.next)]);
 
 const run = (schedule, vms) => send("POST", `/v1/backups/${escape(schedule)}/run`, vms ? { vms } : {});
-
-function restore(schedule, { vm, state: now }) {
-  const isGone = now === "Deleted";
-  open(`Restore ${vm}`, [
-    field("Name of the restored VM", "as", { required: true, maxlength: 63, value: isGone ? vm : `${vm}-restored`, autofocus: true }),
-    h("p", { class: "quiet" }, isGone ? "With its old name, the VM returns with its addresses, if they are free." : `${vm} stays as it is. The copy gets addresses of its own.`),
-  ], "Restore", async (form, report) => {
-    await long(`/v1/backups/${escape(schedule)}/restore`, { vm, ...form.as === vm ? {} : { as: form.as } }, report);
-    return `#/vms/${escape(form.as)}`;
-  });
-}
 
 /** One backup of a VM, with what can be done with it. */
 const actions = (schedule, vm) => [

@@ -173,16 +173,25 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await a.SeesAsync("Back up now");
         a.Press("Back up now");
         await a.SeesAsync("1 backup,", Long);
-        a.Press("Restore");
+        await RestoreAsync("replace");
+        a.Submit();
+        await a.SeesAsync("before-rollback-", Long);
+        await RestoreAsync("disk");
+        a.Submit();
+        await a.SeesAsync("virtio-restored", Long);
+        await RestoreAsync("new");
         a.Fill("as", "saved-copy");
+        a.Fill("targetNode", Nodes.A.Name);
         a.Submit();
         await a.SeesAsync("saved-copy.vms.kcore.internal", Long);
+        VmDetail copy = (await Nodes.A.KctlAsync("describe", "vm", "saved-copy", "-o", "json")).Read(ApiJson.Default.VmDetail);
+        Assert.Equal(Nodes.A.Name, copy.Summary.Node);
 
         await vm.DeleteAsync();
         a.Go("backups");
         await a.SeesAsync("Deleted");
         await a.FitsAsync(390, "backups");
-        a.Press("Restore");
+        await RestoreAsync("new");
         a.Submit();
         await a.SeesAsync("saved.vms.kcore.internal", Long);
         Assert.Equal(Nodes.B.Name, (await vm.SummaryAsync()).Node);
@@ -190,7 +199,16 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         (await Nodes.A.KctlAsync("delete", "backup", "weekly")).OrThrow();
         (await Nodes.A.KctlAsync("delete", "vm", "saved-copy", "--force")).OrThrow();
         (await Nodes.A.KctlAsync("delete", "vm", vm.Name, "--force")).OrThrow();
+        (await Nodes.A.KctlAsync("delete", "disk", "saved-restored")).OrThrow();
         Assert.Empty(a.Errors());
+
+        async Task RestoreAsync(string how)
+        {
+            await a.FindsAsync("body:not(:has(dialog[open]))", Long);
+            a.Press("Restore");
+            await a.FindsAsync("dialog[open] [name=backup] option", Long);
+            a.Fill("how", how);
+        }
     }
 
     [SkippableFact]

@@ -40,11 +40,12 @@ internal sealed class VmBench : IAsyncDisposable
     private NodeData? _data;
     private WebApplication? _daemon;
 
-    private VmBench()
+    private VmBench(string? node)
     {
         _namespace = _lab.AddNamespace("vms");
         KernelLab.Ip(_namespace, "link set lo up");
         _options = LoneNode.OptionsIn(_lab.Folder);
+        _options.Node.Name = node ?? _options.Node.Name;
         _options.Dataplane.DefaultNetwork = false;
         Image = BootSector.WriteImage(PathOf("guest.raw"));
     }
@@ -57,11 +58,11 @@ internal sealed class VmBench : IAsyncDisposable
     public string Socket => _options.Node.Socket;
 
     /// <summary>Starts a node that has the network <see cref="Network"/>. Skips the test if this machine cannot run it.</summary>
-    public static async Task<VmBench> StartAsync()
+    public static async Task<VmBench> StartAsync(string? node = null)
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
         Skip.If(HypervisorUser.Find() is not null, "the package is installed, and its user cannot open the devices of another namespace");
-        VmBench bench = new();
+        VmBench bench = new(node);
         try
         {
             await bench.StartDaemonAsync();

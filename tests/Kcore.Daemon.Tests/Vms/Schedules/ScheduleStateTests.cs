@@ -187,6 +187,34 @@ public sealed class ScheduleStateTests
         Assert.Equal("kctl ended with 137", BackupLoop.ResultOf(new KctlEnd(137, "", ""), begun, ended)(before).Failure);
     }
 
+    [Fact]
+    public void A_schedule_limits_and_checks_its_backups_and_a_failed_check_is_a_finding()
+    {
+        DateTimeOffset due = _start.AddHours(1), later = due.AddMinutes(5);
+        BackupSchedule careful = _nightly with { Spec = _nightly.Spec with { Limit = "100M", Check = true, Boot = true } };
+        VmBackupState vm = StateOf(careful, due).Vms.Single();
+        Assert.Contains("--limit 100M", string.Join(' ', BackupLoop.CommandOf(careful, vm)), StringComparison.Ordinal);
+        Assert.Equal($"backup check web-01 --from {careful.Spec.To} --boot", string.Join(' ', BackupLoop.CheckOf(careful, vm)!));
+        Assert.Null(BackupLoop.CheckOf(_nightly, vm));
+
+        var check = new KctlEnd(4, "", """{"code":"FailedPrecondition","message":"it did not boot","details":[],"next":"kctl get vms"}""");
+        BackupFact fact = BackupLoop.ResultOf(new KctlEnd(0, """[{"backups":1}]""", ""), due, later, check)(new BackupFact("nightly", "web-01", "node-a"));
+
+        ScheduleState state = StateOf(careful, later, fact);
+        Assert.Null(state.Vms.Single().Missing);
+        Assert.EndsWith("its check has failed: it did not boot", Assert.Single(BackupReports.FindingsOf(state, "node-a", later)).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_values_of_a_restore_cannot_become_other_options_or_paths()
+    {
+        var request = new RestoreBackupRequest { Vm = "web-01", Backup = "20261222T010000Z", Network = "--all", Stopped = true };
+
+        Assert.Equal(
+            ["restore", "vm", "web-01", "--from", "/b/web-01/20261222T010000Z.qcow2", "--network=--all", "--stopped"], BackupRestore.CommandOf("/b", request));
+        Assert.Throws<Daemon.Catalog.RefusedException>(() => BackupRestore.CommandOf("/b", request with { Backup = "../db/20261222T010000Z" }));
+    }
+
     private static CatalogView ViewOf(DateTimeOffset created, params BackupFact[] facts) => CatalogViewBuilder.Build(
     [
         TestFacts.Vm(TestFacts.A, TestFacts.VmFact(1, "web-01") with { CreatedAt = created.ToUnixTimeMilliseconds() }),
