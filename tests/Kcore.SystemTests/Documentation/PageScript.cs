@@ -106,6 +106,16 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Between = [("kctl delete backup", 1, "until kctl get backups -o json | jq -e '.[0].state == \"Ready\"'; do sleep 0.5; done")],
             After = "rm -f /root/web-01.qcow2; umount /mnt/backup",
         },
+        new("docs/restore.md",
+            Private,
+            "kctl create vm web-01 --network private --image tiny-12 --memory 192",
+            "mkdir -p /mnt/backup",
+            "mount -t tmpfs none /mnt/backup",
+            "kctl backup vm web-01 --to /mnt/backup")
+        {
+            Skipped = [("kctl backup check web-01", "needs a guest that boots: RestoreCommandTests")],
+            After = "kctl delete disk web-01-restored; umount /mnt/backup",
+        },
         new("docs/maintenance.md",
             Private,
             "kctl create vm web-01 --network private --image tiny-12 --memory 192 --target-node h2",
