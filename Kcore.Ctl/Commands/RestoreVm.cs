@@ -30,7 +30,6 @@ internal static class RestoreVm
             "Create VMs from backups, with their networks and groups if these are missing.",
             "kctl restore vm web-01 --from /mnt/backup",
             "kctl restore vm web-01 --from /mnt/backup --as test-01 --network lab",
-            "kctl restore vm web-01 --from /mnt/backup --replace --force",
             "kctl restore vm --all --from /mnt/backup") { names, all, from, other, stopped, target, networks, replace, force, limit };
         return command.Does(open, (parsed, session) =>
         {
@@ -70,7 +69,7 @@ internal static class RestoreVm
             var place = new BackupPlace(parsed.Required(from));
             string vm = Trimmed(parsed.GetValue(name)) ?? (place.HasOneVm ? place.Vms()[0] : parsed.Required(name));
             SendingPace? pace = PaceOf(session, parsed.GetValue(limit));
-            var stored = StoredVm.Open(place.Of(vm)[^1], vm, other => $"kctl restore disk {vm} --from {other}");
+            var stored = StoredVm.Open(place.Of(vm)[^1], vm, options: null);
             string? asked = Trimmed(parsed.GetValue(disk));
             string wanted = stored.Disks.FirstOrDefault(d => asked is null ? BackupFolder.DiskOf(stored.Backup, d) == place.Path : d == asked)
                 ?? stored.Disks.FirstOrDefault(d => d.Equals(asked ?? NbdClient.BootDisk, StringComparison.OrdinalIgnoreCase))

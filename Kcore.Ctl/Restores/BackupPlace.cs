@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Contracts;
 using Kcore.Ctl.Backups;
 using Kcore.Ctl.Manifests;
 
@@ -30,8 +31,8 @@ internal sealed class BackupPlace
 
         // The file of a data disk is one directory below its description.
         _folder = Array.Find([folder, System.IO.Path.GetDirectoryName(folder) ?? folder], f => File.Exists(BackupFolder.ManifestOf($"{f}/{disk}")))
-            ?? throw CommandFailure.Invalid(
-                File.Exists(Path) ? $"{Path} is no backup, because it has no description (.yaml)" : $"{Path} does not exist", $"ls {folder}");
+            ?? throw new CommandFailure(new Problem(
+                ErrorCode.NotFound, File.Exists(Path) ? $"{Path} is no backup, because it has no description (.yaml)" : $"{Path} does not exist", [], $"ls {folder}"));
         _file = System.IO.Path.Combine(_folder, disk);
     }
 

@@ -54,7 +54,7 @@ internal sealed class DiskTransfer(Session session, StoredVm stored, string vm, 
         catch (Exception e) when (e is IOException or InvalidDataException && !session.Surroundings.Interrupted.IsCancellationRequested)
         {
             throw new CommandFailure(new Problem(
-                ErrorCode.Unavailable, $"disk '{disk}' was not restored: {e.Message}", [$"VM '{vm}' is unchanged"], stored.CheckCommand));
+                ErrorCode.Unavailable, $"disk '{disk}' was not restored: {e.Message}", [$"VM '{vm}' is unchanged"], stored.CheckCommand()));
         }
     }
 }

@@ -14,17 +14,14 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     /// <summary>The names of the disks, the boot disk first.</summary>
     public ImmutableArray<string> Disks => [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Select(d => d.Name!)];
 
-    /// <summary>The command that names the backups which are whole.</summary>
-    public string CheckCommand => $"kctl backup check --from {Path.GetDirectoryName(Backup)}";
-
-    /// <param name="again">Returns the user's command for another backup.</param>
+    /// <param name="options">The options of <c>kctl restore vm</c>, each after a space, for the suggestion in an error. Null for <c>kctl restore disk</c>.</param>
     /// <exception cref="CommandFailure">A file of the backup is truncated, missing or cannot be read.</exception>
-    public static StoredVm Open(string backup, string vm, Func<string, string> again)
+    public static StoredVm Open(string backup, string vm, string? options)
     {
-        RefuseDamaged(backup, vm, again);
+        RefuseDamaged(backup, vm, options);
         StoredVm stored = Read(backup);
         return stored.Disks.FirstOrDefault(d => !File.Exists(BackupFolder.DiskOf(backup, d))) is not { } missing ? stored : throw CommandFailure.Invalid(
-            $"the backup lacks disk '{missing}' of VM '{vm}': {BackupFolder.DiskOf(backup, missing)} does not exist", stored.CheckCommand);
+            $"the backup lacks disk '{missing}' of VM '{vm}': {BackupFolder.DiskOf(backup, missing)} does not exist", stored.CheckCommand());
     }
 
     /// <summary>Reads only the description.</summary>
@@ -36,6 +33,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
             ? new StoredVm(backup, vm.Request, manifests)
             : throw CommandFailure.Invalid($"{BackupFolder.ManifestOf(backup)} does not describe one VM");
     }
+
+    /// <summary>Returns the command that names the backups which are whole.</summary>
+    public string CheckCommand() => $"kctl backup check --from {Path.GetDirectoryName(Backup)}";
 
     /// <inheritdoc cref="BackupFolder.Member"/>
     public string? Member(string name) => BackupFolder.Member(Backup, name);
@@ -50,7 +50,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
         }
         catch (FormatException)
         {
-            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"{name} in {BackupFolder.ManifestOf(Backup)} is damaged", [], CheckCommand));
+            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"{name} in {BackupFolder.ManifestOf(Backup)} is damaged", [], CheckCommand()));
         }
     }
 
@@ -66,10 +66,10 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
         isCopy ? null : Member(BackupFolder.Uuid))
     {
         Tpm = Bytes(BackupDescription.Tpm),
-        Next = CheckCommand,
+        Next = CheckCommand(),
     };
 
-    private static void RefuseDamaged(string backup, string vm, Func<string, string> again)
+    private static void RefuseDamaged(string backup, string vm, string? options)
     {
         string own = Path.GetDirectoryName(backup)!;
         try
@@ -82,7 +82,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
                     ErrorCode.FailedPrecondition,
                     $"the backup of VM '{vm}' is damaged: {found}",
                     [whole is null ? "the directory has no whole backup" : $"the latest whole backup is {Path.GetFileName(whole)}"],
-                    whole is null ? $"ls -lR {own}" : again(whole)));
+                    whole is null ? $"ls -lR {own}"
+                        : options is null ? $"kctl restore disk {vm} --from {whole}"
+                        : $"kctl restore vm {vm} --from {whole}{options}"));
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

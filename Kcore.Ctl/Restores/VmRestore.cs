@@ -47,7 +47,7 @@ internal sealed class VmRestore(Session session, BackupPlace place)
             return JsonSerializer.SerializeToUtf8Bytes(new VmReceipt("unchanged", same, [], []), Replies.Json.VmReceipt);
         }
 
-        var stored = StoredVm.Open(backup, vm, other => Again(vm, other));
+        var stored = StoredVm.Open(backup, vm, Options);
         var notes = new RestoreNotes(session);
         return notes.AddTo(Replaces && Find(Copy ?? stored.Request.Name) is { } present ? Replace(stored, present, notes) : Create(stored, notes));
     }
@@ -61,9 +61,9 @@ internal sealed class VmRestore(Session session, BackupPlace place)
 
     private static VmNicRequest Moved(VmNicRequest nic, string network) => nic.Network == network ? nic : nic with { Network = network, Ip = null };
 
-    private string Again(string vm, string from) => string.Join(' ', (string[])
+    private string Options => string.Join(' ', (string[])
     [
-        $"kctl restore vm {vm} --from {from}",
+        "",
         .. Copy is null ? [] : (string[])["--as", Copy],
         .. TargetNode is null ? [] : (string[])["--target-node", TargetNode],
         .. Networks.SelectMany(network => (string[])["--network", network]),
@@ -175,7 +175,7 @@ internal sealed class VmRestore(Session session, BackupPlace place)
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' is {vm.State}",
                 ["--force shuts it down when the disks have arrived, and starts it again afterwards"],
-                Again(stored.Request.Name, place.Path) + " --force"));
+                $"kctl restore vm {stored.Request.Name} --from {place.Path}{Options} --force"));
         }
 
         bool isSame = Replies.Read(session.Client.Get(Paths.Vm(vm.Name)), Replies.Json.VmDetail).InstanceId == stored.Member(BackupFolder.Instance);

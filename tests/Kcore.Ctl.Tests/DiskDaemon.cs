@@ -45,7 +45,7 @@ internal sealed class DiskDaemon : IDisposable
     {
         _ when IsDisk(request) => "HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray(),
         ["GET", Routes.Status] => Reply(Samples.Status().Replace("\"c1\"", $"\"{Cluster}\"", StringComparison.Ordinal)),
-        ["GET", Routes.Networks] => Reply(Samples.Networks),
+        ["GET", Routes.Networks] => Reply(Samples.Networks.Replace("\"nodes\":", "\"spec\":{},\"nodes\":", StringComparison.Ordinal)),
         ["GET", Routes.Groups or Routes.Backups or Routes.Nodes] => Reply("[]"),
         ["GET", Routes.Vms] => Reply($"[{Samples.Vm(_vm)}]"),
         ["GET", var path] when path == $"{Routes.Vms}/{_vm}" => Reply(Detail()),
