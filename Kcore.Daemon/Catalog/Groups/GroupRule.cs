@@ -29,6 +29,10 @@ internal sealed record GroupRule(string Text, string? Group, IPNetwork? Network,
     public static GroupRule NamesOf(IPAddress server) => new(
         "", null, new IPNetwork(server, server.GetAddressBytes().Length * 8), [PortRange.Of((int)TransportProtocol.Tcp, Dns, Dns), PortRange.Of((int)TransportProtocol.Udp, Dns, Dns)]);
 
+    /// <summary>Returns the range that the rule names, and the IPv6 addresses of the guests in this range. Empty if the rule names no addresses.</summary>
+    public IEnumerable<IPNetwork> RangesIn(ImmutableArray<DualStack> networks) =>
+        Network is { } named ? networks.Select(n => n.CounterpartOf(named)).OfType<IPNetwork>().Prepend(named) : [];
+
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static GroupRule Parse(string? given)
     {

@@ -12,6 +12,7 @@ namespace Kcore.Daemon.Dataplane.Desired;
 /// <param name="Network">The addresses at the other end. Null if it is a set of groups.</param>
 internal sealed record Admission(int Source, IPNetwork? Network, PortRange Ports)
 {
+    /// <param name="device">The first part of the elements, which identifies the guest.</param>
     /// <param name="sets">The sets for groups, for IPv4 and for IPv6.</param>
     public IEnumerable<(string Set, string Element)> Elements(string device, (string Groups, string V4, string V6) sets) =>
         from part in Ports.Split()
@@ -97,11 +98,20 @@ internal static class GroupFilter
     /// <summary>The devices through which packets reach guests of other hosts. Empty if no group has rules.</summary>
     public const string Relays = "inet relays";
 
+    /// <summary>
+    /// What rules for addresses admit at the guests of all hosts, by the address of the guest. A host that passes packets on to another host replaces their
+    /// source address, so only the first host can apply these rules.
+    /// </summary>
+    public const string Relayed4 = "inet relayed4";
+
+    /// <inheritdoc cref="Relayed4"/>
+    public const string Relayed6 = "inet relayed6";
+
     public static readonly TimeSpan RefusedFor = TimeSpan.FromHours(1);
 
     /// <summary>
     /// The largest time to live of packets that a host passes on to guests of other hosts under its own address. The own packets of a host have a larger one, so
-    /// the other host can admit these alone.
+    /// the other host can admit these alone. Packets in <see cref="Relayed4"/> keep their time to live, and are admitted like those of a host.
     /// </summary>
     private const int RelayedTtl = 32;
 
@@ -144,6 +154,8 @@ internal static class GroupFilter
         Set("refused4", "ifname . ipv4_addr . inet_proto . inet_service") with { Memory = new(RefusedFor, 1024), Counts = true },
         Set("refused6", "ifname . ipv6_addr . inet_proto . inet_service") with { Memory = new(RefusedFor, 1024), Counts = true },
         new(NftSkeleton.Inet, "relays", "ifname", For: NftSkeleton.Uses.Relays),
+        new(NftSkeleton.Inet, "relayed4", "ipv4_addr . inet_proto . inet_service . ipv4_addr", Interval: true, For: NftSkeleton.Uses.Relays),
+        new(NftSkeleton.Inet, "relayed6", "ipv6_addr . inet_proto . inet_service . ipv6_addr", Interval: true, For: NftSkeleton.Uses.Relays),
     ];
 
     public static IEnumerable<NftSkeleton.ChainDefinition> Chains { get; } =
@@ -186,9 +198,22 @@ internal static class GroupFilter
         ],
         For: NftSkeleton.Uses.Groups),
         // These packets get the address of this host after this chain, so the other host could not distinguish them from its own.
-        new(NftSkeleton.Inet, "relayed", "filter", "forward", -5, [$"oifname @relays ip saddr != @routed4 ip ttl > {RelayedTtl + 1} ip ttl set {RelayedTtl + 1}"], For: NftSkeleton.Uses.Relays)
+        new(NftSkeleton.Inet, "relayed", "filter", "forward", -5,
+        [
+            "oifname != @relays accept",
+            "ip saddr @routed4 accept",
+            // Guests of nat networks on different hosts can have the same address. A rule for it means the guest on the host of the member.
+            "ip saddr . ip saddr != @inside4 ip daddr . ip protocol . th dport . ip saddr @relayed4 accept",
+            $"ip ttl > {RelayedTtl + 1} ip ttl set {RelayedTtl + 1}",
+        ],
+        For: NftSkeleton.Uses.Relays)
         {
-            Rules6 = [$"oifname @relays ip6 saddr != @routed6 ip6 hoplimit > {RelayedTtl + 1} ip6 hoplimit set {RelayedTtl + 1}"],
+            Rules6 =
+            [
+                "ip6 saddr @routed6 accept",
+                .. Protocols6.Select(protocol => $"ip6 saddr . ip6 saddr != @inside6 ip6 daddr . {protocol} . th dport . ip6 saddr @relayed6 accept"),
+                $"ip6 hoplimit > {RelayedTtl + 1} ip6 hoplimit set {RelayedTtl + 1}",
+            ],
         },
     ];
 

@@ -32,6 +32,9 @@ internal sealed record GroupIntent
     /// </summary>
     public ImmutableArray<string> Sources { get; init; } = [];
 
+    /// <summary>The networks in which a rule for IPv4 addresses also applies to the IPv6 addresses of the same guests.</summary>
+    public ImmutableArray<DualStack> DualStacks { get; init; } = [];
+
     /// <summary>The nftables elements that belong to no NIC of this node.</summary>
     public ImmutableArray<(string Set, string Element)> Shared { get; init; } = [];
 
@@ -53,7 +56,7 @@ internal sealed record GroupIntent
             .. from network in networks
                let prefix = network.Prefix6
                from nic in view.NicsOf(network.Uid)
-               let address = view.Leases.TryGetValue(nic.Fact.AttachmentId, out LeaseFact? lease) ? lease.Address : nic.Fact.Address
+               let address = AddressOf(nic, view)
                where address is { AddressFamily: AddressFamily.InterNetwork }
                from own in Ipv6.BothOf(prefix, address)
                select (nic.Fact.Name, own, !idle.Contains(nic.Fact.AttachmentId) && (nic.Fact.UsesIpv6 || ReferenceEquals(own, address))),
@@ -62,7 +65,8 @@ internal sealed record GroupIntent
         string[] local = [.. here];
         Group[] withRules = [.. view.Groups.Where(g => g.IsFiltered)];
         ImmutableArray<Group> filtered = withRules.Length == 0 ? [] : [.. withRules.Append(_unnamed).Where(g => local.Any(g.Includes))];
-        ImmutableArray<(string, string)> shared = withRules.Length == 0 ? [] : [.. GroupFilter.RelayElements];
+        ImmutableArray<DualStack> dualStacks = DualStack.On(self, view);
+        ImmutableArray<(string, string)> shared = withRules.Length == 0 ? [] : [.. GroupFilter.RelayElements, .. Relayed(view, withRules, dualStacks)];
         ImmutableArray<Group> limited = [.. view.Groups.Where(g => g.IsLimited && local.Any(g.Includes))];
         if (filtered.IsEmpty && limited.IsEmpty)
         {
@@ -83,6 +87,7 @@ internal sealed record GroupIntent
             Filtered = filtered,
             Limited = limited,
             Sources = sets,
+            DualStacks = dualStacks,
             Names = names,
             Shared =
             [
@@ -96,6 +101,49 @@ internal sealed record GroupIntent
                 .. vtep.AddressFamily == AddressFamily.InterNetwork ? [(GroupFilter.Hosts, vtep.ToString())] : Array.Empty<(string, string)>(),
             ],
         };
+    }
+
+    private static IPAddress? AddressOf(HostedNic nic, CatalogView view) =>
+        view.Leases.TryGetValue(nic.Fact.AttachmentId, out LeaseFact? lease) ? lease.Address : nic.Fact.Address;
+
+    /// <summary>
+    /// Returns the elements of <see cref="GroupFilter.Relayed4"/> and <see cref="GroupFilter.Relayed6"/>. They include the guests of this node, so that a move
+    /// changes nothing.
+    /// </summary>
+    private static IEnumerable<(string Set, string Element)> Relayed(CatalogView view, Group[] withRules, ImmutableArray<DualStack> dualStacks)
+    {
+        Group[] groups = [.. withRules.Where(g => g.Rules.Any(r => r.Network is not null))];
+        if (groups.Length == 0)
+        {
+            yield break;
+        }
+
+        IEnumerable<IGrouping<IPAddress, string>> guests =
+            from network in view.AllNetworks
+            where network.Home is null && !network.Spec.Isolated
+            from nic in view.NicsOf(network.Uid)
+            let address = AddressOf(nic, view)
+            where address is { AddressFamily: AddressFamily.InterNetwork }
+            from own in Ipv6.BothOf(network.Prefix6, address)
+            group nic.Fact.Name by own;
+        Dictionary<string, ImmutableArray<Admission>> known = new(StringComparer.Ordinal);
+        foreach (IGrouping<IPAddress, string> guest in guests.Where(names => !names.Any(_unnamed.Includes)))
+        {
+            Group[] common = [.. groups.Where(g => guest.All(g.Includes))];
+            string key = string.Join(',', common.Select(g => g.Name));
+            if (!known.TryGetValue(key, out ImmutableArray<Admission> admissions))
+            {
+                known[key] = admissions = [.. ByAddress(common.SelectMany(g => g.Rules), dualStacks)];
+            }
+
+            foreach (Admission admission in admissions.Where(a => a.Network?.BaseAddress.AddressFamily == guest.Key.AddressFamily))
+            {
+                foreach ((string, string) element in admission.Elements(guest.Key.ToString(), ("", GroupFilter.Relayed4, GroupFilter.Relayed6)))
+                {
+                    yield return element;
+                }
+            }
+        }
     }
 
     /// <summary>Returns the groups of a guest in the form of <see cref="Sources"/>.</summary>
@@ -135,22 +183,32 @@ internal sealed record GroupIntent
         .. from source in Enumerable.Range(0, Sources.Length + 1)
            from ports in PortRange.Merge(rules.Where(r => Admits(r, new Admission(source, null, default))).SelectMany(r => r.Ports).Concat(published))
            select new Admission(source, null, ports),
+        .. ByAddress(rules, DualStacks),
+    ];
+
+    /// <summary>Returns what the rules for addresses admit.</summary>
+    private static IEnumerable<Admission> ByAddress(IEnumerable<GroupRule> given, ImmutableArray<DualStack> dualStacks)
+    {
+        (IPNetwork Range, ImmutableArray<PortRange> Ports)[] rules = [.. given.SelectMany(r => r.RangesIn(dualStacks), (r, range) => (range, r.Ports))];
 
         // Elements of a set may not overlap. So a range inside another one has only the ports that this one does not have.
-        .. from network in rules.Select(r => r.Network).OfType<IPNetwork>().Distinct()
-           let outer = PortRange.Merge(rules.Where(r => r.Network is { } other && other.PrefixLength < network.PrefixLength && other.Contains(network.BaseAddress)).SelectMany(r => r.Ports))
-           from ports in PortRange.Merge(rules.Where(r => r.Network == network).SelectMany(r => r.Ports))
-           from part in ports.Except(outer)
-           select new Admission(0, network, part),
-    ];
+        return from network in rules.Select(r => r.Range).Distinct()
+               let wider = rules.Where(r => r.Range.PrefixLength < network.PrefixLength && r.Range.Contains(network.BaseAddress))
+               let outer = PortRange.Merge(wider.SelectMany(r => r.Ports))
+               from ports in PortRange.Merge(rules.Where(r => r.Range == network).SelectMany(r => r.Ports))
+               from part in ports.Except(outer)
+               select new Admission(0, network, part);
+    }
 
     /// <summary>True if the rule is a reason for the admission.</summary>
     public bool Admits(GroupRule rule, Admission admission) =>
-        rule.Network == admission.Network
-        && (rule.Network is not null || rule.Group is null || (admission.Source > 0 && Sources[admission.Source - 1].Split(',').Contains(rule.Group)));
+        admission.Network is { } range ? rule.RangesIn(DualStacks).Contains(range)
+        : rule.Network is null && (rule.Group is null || (admission.Source > 0 && Sources[admission.Source - 1].Split(',').Contains(rule.Group)));
 
     /// <summary>True if <see cref="FilterOf"/> gives the same results for both.</summary>
-    public bool HasSameFilters(GroupIntent other) => Filtered.SequenceEqual(other.Filtered) && Limited.SequenceEqual(other.Limited) && Sources.SequenceEqual(other.Sources);
+    public bool HasSameFilters(GroupIntent other) =>
+        Filtered.SequenceEqual(other.Filtered) && Limited.SequenceEqual(other.Limited) && Sources.SequenceEqual(other.Sources)
+        && DualStacks.SequenceEqual(other.DualStacks);
 
     public bool Equals(GroupIntent? other) =>
         ReferenceEquals(this, other) || (other is not null && HasSameFilters(other) && Shared.SequenceEqual(other.Shared) && Names.SequenceEqual(other.Names));

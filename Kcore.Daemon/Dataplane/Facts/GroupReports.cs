@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Facts;
@@ -102,16 +103,20 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         CatalogView view = now.View;
 
         // Guests on nat networks of other nodes can have the same addresses, but their packets arrive here with the address of their node.
-        ILookup<IPAddress, string> guests = view.Nics
-            .Where(n => n.Node == now.Gossip.Members.Self || view.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Home is null)
-            .Select(n => (n.Fact.Name, Address: view.Leases.GetValueOrDefault(n.Fact.AttachmentId)?.Address ?? n.Fact.Address))
-            .Where(n => n.Address is not null).ToLookup(n => n.Address!, n => n.Name);
+        ILookup<IPAddress, string> guests = (
+            from nic in view.Nics
+            let network = view.NetworksByUid.GetValueOrDefault(nic.Fact.Network)
+            let address = view.Leases.GetValueOrDefault(nic.Fact.AttachmentId)?.Address ?? nic.Fact.Address
+            where address is not null && (nic.Node == now.Gossip.Members.Self || network?.Home is null)
+            from own in Ipv6.BothOf(network?.Prefix6, address)
+            select (nic.Fact.Name, Address: own)).ToLookup(n => n.Address, n => n.Name);
+        ImmutableArray<DualStack> dualStacks = DualStack.On(now.Gossip.Members.Self, view);
         foreach (RefusedPackets refused in traffic.Refused)
         {
             string[] senders = [.. guests[refused.Source]];
             Group[] sources = [.. view.Groups.Where(g => senders.Length > 0 && senders.All(g.Includes))];
             Group[] groups = [.. view.Groups.Where(g => (refused.IsOutgoing ? g.IsLimited : g.IsFiltered) && g.Includes(refused.Nic))];
-            if (groups is not [var group, ..] || groups.Any(g => (refused.IsOutgoing ? g.Outgoing : g.Rules).Any(r => Allows(r, refused, sources))))
+            if (groups is not [var group, ..] || groups.Any(g => (refused.IsOutgoing ? g.Outgoing : g.Rules).Any(r => Allows(r, refused, sources, dualStacks))))
             {
                 continue;
             }
@@ -125,15 +130,22 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 "udp" => ($"udp {refused.Port}", $"{source}:{refused.Port}/udp"),
                 _ => ($"protocol {refused.Protocol}", source),
             };
-            string other = sender ?? refused.Source.ToString();
+            string other = sender ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
             yield return refused.IsOutgoing
                 ? new RefusedConnection(group.Name, refused.Nic, other, port, (long)refused.Packets, refused.Last, $"kctl set group {group.Name} --outgoing {rule}") { IsOutgoing = true }
                 : new RefusedConnection(group.Name, other, refused.Nic, port, (long)refused.Packets, refused.Last, $"kctl set group {group.Name} --allow {rule}");
         }
     }
 
+    /// <summary>
+    /// Names the senders of packets that have the routing address of a node. A rule for this address admits all of them. Null for all other addresses.
+    /// </summary>
+    private static string? ClientsAt(IPAddress source, CatalogSnapshot now) => now.View.TransitRange is not { } range ? null : now.View.Mesh
+        .Where(node => Ipv6.BothOf(TransitIntent.Prefix6, TransitRange.AddressOf(range, node.Value)).Contains(source))
+        .Select(node => $"any client behind node {now.NameOf(node.Key)}").FirstOrDefault();
+
     /// <param name="sources">The groups at the other end.</param>
-    private static bool Allows(GroupRule rule, RefusedPackets refused, Group[] sources)
+    private static bool Allows(GroupRule rule, RefusedPackets refused, Group[] sources, ImmutableArray<DualStack> dualStacks)
     {
         int protocol = refused.Protocol switch
         {
@@ -142,6 +154,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             _ => int.Parse(refused.Protocol, CultureInfo.InvariantCulture),
         };
         return rule.Ports.Any(p => p.Overlaps(PortRange.Of(protocol, refused.Port, refused.Port)))
-            && (rule.Network?.Contains(refused.Source) ?? (rule.Group is null || sources.Any(s => s.Name == rule.Group)));
+            && (rule.Network is not null
+                ? rule.RangesIn(dualStacks).Any(range => range.Contains(refused.Source))
+                : rule.Group is null || sources.Any(s => s.Name == rule.Group));
     }
 }

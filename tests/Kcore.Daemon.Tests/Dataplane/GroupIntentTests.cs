@@ -19,6 +19,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 public sealed class GroupIntentTests
 {
     private static readonly DateTimeOffset _now = new(2026, 12, 1, 12, 3, 20, TimeSpan.Zero);
+    private static readonly NetworkSpec _dualStack = Overlay() with { Prefix6 = IPAddress.Parse("fd00::") };
 
     [Fact]
     public void A_rule_needs_one_element_for_each_set_of_groups_and_not_for_each_guest()
@@ -32,6 +33,65 @@ public sealed class GroupIntentTests
         Assert.Equal(["tap-1 . 0 . udp . 53", "tap-1 . 1 . tcp . 5432", "tap-1 . 1 . udp . 53"], Elements(nic, GroupFilter.Admitted));
         Assert.Equal(["tap-1 . tcp . 22 . 192.0.2.0/24"], Elements(nic, GroupFilter.Admitted4));
         Assert.Null(groups.FilterOf("web-01", []));
+    }
+
+    [Theory]
+    [InlineData("10.88.0.11", "fd00::a58:b")]
+    [InlineData("10.88.0.8/29", "fd00::a58:8/125")]
+    [InlineData("0.0.0.0/0", "fd00::a58:0/120")]
+    [InlineData("192.0.2.0/24", null)]
+    public void A_rule_for_IPv4_addresses_also_applies_to_the_IPv6_addresses_of_the_same_guests(string range, string? counterpart)
+    {
+        CatalogEntry db = Setting("db", ["db-*"], [$"{range}:22"], [$"{range}:443"]);
+        GroupIntent groups = GroupIntent.Of(Snapshot([.. FactsOf(_dualStack), db]).View, A, IPAddress.Parse("192.0.2.10"), ["db-01"]);
+        (string Set, string Element)[] nic = [.. groups.FilterOf("db-01", [])!.Elements("t")];
+
+        string[] Expected(string before) => counterpart is null ? [] : [$"{before} . {counterpart}"];
+        Assert.Equal(Expected("t . tcp . 22"), Elements(nic, GroupFilter.Admitted6));
+        Assert.Equal(Expected("t . tcp . 443"), Elements(nic, OutgoingFilter.Reachable6));
+        Assert.Equal(Expected("fd00::a58:e . tcp . 22"), Elements(groups.Shared, GroupFilter.Relayed6));
+
+        // The filters of existing NICs are computed again when their network gets IPv6.
+        Assert.False(groups.HasSameFilters(Of(db)));
+    }
+
+    [Fact]
+    public void Of_a_routed_network_only_the_whole_subnet_has_a_counterpart()
+    {
+        var pods = new DualStack(IPNetwork.Parse("10.244.0.0/16"), IPNetwork.Parse("fd00::/64"), IsRouted: true);
+        Assert.Equal(IPNetwork.Parse("fd00::10.244.0.0/112"), pods.CounterpartOf(IPNetwork.Parse("10.0.0.0/8")));
+        Assert.Null(pods.CounterpartOf(IPNetwork.Parse("10.244.1.7/32")));
+        Assert.Null(pods.CounterpartOf(IPNetwork.Parse("::/0")));
+    }
+
+    [Fact]
+    public void A_refusal_by_IPv6_names_the_guest_until_a_rule_has_its_IPv4_address()
+    {
+        GroupTraffic traffic = new([], [new RefusedPackets("db-01", IPAddress.Parse("fd00::10.88.0.12"), "tcp", 22, 14, _now)]);
+        string[] Refusals(string rule) =>
+        [
+            .. GroupReports.Of(Snapshot([.. FactsOf(_dualStack), Setting("db", ["db-*"], [rule])]), traffic)
+                .Select(f => f.Text).Where(text => text.Contains("refused", StringComparison.Ordinal)),
+        ];
+
+        Assert.Equal(["web-02 was refused at db-01, tcp 22: no rule of group db allows it"], Refusals("10.88.0.11:22"));
+        Assert.Empty(Refusals("10.88.0.12:22"));
+    }
+
+    [Fact]
+    public void A_host_without_members_has_the_rules_for_addresses_of_the_guests_to_which_it_routes()
+    {
+        CatalogEntry[] groups =
+        [
+            Setting("web", ["web-*"], ["192.0.2.0/24:22", "db:80", "any:443"]), Setting("one", ["web-02"], ["192.0.2.7:22-23"]),
+        ];
+        Assert.Equal(
+            ["10.88.0.11 . tcp . 22 . 192.0.2.0/24", "10.88.0.12 . tcp . 22 . 192.0.2.0/24", "10.88.0.12 . tcp . 23 . 192.0.2.7"],
+            Elements(Of(groups).Shared, GroupFilter.Relayed4));
+
+        // Hosts do not route to isolated networks, whose addresses other networks may have as well.
+        CatalogSnapshot isolated = Snapshot([.. FactsOf(Overlay() with { Isolated = true }), .. groups]);
+        Assert.Empty(Elements(GroupIntent.Of(isolated.View, A, IPAddress.Parse("192.0.2.10"), []).Shared, GroupFilter.Relayed4));
     }
 
     [Fact]
@@ -233,9 +293,11 @@ public sealed class GroupIntentTests
         Assert.Equal([new RefusedPackets("db-01", IPAddress.Parse("10.88.0.13"), "tcp", 22, 14, _now.AddMinutes(-10).AddSeconds(-20))], traffic.Refused.AsEnumerable());
     }
 
-    private static CatalogEntry[] Facts =>
+    private static CatalogEntry[] Facts => FactsOf(Overlay());
+
+    private static CatalogEntry[] FactsOf(NetworkSpec network) =>
     [
-        Node(A), Node(B), Claim(Created(A, "prod", 1, 1)),
+        Node(A), Node(B), Claim(Created(A, "prod", 1, 1, network)),
         Nic(B, NicFact(1, 1, "web-01", 1, "10.88.0.11")), Nic(B, NicFact(2, 1, "web-02", 2, "10.88.0.12")), Nic(A, NicFact(4, 1, "db-01", 4, "10.88.0.14")),
     ];
 

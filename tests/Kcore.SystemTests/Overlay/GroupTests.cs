@@ -50,6 +50,15 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
                 await RefusedAsync(Lan.Switch, db, Postgres);
             }
 
+            // A rule for the addresses of the LAN holds by every host, and only for its port.
+            (await A.KctlAsync("set", "group", "db", "--allow", $"{B.Address[..B.Address.LastIndexOf('.')]}.0/24:{Ssh}")).OrThrow();
+            foreach (LanNode router in (LanNode[])[A, B])
+            {
+                (await Command.RunAsync("ip", ["-n", Lan.Switch, "route", "replace", $"{network.Subnet}.0/24", "via", router.Address])).OrThrow();
+                await ReachesAsync(Lan.Switch, db, Ssh);
+                await RefusedAsync(Lan.Switch, db, Postgres);
+            }
+
             // Publishing a port is a permission.
             await Until.SeenAsync(Patience, "the published port answers", async () => await Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8090"));
 
@@ -59,7 +68,7 @@ public sealed class GroupTests(ThreeNodes three, ITestOutputHelper output) : Sha
             {
                 KctlResult described = (await C.KctlAsync("describe", "group", "db", "-o", "json")).OrThrow();
                 next = described.Read(ApiJson.Default.GroupDetail).Refused.FirstOrDefault(r => r.From == "web-01" && r.Port == $"tcp {Ssh}")?.Next ?? "";
-                return next.Length > 0 ? null : described.Stdout;
+                return next.Length > 0 && described.Stdout.Contains($"any client behind node {B.Name}", StringComparison.Ordinal) ? null : described.Stdout;
             });
             Assert.Equal($"kctl set group db --allow web:{Ssh}", next);
             Assert.Contains($"web-01 was refused at db-01, tcp {Ssh} (", (await A.KctlAsync("doctor")).Stdout, StringComparison.Ordinal);
