@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
@@ -80,6 +81,18 @@ internal static class DiskFormats
         ([(byte)'7', (byte)'z', 0xBC, 0xAF, 0x27, 0x1C], "a 7z archive", Next: path => $"7z x {path}"),
     ];
 
+    /// <summary>Text files that people take for disks, each with a part of its content. The last entry matches all others.</summary>
+    private static readonly (string Mark, string Kind, string Advice)[] Texts =
+    [
+        ("<html", "a web page (HTML)", "the download has probably failed, or its address leads to a page about the image"),
+        ("git-lfs.github.com/spec", "a pointer of Git LFS", "git lfs pull fetches the file itself"),
+        ("<Envelope", "the description of a VM (OVF)", "use the disk that it names, which usually ends in .vmdk, or the whole OVA"),
+        ("virtualHW.version", "the description of a VM of VMware", "use the disk that it names, which ends in .vmdk"),
+        ("<VirtualBox", "the description of a VM of VirtualBox", "use the disk that it names, which usually ends in .vdi"),
+        ("<domain", "the description of a VM of libvirt", "use the disk that it names, which virsh domblklist also shows"),
+        ("", "a text file", $"if it describes a VM or lists files, use the disk that it names; the formats are {Known}"),
+    ];
+
     private static ReadOnlySpan<byte> Qcow2Magic => [(byte)'Q', (byte)'F', (byte)'I', 0xFB];
 
     private static ReadOnlySpan<byte> VdiSignature => [0x7F, 0x10, 0xDA, 0xBE];
@@ -131,6 +144,25 @@ internal static class DiskFormats
             _ when TarArchive.IsHeader(ends) => DiskFormat.Tar,
             _ => HasFooter(ends) ? DiskFormat.Vhd : DiskFormat.Raw,
         };
+    }
+
+    /// <summary>Refuses a text file, such as a web page or the description of a VM. A disk has zeros or other binary data in its first sectors.</summary>
+    /// <param name="ends">As for <see cref="Detect"/>, of a file that it takes for a raw disk.</param>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static void CheckNotText(ReadOnlySpan<byte> ends, string image)
+    {
+        ReadOnlySpan<byte> head = ends[..Math.Min(ends.Length, HeadBytes)];
+
+        // Programs of Windows write UTF-16.
+        string text = (head.StartsWith(Encoding.Unicode.Preamble) ? Encoding.Unicode : Encoding.UTF8).GetString(head).TrimStart('\ufeff');
+        bool hasLines = text.Contains('\n', StringComparison.Ordinal);
+        if (text.Length == 0 || text.Any(c => c is < ' ' and not ('\t' or '\r' or '\n')) || !(hasLines || text[0] is '<' or '{'))
+        {
+            return;
+        }
+
+        (_, string kind, string advice) = Texts.First(t => text.Contains(t.Mark, StringComparison.OrdinalIgnoreCase));
+        throw new RefusedException(ErrorCode.InvalidArgument, $"image {image} is {kind}, not a disk", [advice]);
     }
 
     /// <summary>Whether the file is a raw disk that is followed by the footer of a VHD.</summary>

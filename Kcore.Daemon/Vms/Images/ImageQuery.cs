@@ -32,6 +32,13 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
     {
         // The footer of a VHD does not matter to a user who asks for the raw disk before it.
         DiskFormat found = Format == DiskFormat.Raw && DiskFormats.IsFixedVhd(ends) ? DiskFormat.Raw : DiskFormats.Detect(ends, image, place);
+
+        // A user who names the format raw wants the bytes as they are.
+        if (found == DiskFormat.Raw && Format != DiskFormat.Raw && isComplete)
+        {
+            DiskFormats.CheckNotText(ends, image);
+        }
+
         if (!DiskFormats.IsPacked(found) && (isComplete || (found, Format) != (DiskFormat.Raw, DiskFormat.Vhd)))
         {
             CheckFormat(found);

@@ -29,6 +29,39 @@ public sealed class DiskFormatTests
     public void Each_format_is_detected() =>
         Assert.All(Samples, sample => Assert.Equal(sample.Name, DiskFormats.NameOf(DiskFormats.Detect(sample.Ends, "x"))));
 
+    [Theory]
+    [InlineData("<!DOCTYPE html>\n<HTML><title>404 Not Found</title>", "a web page (HTML)")]
+    [InlineData("<?xml version='1.0'?><Envelope/>", "the description of a VM (OVF)")]
+    [InlineData(".encoding = \"UTF-8\"\r\nvirtualHW.version = \"19\"\r\n", "the description of a VM of VMware")]
+    [InlineData("<domain type='kvm'>\n", "the description of a VM of libvirt")]
+    [InlineData("version https://git-lfs.github.com/spec/v1\n", "a pointer of Git LFS")]
+    [InlineData("{\"error\":\"not found\"}", "a text file")]
+    [InlineData("kind: VM\nmetadata: {name: büro}\n", "a text file")]
+    public void A_text_is_no_disk_unless_the_user_names_the_format(string text, string kind)
+    {
+        foreach (Encoding encoding in (Encoding[])[new UTF8Encoding(), Encoding.UTF8, Encoding.Unicode])
+        {
+            byte[] file = [.. encoding.Preamble, .. encoding.GetBytes(text)];
+            Assert.Equal($"image x is {kind}, not a disk", Assert.Throws<RefusedException>(() => Detect(file, format: null)).Problem.Message);
+            Assert.Equal(DiskFormat.Raw, Detect(file, "raw"));
+            Assert.Equal(DiskFormat.Raw, Detect([.. file, .. new byte[512]], format: null));
+        }
+
+        static DiskFormat Detect(byte[] file, string? format) => ImageQuery.Check(new ImageRequest("x", null, format, null)).Detect(file, "x", "");
+    }
+
+    [Fact]
+    public void Random_sectors_are_never_taken_for_a_text()
+    {
+        var random = new Random(1);
+        byte[] sector = new byte[512];
+        for (int round = 0; round < 20_000; round++)
+        {
+            random.NextBytes(sector);
+            Assert.Null(Record.Exception(() => DiskFormats.CheckNotText(sector, "x")));
+        }
+    }
+
     [Fact]
     public void A_disk_that_needs_other_files_is_refused()
     {
