@@ -235,7 +235,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <returns>The new paths.</returns>
     public ImmutableArray<string> KeepSnapshots(VmRecord vm) => Owns(vm) ? KeepSnapshots(directories.Of(vm.Name), KeptPathOf(vm)) : [];
 
-    /// <summary>Moves a disk with its snapshots and its TPM to the directory of kept disks, which Kcore never deletes.</summary>
+    /// <summary>Moves a disk with its snapshots, its UEFI variables and its TPM to the directory of kept disks, which Kcore never deletes.</summary>
     private void Keep(string name, VmFiles files, DiskLabel label)
     {
         string kept = KeptPath(name, label);
@@ -247,6 +247,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             Host.Files.Move(files.Tpm, Path.ChangeExtension(kept, ".tpm"), overwrite: true);
         }
 
+        KeepVariables(files.FirmwareVariables, kept);
         if (Host.Files.Exists(files.Disk))
         {
             Host.Files.Move(files.Disk, kept);
@@ -266,11 +267,21 @@ internal sealed partial class VmDisks(VmDirectories directories)
             Host.Files.CreateDirectory(directories.Kept, Owner);
             string path = Unused(Path.ChangeExtension(disk, null) + "-" + snapshot.Name);
             _snapshots.Keep(snapshot, Path.GetFileNameWithoutExtension(path));
+            KeepVariables(snapshot.FirmwareVariables, path);
             Host.Files.Move(snapshot.Disk, path);
             kept.Add(path);
         }
 
         return kept.ToImmutable();
+    }
+
+    /// <summary>Call this before the disk moves. After a crash in between, the disk gets the same path again.</summary>
+    private static void KeepVariables(string variables, string disk)
+    {
+        if (Host.Files.Exists(variables))
+        {
+            Host.Files.Move(variables, UefiVariables.Beside(disk), overwrite: true);
+        }
     }
 
     private string KeptPath(string name, DiskLabel label) => Unused(Path.Combine(directories.Kept, $"{name}-{label.ShortId}"));

@@ -29,7 +29,7 @@ internal static partial class OwnFiles
         }
     }
 
-    /// <summary>Deletes a data disk, or a kept one with its note.</summary>
+    /// <summary>Deletes a data disk, or a kept one with its note and its UEFI variables.</summary>
     /// <param name="label">The label in the directory of the disk. Kept disks have none.</param>
     /// <exception cref="InvalidOperationException">The warrant is not sufficient.</exception>
     public static void Delete(DiskFile disk, DiskWarrant warrant, DiskLabel? label = null)
@@ -37,6 +37,7 @@ internal static partial class OwnFiles
         DiskRules.Demand(warrant, label, wasStarted: false, disk.Path);
         Host.Files.Delete(disk.Path);
         DeleteNote(disk);
+        Host.Files.Delete(UefiVariables.Beside(disk.Path));
     }
 
     /// <summary>Deletes the note beside a kept disk. Does nothing if there is none.</summary>

@@ -16,6 +16,34 @@ internal static class UefiVariables
     /// <summary>The largest file, that of ARM firmware. Nearly all of it is empty.</summary>
     private const int MaxBytes = 64 << 20;
 
+    /// <summary>
+    /// The end of the header of the variable PK, which is the GUID EFI_GLOBAL_VARIABLE, and its name in UTF-16 (UEFI Specification, section 3.3). Without this
+    /// platform key, the firmware does not enforce Secure Boot.
+    /// </summary>
+    private static ReadOnlySpan<byte> PlatformKey =>
+        [0x61, 0xDF, 0xE4, 0x8B, 0xCA, 0x93, 0xD2, 0x11, 0xAA, 0x0D, 0x00, 0xE0, 0x98, 0x03, 0x2B, 0x8C, (byte)'P', 0, (byte)'K', 0, 0, 0];
+
+    /// <summary>Returns the path of the variables that belong to a kept disk.</summary>
+    public static string Beside(string disk) => Path.ChangeExtension(disk, ".fd");
+
+    /// <summary>Copies the variables of a kept disk to a new VM, because only they may name its boot loader. Does nothing if the disk has none.</summary>
+    /// <param name="needsKeys">Whether the VM has Secure Boot. Variables without keys would switch it off, so they are not copied then.</param>
+    public static void CopyFromKept(string disk, string path, bool needsKeys)
+    {
+        using HostFile? file = Host.Files.TryOpen(Beside(disk), OpenMode.Read);
+        if (file is not { Length: > 0 and <= MaxBytes })
+        {
+            return;
+        }
+
+        byte[] variables = new byte[file.Length];
+        file.ReadExactly(variables);
+        if (!needsKeys || variables.AsSpan().IndexOf(PlatformKey) >= 0)
+        {
+            Host.Files.WriteDurably(path, variables);
+        }
+    }
+
     /// <summary>Returns the variables for a backup, compressed with gzip. Empty if the VM has none.</summary>
     public static byte[] Pack(string path)
     {

@@ -300,6 +300,13 @@ internal sealed class VmBuilder(
         VmRecord? known = table.Change(vm, v => v with { DiskBytes = size, Image = v.Image with { Sha256 = image.Sha256, Source = image.Source } });
         disks.Claim(known ?? vm);
 
+        // Only in this directory, Kcore itself has put the file beside the disk.
+        if (vm.Firmware != VmFirmware.Bios && Path.GetDirectoryName(image.Source) == directories.Kept)
+        {
+            bool isSecure = vm.Firmware == VmFirmware.SecureUefi || vm is { Firmware: null, Os: GuestSystem.Windows };
+            UefiVariables.CopyFromKept(image.Source, directories.Of(vm.Name).FirmwareVariables, needsKeys: isSecure);
+        }
+
         OwnFiles.Delete(boot.Pending);
         await images.CreateDiskAsync(image, boot.Pending, size, p => report(VmState.Creating, p), token);
         NewDisks.Commit(boot);

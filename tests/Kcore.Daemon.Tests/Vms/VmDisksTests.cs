@@ -32,7 +32,7 @@ public sealed class VmDisksTests : IDisposable
 
     private VmFiles Files => _directories.Of(_db.Name);
 
-    private string[] Kept => Directory.Exists(_directories.Kept) ? Directory.GetFiles(_directories.Kept) : [];
+    private string[] Kept => Directory.Exists(_directories.Kept) ? Directory.GetFiles(_directories.Kept, "*.raw") : [];
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
@@ -86,6 +86,21 @@ public sealed class VmDisksTests : IDisposable
         Assert.Empty(warnings);
         Assert.Equal([path], Kept);
         Assert.Equal(Old, Content(path));
+    }
+
+    [Fact]
+    public void A_kept_disk_and_its_snapshots_have_their_UEFI_variables_beside_them()
+    {
+        Make(_db);
+        var snapshot = new SnapshotFiles(Files, "old");
+        File.WriteAllText(Files.FirmwareVariables, "present entries");
+        File.WriteAllText(snapshot.Disk, "disk");
+        File.WriteAllText(snapshot.FirmwareVariables, "old entries");
+        string path = Path.ChangeExtension(_disks.KeptPathOf(_db), null);
+
+        _disks.Remove(_db with { KeepDisk = true });
+
+        Assert.Equal(("present entries", "old entries"), (File.ReadAllText(path + ".fd"), File.ReadAllText(path + "-old.fd")));
     }
 
     [Fact]
