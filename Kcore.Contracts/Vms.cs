@@ -89,6 +89,9 @@ public sealed record VmNicRequest
 
     /// <summary>The requested address. Null allocates the next free address.</summary>
     public string? Ip { get; init; }
+
+    /// <summary>Whether the guest may send with other MAC and IP addresses, as a router does. Null means no for a new NIC, and no change otherwise.</summary>
+    public bool? AllowSpoofing { get; init; }
 }
 
 public sealed record VmDiskRequest
@@ -135,6 +138,12 @@ public sealed record SetVmRequest
 
     /// <summary>Machine type of QEMU, such as <c>pc-q35-7.2</c>, or <c>newest</c>. It takes effect at the next start.</summary>
     public string? Machine { get; init; }
+
+    /// <summary>Sets <see cref="VmNicRequest.AllowSpoofing"/>. It takes effect at once.</summary>
+    public bool? AllowSpoofing { get; init; }
+
+    /// <summary>The network of the NIC for <see cref="AllowSpoofing"/>. Null means all NICs.</summary>
+    public string? Network { get; init; }
 
     /// <inheritdoc cref="CreateVmRequest.Protect"/>
     public bool? Protect { get; init; }
@@ -265,6 +274,9 @@ public sealed record VmCopyInfo(string? Node, bool IsComplete, string? Reason)
 /// <param name="Assignment">How the guest gets its address: <c>static</c> (set by cloud-init) or <c>dhcp</c>.</param>
 public sealed record VmNicInfo(string Network, string Mac, string? Address, string Device, string Assignment, string State, string? Reason)
 {
+    /// <summary>True if the guest may send with other addresses. Otherwise null.</summary>
+    public bool? AllowSpoofing { get; init; }
+
     /// <inheritdoc cref="NicInfo.Ipv6Address"/>
     public string? Ipv6Address { get; init; }
 }

@@ -27,6 +27,7 @@ internal sealed class CreateVm
     private readonly Option<string?> _userData = new("--user-data") { Description = "cloud-init user data, instead of --ssh-key; - is standard input", HelpName = "FILE" };
     private readonly Option<string[]> _ips = new("--ip") { Description = "address on the first network. Repeat the flag for the second one", HelpName = "IPV4" };
     private readonly Option<string[]> _macs = new("--mac") { Description = "MAC on the first network. Repeat the flag for the second one", HelpName = "MAC" };
+    private readonly Option<bool> _spoofing = new("--allow-spoofing") { Description = "allow other MAC and IP addresses on all NICs, as a router needs" };
     private readonly Option<string[]> _publish = new("--publish") { Description = "forward a port of the hosts to the VM: HOSTPORT:GUESTPORT[/udp]; repeatable. Needs --network", HelpName = "PORTS" };
     private readonly Option<string?> _target = new("--target-node") { Description = "the node that runs the VM (default: this one)", HelpName = "NODE" };
     private readonly Option<string?> _restart = new("--restart") { Description = "on-failure (default): start the VM again after a crash of the hypervisor; always: also after its guest has shut itself down; never: do not start it again", HelpName = "WHEN" };
@@ -52,7 +53,8 @@ internal sealed class CreateVm
             "kctl create vm db-01 --network private --image debian-12 --disk 100G --target-node node-b")
         {
             flags._name, flags._networks, flags._image, flags._isos, flags._isoDigests, flags._os, flags._boot, flags._firmware, flags._from, flags._sha256, flags._cpus, flags._memory, flags._disk, flags._keys, flags._userData, flags._ips,
-            flags._macs, flags._publish, flags._target, flags._restart, flags._stopped, flags._hypervisor, flags._protect, flags._copyOn, flags._wait, flags._timeout,
+            flags._macs, flags._spoofing, flags._publish, flags._target, flags._restart, flags._stopped, flags._hypervisor,
+            flags._protect, flags._copyOn, flags._wait, flags._timeout,
         };
         return command.Does(open, (parsed, session) => flags.Run(session, parsed));
     }
@@ -75,7 +77,7 @@ internal sealed class CreateVm
         byte[] body;
         if (parsed.GetValue(_from) is { } source)
         {
-            request = CopyOf(session, source, request);
+            request = WithSpoofing(parsed, CopyOf(session, source, request));
             string[] further = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
             body = new VmFromDisk(
                 use => RemoteDisk.UseAll(session, Paths.VmOrSnapshot(source) + Routes.Disk, further, (name, disk) => use(name, new ServedContent(disk))),
@@ -83,7 +85,7 @@ internal sealed class CreateVm
         }
         else
         {
-            body = Send(session, Routes.Vms, request);
+            body = Send(session, Routes.Vms, WithSpoofing(parsed, request));
         }
 
         VmReceipt receipt = VmReceipts.Read(body);
@@ -121,6 +123,11 @@ internal sealed class CreateVm
 
         return ExitCode.Done;
     }
+
+    /// <summary>Applies the flag to all NICs, also to those that a copy takes from its original.</summary>
+    private CreateVmRequest WithSpoofing(ParseResult parsed, CreateVmRequest request) => parsed.GetResult(_spoofing) is not { Implicit: false }
+        ? request
+        : request with { Nics = [.. (request.Nics ?? [new VmNicRequest()]).Select(n => n with { AllowSpoofing = parsed.GetValue(_spoofing) ? true : null })] };
 
     private static byte[] Publish(Session session, CreateVmRequest request, string? node, ImmutableArray<string> rules, bool isDry)
     {

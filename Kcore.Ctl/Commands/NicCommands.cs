@@ -40,9 +40,15 @@ internal static class NicCommands
             "kctl attach nic --vm db-01 --network private") { name, network, vm, netns, ifname, ip, mac, target, spoofing };
         return command.Does(open, (parsed, session) =>
         {
-            if (VmIn(parsed, vm, "kctl attach nic --help", netns, ifname, target, spoofing) is { } owner)
+            if (VmIn(parsed, vm, "kctl attach nic --help", netns, ifname, target) is { } owner)
             {
-                var added = new VmNicRequest { Network = NetworkIn(parsed, name, network, "kctl attach nic --help"), Ip = parsed.GetValue(ip), MacAddress = parsed.GetValue(mac) };
+                var added = new VmNicRequest
+                {
+                    Network = NetworkIn(parsed, name, network, "kctl attach nic --help"),
+                    Ip = parsed.GetValue(ip),
+                    MacAddress = parsed.GetValue(mac),
+                    AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
+                };
                 session.Print(session.Client.Post(Paths.Vm(owner) + Routes.VmNics, added, Replies.Json.VmNicRequest), Replies.Json.NicInfo, NicText.WriteAttached, n => n.Name);
                 return ExitCode.Done;
             }

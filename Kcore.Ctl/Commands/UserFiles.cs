@@ -1,3 +1,5 @@
+using Kcore.Contracts;
+
 namespace Kcore.Ctl.Commands;
 
 /// <summary>Reads files that the user names in flags. kctl reads them with the permissions of the user and sends their content.</summary>
@@ -12,11 +14,20 @@ internal static class UserFiles
         // Never treat a value that contains a key as a path, because the error for a missing file would show it.
         if (SshPublicKey.IsKey(value) || value.Contains('\n', StringComparison.Ordinal) || value.Contains("PRIVATE KEY", StringComparison.Ordinal))
         {
-            return SshPublicKey.ReadAll("the text of --ssh-key", value);
+            return Separate("the text of --ssh-key", value);
         }
 
         string path = Expand(session, value.Trim());
-        return SshPublicKey.ReadAll($"--ssh-key {value}", Read(session, "--ssh-key", path, "ls ~/.ssh"), value.Trim());
+        return Separate($"--ssh-key {value}", Read(session, "--ssh-key", path, "ls ~/.ssh"), value.Trim());
+
+        // A manifest only gets a warning of the daemon, because the descriptions of existing VMs and of their backups must stay valid.
+        static string[] Separate(string source, string text, string? file = null)
+        {
+            string[] keys = SshPublicKey.ReadAll(source, text, file);
+            return keys.Any(SshKeyLine.HasSeveralKeys)
+                ? throw CommandFailure.Invalid($"{source} {SshKeyLine.SeveralKeys}", null, "give each key a line of its own, or repeat --ssh-key")
+                : keys;
+        }
     }
 
     /// <summary>

@@ -50,14 +50,21 @@ internal static class VmCommands
         Option<string?> boot = IsoOptions.Boot();
         Option<bool?> protect = ProtectOptions.Protect();
         Option<string?> copyOn = ProtectOptions.CopyOn();
+        var spoofing = new Option<bool?>("--allow-spoofing")
+        {
+            Description = "allow the guest to use other MAC and IP addresses, as a router needs, at once. false: drop such frames again",
+            HelpName = "BOOL",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var network = new Option<string?>("--network") { Description = "change --allow-spoofing only for the NIC on this network", HelpName = "NETWORK" };
         var command = new CommandWithExamples(
             "vm",
-            "Change processors, memory, disk, CD drives, restart policy or protection of a VM.",
+            "Change processors, memory, disk, CD drives, restart policy, protection or permitted addresses of a VM.",
             "kctl set vm web-01 --cpus 4 --memory 8G",
             "kctl set vm db-01 --disk 80G --protect",
             "kctl set vm win --iso /srv/drivers.iso")
         {
-            name, cpus, memory, disk, restart, machine, isos, isoDigests, eject, boot, protect, copyOn,
+            name, cpus, memory, disk, restart, machine, isos, isoDigests, eject, boot, protect, copyOn, spoofing, network,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -79,10 +86,15 @@ internal static class VmCommands
                 Boot = parsed.GetValue(boot),
                 Protect = parsed.GetValue(protect),
                 CopyOn = parsed.GetValue(copyOn),
+                AllowSpoofing = parsed.GetValue(spoofing),
+                Network = parsed.GetValue(network),
             };
             if (request == new SetVmRequest())
             {
-                throw CommandFailure.Invalid("nothing to change was given: --cpus, --memory, --disk, --restart, --machine, --iso, --eject, --boot, --protect or --copy-on", $"kctl set vm {vm} --memory 4G");
+                throw CommandFailure.Invalid(
+                    "nothing to change was given: --cpus, --memory, --disk, --restart, --machine, --iso, --eject, --boot, --protect, --copy-on "
+                        + "or --allow-spoofing",
+                    $"kctl set vm {vm} --memory 4G");
             }
 
             VmReceipts.Print(session, session.Client.Patch(Paths.Vm(vm), request, Replies.Json.SetVmRequest));

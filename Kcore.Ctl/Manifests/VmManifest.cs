@@ -54,6 +54,7 @@ internal static class VmManifest
         Model = nic.Text("model"),
         MacAddress = nic.Text("macAddress"),
         Ip = nic.Text("ip"),
+        AllowSpoofing = nic.Flag("allowSpoofing"),
     };
 
     /// <summary>

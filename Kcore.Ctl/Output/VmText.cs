@@ -166,7 +166,8 @@ internal static class VmText
     private static string AssignmentOf(VmNicInfo nic) => nic.Assignment == "static" ? "static vxlan assignment" : nic.Assignment ?? "";
 
     private static string Line(VmNicInfo nic) =>
-        $"{nic.Network}  {nic.Address ?? "-"}{(nic.Ipv6Address is null ? "" : $"  {nic.Ipv6Address}")}  {nic.Mac}  {nic.Device}  {nic.State}{(nic.Reason is null ? "" : $": {nic.Reason}")}";
+        $"{nic.Network}  {nic.Address ?? "-"}{(nic.Ipv6Address is null ? "" : $"  {nic.Ipv6Address}")}  {nic.Mac}  {nic.Device}  "
+        + $"{(nic.AllowSpoofing == true ? "spoofing allowed  " : "")}{nic.State}{(nic.Reason is null ? "" : $": {nic.Reason}")}";
 
     private static IEnumerable<string> Lines(VmDiskInfo disk)
     {

@@ -26,7 +26,8 @@ internal static class Checks
         new("firewall", null),
         new("paths", null),
         new("fights", "kctl events", "other programs must not change the devices kbr-*, kb-*, vxlan1*, tap-* and kv-* and the tables named kcore"),
-        new("spoofing", "kctl get nics -o wide", "a guest that may send such frames needs a NIC with --allow-spoofing") { IsAboutGuests = true },
+        new("spoofing", "kctl get nics -o wide", "a guest that may send such frames needs --allow-spoofing of kctl set vm or kctl attach nic")
+            { IsAboutGuests = true },
         new("groups", "kctl get groups") { IsAboutGuests = true },
         new("vms", "kctl get vms"),
         new("backups", "kctl get backups"),

@@ -26,6 +26,9 @@ internal interface INics
     /// <inheritdoc cref="NicService.SetQueuesAsync"/>
     Task SetQueuesAsync(string device, int queues, CancellationToken token);
 
+    /// <inheritdoc cref="NicService.SetSpoofing"/>
+    void SetSpoofing(string network, string name, bool isAllowed);
+
     /// <inheritdoc cref="NicService.OpenedAsync"/>
     Task<bool> OpenedAsync(string name, TimeSpan limit, CancellationToken token);
 

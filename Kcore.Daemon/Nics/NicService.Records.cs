@@ -92,9 +92,10 @@ internal sealed partial class NicService
             LeaseFact? reserved = now.View.ReservationOf(network.Uid, request.Name);
             CheckReserved(request, reserved, network);
             IPAddress? given = network.Home is null ? null : LocalAddress(request, network, set);
-            string seed = set.FreeSeed(request.Name, mac => request.Mac is null && reserved is null && HolderOf(mac, network, set, now) is not null) ?? throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"'{request.Name}' has {AttachmentSet.MaxNicsPerName} NICs on this node, the most one name can have");
-            PhysicalAddress mac = request.Mac ?? reserved?.Mac ?? DerivedNames.Mac(seed);
+            string seed = set.FreeSeed(request.Name, s => request.Mac is null && reserved is null && HolderOf(MacOf(s, network), network, set, now) is not null)
+                ?? throw new RefusedException(
+                    ErrorCode.ResourceExhausted, $"'{request.Name}' has {AttachmentSet.MaxNicsPerName} NICs on this node, the most one name can have");
+            PhysicalAddress mac = request.Mac ?? reserved?.Mac ?? MacOf(seed, network);
             if (HolderOf(mac, network, set, now) is { } holder)
             {
                 throw MacTaken(mac, holder, network.Name);
@@ -125,6 +126,13 @@ internal sealed partial class NicService
         });
         return made ?? SameOrRefused(existing!, request);
     }
+
+    /// <summary>
+    /// Derives a MAC. Guests of other clusters can be in the LAN of a bridge network and have the same names, so there the MAC also depends on the cluster.
+    /// </summary>
+    private PhysicalAddress MacOf(string seed, Network network) => network.Spec.Type == NetworkType.Bridge
+        ? DerivedNames.Mac(seed, identity.Cluster?.Id ?? self.Id.Value)
+        : DerivedNames.Mac(seed);
 
     /// <summary>Returns the name of the NIC that has this MAC on the network. Null if there is none.</summary>
     private static string? HolderOf(PhysicalAddress mac, Network network, AttachmentSet set, CatalogSnapshot now) =>

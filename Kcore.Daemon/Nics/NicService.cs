@@ -74,6 +74,18 @@ internal sealed partial class NicService(
         return await ReadyAsync(record, network, token);
     }
 
+    /// <summary>Changes whether the guest of a NIC may send with other addresses. The device stays. Does nothing if this node has no such NIC.</summary>
+    public void SetSpoofing(string network, string name, bool isAllowed)
+    {
+        foreach (AttachmentRecord nic in table.Current.Current.Named(name).Where(r => r.Name == name && r.NetworkName == network))
+        {
+            if (!nic.Releasing && nic.AllowSpoofing != isAllowed)
+            {
+                table.Change(nic.Id, now => now with { AllowSpoofing = isAllowed });
+            }
+        }
+    }
+
     /// <param name="keep">Reserve the address for the NIC.</param>
     public async Task<ChangeReceipt> DetachAsync(string networkName, string nicName, bool keep, CancellationToken token)
     {

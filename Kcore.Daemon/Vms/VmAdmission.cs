@@ -44,6 +44,23 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
         {
             CheckNic(request.Name, nic.Network, "created");
         }
+
+        CheckSpoofing(request.Name, request.Nics, []);
+    }
+
+    /// <summary>Refuses a new permission to spoof while the cluster has an older node, which would drop it from the record of the VM.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public void CheckSpoofing(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present)
+    {
+        if (wanted.Any(nic => nic.AllowSpoofing && !present.Any(n => n.AllowSpoofing && n.Network == nic.Network))
+            && OlderNodes.Below(VmNic.SpoofingLevel, catalog.Current.Current) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm}' cannot use other addresses, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
+                [$"it is possible after an upgrade of kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
     }
 
     /// <summary>Checks a network for an existing VM.</summary>

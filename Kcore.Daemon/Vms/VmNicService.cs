@@ -28,12 +28,13 @@ internal sealed class VmNicService(VmTable table, LocalVms locals, VmAdmission a
             admission.CheckNic(vm, asked.Network);
         }
 
+        admission.CheckSpoofing(name, [asked], vm.Nics);
         locals.Edit(vm, v => v.Nics.FirstOrDefault(n => n.Network == asked.Network) is not { } present ? VmNicRules.Add(v, asked)
-            : VmNicRules.IsSame(present, asked) ? v
+            : VmNicRules.IsSame(present, asked) && (request.AllowSpoofing ?? present.AllowSpoofing) == present.AllowSpoofing ? v
             : throw new RefusedException(
                 ErrorCode.AlreadyExists,
                 $"VM '{name}' has a NIC on network '{asked.Network}' already{(present.Stage == VmNicStage.Leaving ? ", which is being detached" : "")}",
-                ["a VM has one NIC on each network"],
+                ["a VM has one NIC on each network", .. request.AllowSpoofing is null ? [] : (string[])["kctl set vm changes --allow-spoofing"]],
                 $"kctl describe vm {name}"));
         bool IsDone(VmStatus s) => !ReferenceEquals(Refusal(s), before) || s.Nics?.Wanted.Any(n => n.Network == asked.Network && n.Stage == VmNicStage.Attached) == true;
         await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsDone, t), Timeout, time, token);
@@ -79,7 +80,7 @@ internal sealed class VmNicService(VmTable table, LocalVms locals, VmAdmission a
             // A VM needs a NIC at any time, so attach the new ones first.
             foreach (VmNic nic in missing)
             {
-                changed.Add(await AttachAsync(vm.Name, new VmNicRequest { Network = nic.Network, MacAddress = nic.Mac?.ToString(), Ip = nic.Address?.ToString() }, token));
+                changed.Add(await AttachAsync(vm.Name, VmRequest.RequestFor(nic), token));
             }
 
             foreach (VmNic nic in surplus)

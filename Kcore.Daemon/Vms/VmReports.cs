@@ -86,7 +86,11 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             [
                 .. vm.Nics.Zip(NicsOf(vm), (nic, info) => info is null
                     ? new VmNicInfo(nic.Network, "", null, "", "", nameof(ObjectState.Pending), "not attached yet")
-                    : new VmNicInfo(nic.Network, info.Mac, info.Address, info.Device, nics.IsStatic(info) ? "static" : "dhcp", info.State, info.Reason) { Ipv6Address = info.Ipv6Address }),
+                    : new VmNicInfo(nic.Network, info.Mac, info.Address, info.Device, nics.IsStatic(info) ? "static" : "dhcp", info.State, info.Reason)
+                    {
+                        Ipv6Address = info.Ipv6Address,
+                        AllowSpoofing = nic.AllowSpoofing ? true : null,
+                    }),
             ],
             Disks =
             [
@@ -178,6 +182,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
     // A VM that continues with its disk knows its users already.
     public static ImmutableArray<string> WarningsOf(VmRecord vm) => vm is { SshKeys.IsEmpty: true, Image.IsNone: false } && vm.UserData is null && vm.InstanceId is null
         ? ["nobody can log in: no SSH key was given (--ssh-key, or /etc/kcore/authorized_keys); the console works"]
+        : vm.SshKeys.Any(SshKeyLine.HasSeveralKeys) ? [$"an entry of the SSH keys {SshKeyLine.SeveralKeys}"]
         : [];
 
     /// <summary>Returns the node of the VM with this name. Null if there is none.</summary>

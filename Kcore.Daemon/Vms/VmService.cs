@@ -20,7 +20,7 @@ namespace Kcore.Daemon.Vms;
 internal sealed class VmService(
     LocalNode self, ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmReports reports, DiskService diskService, VmDisks disks,
     IsoDrives drives, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health,
-    VmJobs jobs, TimeProvider time)
+    VmJobs jobs, VmNics nics, TimeProvider time)
 {
     /// <summary>Time to wait in addition to the limit of a stop, so that the caller receives the result.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
@@ -100,6 +100,7 @@ internal sealed class VmService(
                 $"kctl get vm {vm.Name} -o yaml");
         }
 
+        admission.CheckSpoofing(vm.Name, request.Nics, vm.Nics);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
             difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) });
@@ -124,9 +125,11 @@ internal sealed class VmService(
         bool? bootsFromIso = VmRequest.CheckBoot(request.Boot, vm.Os is not null || isos is { IsEmpty: false });
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
         MachineIdentity? identity = asksNewest ? NewIdentity() : null;
+        ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
         VmComparison Compare() =>
-            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity);
+            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing);
         VmComparison difference = Compare();
+        admission.CheckSpoofing(name, difference.Apply(vm).Nics, vm.Nics);
         if (difference.Changed.Contains("isos"))
         {
             isos = await FetchAsync(vm, isos!.Value, token);
@@ -344,6 +347,7 @@ internal sealed class VmService(
         }
 
         VmRecord stored = locals.Edit(vm, difference.Apply);
+        nics.ApplySpoofing(stored);
         if (difference.Changed.Contains("isos") && local.Monitor is QmpMonitor guest)
         {
             warning ??= await InsertAsync(stored, vm.Isos, guest, token);

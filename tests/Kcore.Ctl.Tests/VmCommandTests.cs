@@ -111,6 +111,7 @@ public sealed class VmCommandTests : IDisposable
     [InlineData("ssh-ed25519 AAAA\n", "is not an SSH public key")]
     [InlineData("b3BlbnNzaC1rZXktdjEAAAAA\n", "is not an SSH public key")]
     [InlineData("", "is not an SSH public key")]
+    [InlineData(PublicKey + PublicKey, "has several keys in one line")]
     public void What_is_no_public_key_is_never_sent_nor_shown(string content, string message)
     {
         using var daemon = new FakeDaemon(_ => Chunked(Samples.VmCreated));

@@ -79,6 +79,9 @@ internal static class DerivedNames
         return new PhysicalAddress([0x52, 0x54, 0x00, hash[0], hash[1], hash[2]]);
     }
 
+    /// <summary>A MAC that differs between clusters.</summary>
+    public static PhysicalAddress Mac(string nicSeed, UInt128 cluster) => Mac(string.Create(CultureInfo.InvariantCulture, $"{nicSeed}@{cluster:x32}"));
+
     public static string MacText(PhysicalAddress mac) => string.Join(':', mac.GetAddressBytes().Select(b => b.ToString("x2", CultureInfo.InvariantCulture)));
 
     private static string Hex8(string text) =>

@@ -51,12 +51,15 @@ internal static class KctlCommand
     {
         ImmutableArray<VmNicRequest> nics = request.Nics is { IsDefault: false } given ? given : [];
         bool isChosen = nics.Any(n => n.Ip is not null || n.MacAddress is not null);
-        return request.UserData is not null || (request.Disks ?? []).Length > 1 || (request.Disks is null && request.Isos is null && request.Os is null) || (isChosen && nics.Length > 1) ? null : Text(
+        int spoofing = nics.Count(n => n.AllowSpoofing == true);
+        bool needsFile = request.UserData is not null || (spoofing > 0 && spoofing < nics.Length);
+        return needsFile || (request.Disks ?? []).Length > 1 || (request.Disks is null && request.Isos is null && request.Os is null) || (isChosen && nics.Length > 1) ? null : Text(
         [
             "kctl", "create", "vm", request.Name,
             .. nics.SelectMany(n => Option("--network", n.Network)),
             .. nics.SelectMany(n => Option("--ip", n.Ip)),
             .. nics.SelectMany(n => Option("--mac", n.MacAddress)),
+            .. Flag("--allow-spoofing", spoofing > 0),
             .. (request.Disks ?? []).SelectMany(disk => Option("--image", disk.Image).AddRange(Option("--image-sha256", disk.Sha256))),
             .. (request.Isos ?? []).SelectMany(iso => Option("--iso", iso.Image)),
             .. (request.Isos ?? []).SelectMany(iso => Option("--iso-sha256", iso.Sha256)),

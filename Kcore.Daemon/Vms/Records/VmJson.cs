@@ -16,7 +16,7 @@ internal static class VmJson
         new Row(
             r.Id.ToString("x32", CultureInfo.InvariantCulture), r.Name, r.Cpus, r.MemoryBytes, r.DiskBytes, (int)r.Hypervisor,
             RowOf(r.Image),
-            [.. r.Nics.Select(n => new NicRow(n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage))],
+            [.. r.Nics.Select(n => new NicRow(n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage, n.AllowSpoofing))],
             [.. r.SshKeys], r.UserData, (int)r.Restart, r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
             r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
                 m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits) : null,
@@ -52,6 +52,7 @@ internal static class VmJson
                     {
                         Port = n.Port,
                         Stage = (VmNicStage)n.Stage,
+                        AllowSpoofing = n.AllowSpoofing,
                     }),
                 ],
                 Disks = [.. row.Disks ?? []],
@@ -172,7 +173,9 @@ internal static class VmJson
 
     internal sealed record ProtectionRow(string? Peer, string Copy, bool IsChosen, bool IsAlone, string? FlushedSinceBoot);
 
-    internal sealed record NicRow(string Network, string? Mac, string? Address, int? Port = null, int Stage = 0);
+    internal sealed record NicRow(
+        string Network, string? Mac, string? Address, int? Port = null, int Stage = 0,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool AllowSpoofing = false);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

@@ -200,6 +200,12 @@ internal sealed record VmImage(string Asked, string? Format, PathCaller? Caller,
 /// <summary>A NIC as the user requested it. The attachment with the VM's name on this network has all other data.</summary>
 internal sealed record VmNic(string Network, PhysicalAddress? Mac, IPAddress? Address)
 {
+    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="AllowSpoofing"/> in the record of a VM.</summary>
+    public const int SpoofingLevel = 12;
+
+    /// <summary>Whether the guest may send with other MAC and IP addresses. The attachment follows this value.</summary>
+    public bool AllowSpoofing { get; init; }
+
     /// <summary>Number of its PCIe port. With one, the guest can get and lose the NIC while it runs, and finds it at the same address after each start.</summary>
     public int? Port { get; init; }
 

@@ -12,11 +12,13 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
 {
     /// <param name="isos">The ISO files for the CD drives. Files without a digest equal those that were requested in the same way.</param>
     /// <param name="identity">For a VM that has none yet.</param>
+    /// <param name="spoofing">Values of <see cref="VmNic.AllowSpoofing"/> by network.</param>
     public static VmComparison Of(
         VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null,
         ImmutableArray<VmImage>? isos = null,
-        bool? bootsFromIso = null, MachineIdentity? identity = null)
+        bool? bootsFromIso = null, MachineIdentity? identity = null, ImmutableDictionary<string, bool>? spoofing = null)
     {
+        VmNic Wanted(VmNic nic) => spoofing is not null && spoofing.TryGetValue(nic.Network, out bool allow) ? nic with { AllowSpoofing = allow } : nic;
         ImmutableArray<string> changed = Differing(
             ("cpu", cpus is not null && cpus != vm.Cpus),
             ("memoryBytes", memory is not null && memory != vm.MemoryBytes),
@@ -25,6 +27,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             ("desiredState", wanted is not null && wanted != vm.IsWanted),
             ("machine", (machine is not null && machine != vm.Machine) || (identity is not null && vm.Identity is null)),
             ("isos", isos is { } files && !(files.Length == vm.Isos.Length && files.Zip(vm.Isos).All(p => p.First.Asked == p.Second.Asked && (p.First.Sha256 ?? p.Second.Sha256) == p.Second.Sha256))),
+            ("allowSpoofing", vm.Nics.Any(n => n != Wanted(n))),
             ("boot", bootsFromIso is not null && bootsFromIso != vm.BootsFromIso));
         return new VmComparison(changed, [], v => (wanted == true && !v.IsWanted ? v.Started() : v) with
         {
@@ -37,6 +40,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             Identity = v.Identity ?? identity,
             Isos = changed.Contains("isos") ? isos!.Value : v.Isos,
             BootsFromIso = bootsFromIso ?? v.BootsFromIso,
+            Nics = changed.Contains("allowSpoofing") ? [.. v.Nics.Select(Wanted)] : v.Nics,
 
             // The VM of a cloud image gets its CD drives with the first ISO file.
             Os = v.Os ?? (isos is { IsEmpty: false } ? GuestSystem.Linux : null),
@@ -55,7 +59,9 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             asked.Restart is null ? null : request.Restart,
             asked.DesiredState is null ? null : request.IsWanted,
             isos: asked.Isos is null ? null : request.Isos,
-            bootsFromIso: asked.Boot is null ? null : request.BootsFromIso);
+            bootsFromIso: asked.Boot is null ? null : request.BootsFromIso,
+            spoofing: (asked.Nics is { IsDefault: false } nics ? nics : []).Zip(request.Nics).Where(n => n.First.AllowSpoofing is not null)
+                .ToImmutableDictionary(n => n.Second.Network, n => n.Second.AllowSpoofing, StringComparer.Ordinal));
         ImmutableArray<string> different = Differing(
 
             // The list itself can change (Networking.VmNicService).

@@ -126,7 +126,7 @@ internal sealed record VmRequest
         Cpu = vm.Cpus,
         MemoryBytes = vm.MemoryBytes,
         StorageSizeBytes = vm.DiskBytes,
-        Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Leaving).Select(n => new VmNicRequest { Network = n.Network, MacAddress = n.Mac is null ? null : DerivedNames.MacText(n.Mac), Ip = n.Address?.ToString() })],
+        Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Leaving).Select(RequestFor)],
 
         Disks = vm.Image.IsNone && vm.Disks.IsEmpty ? null :
         [
@@ -148,6 +148,32 @@ internal sealed record VmRequest
         Protect = vm.Protection is null ? null : true,
         CopyOn = copyOn,
     };
+
+    /// <summary>The reverse of <see cref="CheckNic"/>.</summary>
+    public static VmNicRequest RequestFor(VmNic nic) => new()
+    {
+        Network = nic.Network,
+        MacAddress = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac),
+        Ip = nic.Address?.ToString(),
+        AllowSpoofing = nic.AllowSpoofing ? true : null,
+    };
+
+    /// <summary>Returns the requested values of <see cref="VmNic.AllowSpoofing"/> by network.</summary>
+    /// <exception cref="RefusedException">The request names a network without a value, or one on which the VM has no NIC.</exception>
+    public static ImmutableDictionary<string, bool>? CheckSpoofing(VmRecord vm, SetVmRequest request)
+    {
+        string? network = request.Network?.Trim();
+        if (request.AllowSpoofing is not { } isAllowed)
+        {
+            return network is null ? null : throw Invalid(
+                "network only selects the NIC for allowSpoofing", $"kctl describe vm {vm.Name}", "kctl attach nic --vm gives a VM another network");
+        }
+
+        VmNic[] nics = [.. vm.Nics.Where(n => network is null || n.Network == network)];
+        return nics.Length > 0 || network is null
+            ? nics.ToImmutableDictionary(n => n.Network, _ => isAllowed, StringComparer.Ordinal)
+            : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no NIC on network '{network}'", next: $"kctl describe vm {vm.Name}");
+    }
 
     // Only a URL needs a digest. An alias stands for the newest image, which has another digest.
     private static VmDiskRequest RequestFor(VmImage image) =>
@@ -233,7 +259,7 @@ internal sealed record VmRequest
         Word(asked.Model, "nics[].model", "virtio");
         string network = string.IsNullOrWhiteSpace(asked.Network) ? DefaultNetwork : asked.Network;
         NicRequest nic = NicRequest.Check(new AttachNicRequest { Name = "vm", Network = network, Mac = asked.MacAddress, Ip = asked.Ip });
-        return new VmNic(nic.Network, nic.Mac, nic.Address);
+        return new VmNic(nic.Network, nic.Mac, nic.Address) { AllowSpoofing = asked.AllowSpoofing == true };
     }
 
     private static VmImage CheckImage(string vm, ImmutableArray<VmDiskRequest>? asked, PathCaller? caller)

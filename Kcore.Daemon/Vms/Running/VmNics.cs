@@ -41,9 +41,25 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
     /// <exception cref="RefusedException">The NIC cannot be attached.</exception>
     public async Task AttachAsync(VmRecord vm, VmNic nic, CancellationToken token)
     {
-        string? mac = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac);
-        NicInfo made = await nics.AttachAsync(new AttachNicRequest { Name = vm.Name, Network = nic.Network, Mac = mac, Ip = nic.Address?.ToString() }, token);
+        var request = new AttachNicRequest
+        {
+            Name = vm.Name,
+            Network = nic.Network,
+            Mac = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac),
+            Ip = nic.Address?.ToString(),
+            AllowSpoofing = nic.AllowSpoofing,
+        };
+        NicInfo made = await nics.AttachAsync(request, token);
         await nics.SetQueuesAsync(made.Device, NicQueues.For(vm), token);
+    }
+
+    /// <summary>Gives the attached NICs the <see cref="VmNic.AllowSpoofing"/> of the record. Idempotent.</summary>
+    public void ApplySpoofing(VmRecord vm)
+    {
+        foreach (VmNic nic in vm.Nics)
+        {
+            nics.SetSpoofing(nic.Network, vm.Name, nic.AllowSpoofing);
+        }
     }
 
     /// <summary>Prepares the devices for the hypervisor that starts next. No hypervisor of the VM may run on this node.</summary>

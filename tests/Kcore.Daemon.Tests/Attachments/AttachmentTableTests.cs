@@ -87,7 +87,7 @@ public sealed class AttachmentTableTests : IDisposable
 
         Assert.Equal(taken, DerivedNames.Mac("g1371"));
         Assert.Equal("g1371", empty.FreeSeed("g1371"));
-        Assert.Equal("g1371#1", empty.FreeSeed("g1371", taken.Equals));
+        Assert.Equal("g1371#1", empty.FreeSeed("g1371", seed => taken.Equals(DerivedNames.Mac(seed))));
         Assert.Null(empty.FreeSeed("g1371", _ => true));
     }
 

@@ -21,6 +21,7 @@ public sealed class VmRecordTests : IDisposable
             UserData = "#!/bin/sh\necho ü",
             Phase = VmPhase.Deleting,
             KeepDisk = true,
+            Nics = VmSample.Record.Nics.SetItem(0, VmSample.Record.Nics[0] with { AllowSpoofing = true }),
             IsRestarting = true,
             Starts = 3,
             Restart = VmRestart.Never,

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
@@ -59,7 +60,7 @@ internal static class VmTargets
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMMs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u me@laptop\n",
             "# old\r\n\r\nfrom=\"10.0.0.0/8\",command=\"a \\\" b\" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMMs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u\r\n",
         ],
-        text => SshKeys.Parse(text, "sshKeys"));
+        text => _ = SshKeys.Parse(text, "sshKeys").Count(SshKeyLine.HasSeveralKeys));
 
     private static FuzzTarget UserDataText() => Text(
         "user-data",

@@ -57,6 +57,11 @@ internal sealed class SimulatedNics(SimulatedNode node, ClusterView view, Attach
 
     public Task SetQueuesAsync(string device, int queues, CancellationToken token) => Task.CompletedTask;
 
+    public void SetSpoofing(string network, string name, bool isAllowed)
+    {
+        // The simulated guests send no packets.
+    }
+
     public Task<bool> OpenedAsync(string name, TimeSpan limit, CancellationToken token) => Task.FromResult(true);
 
     public void NoteStart(string name)

@@ -111,6 +111,9 @@ internal sealed class VmBench : IAsyncDisposable
     public Task SaidAsync(string vm, string line, int times) => Until.SeenAsync($"{vm} has said '{line}' {times} times", async () =>
         (await RunAsync($"console vm {vm} --log")).Stdout is var log && log.Split(line).Length - 1 == times ? null : log);
 
+    /// <summary>Runs a program in the network namespace of the node, and returns its output.</summary>
+    public string InNamespace(string command) => KernelLab.In(_namespace, command);
+
     /// <summary>Returns the ids of all hypervisors.</summary>
     public int[] Processes() => [.. Hypervisors().Select(process => process.Pid)];
 

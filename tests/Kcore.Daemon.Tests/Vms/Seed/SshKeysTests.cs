@@ -20,6 +20,15 @@ public sealed class SshKeysTests
     [InlineData("restrict\t" + Ed25519)]
     public void A_key_is_passed_on_as_it_is_written(string line) => Assert.Equal(line, Assert.Single(SshKeys.Parse(line, "sshKeys")));
 
+    [Theory]
+    [InlineData(Ed25519 + " a@host" + Ecdsa + " b@host", true)]
+    [InlineData(Ed25519 + " " + Ed25519, true)]
+    [InlineData(Ed25519 + " a@hostfrom=\"10.0.0.1\" " + Ecdsa, true)]
+    [InlineData(Ed25519 + " AAAA", false)]
+    [InlineData("command=\"greet \\\" " + Ecdsa + "\" " + Ed25519, false)]
+    public void A_VM_with_joined_keys_has_a_warning(string line, bool isJoined) => Assert.Equal(
+        isJoined ? 1 : 0, Daemon.Vms.VmReports.WarningsOf(VmSample.Record with { SshKeys = SshKeys.Parse(line, "sshKeys") }).Length);
+
     [Fact]
     public void Files_have_comments_blank_lines_other_line_endings_and_duplicates() => Assert.Equal(
         [Ed25519 + " me", Ecdsa],
@@ -42,6 +51,8 @@ public sealed class SshKeysTests
     [InlineData("---- BEGIN SSH2 PUBLIC KEY ----", 1, "ssh-keygen -i")]
     [InlineData("command=\"unclosed " + Ed25519, 1, "no public key")]
     [InlineData("from=10.0.0.0/8 " + Ed25519, 1, "double quotes")]
+    [InlineData("- " + Ed25519, 1, "options")]
+    [InlineData("10.0.0.5 " + Ed25519, 1, "options")]
     [InlineData("no-pty,none " + Ed25519, 1, "options")]
     [InlineData("no-pty, " + Ed25519, 1, "options")]
     [InlineData(SmallRsa, 1, "1024 bits")]
