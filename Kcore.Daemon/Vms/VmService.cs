@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
@@ -20,7 +21,7 @@ namespace Kcore.Daemon.Vms;
 internal sealed class VmService(
     LocalNode self, ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmReports reports, DiskService diskService, VmDisks disks,
     IsoDrives drives, VmDirectories directories, VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health,
-    VmJobs jobs, TimeProvider time)
+    VmJobs jobs, VmNics nics, TimeProvider time)
 {
     /// <summary>Time to wait in addition to the limit of a stop, so that the caller receives the result.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
@@ -90,6 +91,7 @@ internal sealed class VmService(
             locals.CheckReady(vm);
         }
 
+        request = request with { Nics = [.. request.Nics.Select(nic => AsRecorded(vm, nic))] };
         VmComparison difference = VmComparison.Of(vm, asked, request);
         if (difference.Immutable.Length > 0)
         {
@@ -100,6 +102,7 @@ internal sealed class VmService(
                 $"kctl get vm {vm.Name} -o yaml");
         }
 
+        admission.CheckSpoofing(vm.Name, request.Nics, vm.Nics);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
             difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) });
@@ -124,9 +127,11 @@ internal sealed class VmService(
         bool? bootsFromIso = VmRequest.CheckBoot(request.Boot, vm.Os is not null || isos is { IsEmpty: false });
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
         MachineIdentity? identity = asksNewest ? NewIdentity() : null;
+        ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
         VmComparison Compare() =>
-            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity);
+            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing);
         VmComparison difference = Compare();
+        admission.CheckSpoofing(name, difference.Apply(vm).Nics, vm.Nics);
         if (difference.Changed.Contains("isos"))
         {
             isos = await FetchAsync(vm, isos!.Value, token);
@@ -214,6 +219,14 @@ internal sealed class VmService(
         await WithinAsync(locals.Of(vm), t => table.Current.WhenAsync(s => s.Find(vm.Name) is not { Phase: VmPhase.RollingBack }, t), VmRecord.UsualStop + Grace, token);
         return vm.IsWanted ? await StartAsync(vm.Name, token) : Receipt("stopped", locals.Find(vm.Name), []);
     }
+
+    /// <summary>Leaves out addresses that a NIC has without having requested them. The description of a backup names them, and is no change.</summary>
+    private VmNic AsRecorded(VmRecord vm, VmNic nic) => reports.Describe(vm).Nics.FirstOrDefault(n => n.Network == nic.Network) is not { } present ? nic
+        : nic with
+        {
+            Mac = nic.Mac is { } mac && DerivedNames.MacText(mac) == present.Mac ? null : nic.Mac,
+            Address = nic.Address?.ToString() == present.Address?.Split('/')[0] ? null : nic.Address,
+        };
 
     /// <summary>Waits until a VM and its NICs are removed, so that the caller can use the name again at once.</summary>
     /// <returns>False if it takes unusually long.</returns>
@@ -310,6 +323,7 @@ internal sealed class VmService(
     {
         if (protect == true || copyOn is not null)
         {
+            VmDisk.CheckWritable(vm, "be protected");
             CheckProtected(vm with { Protection = new VmProtection(null, 0) }, await hypervisors.CapabilitiesAsync(token));
         }
 
@@ -344,6 +358,7 @@ internal sealed class VmService(
         }
 
         VmRecord stored = locals.Edit(vm, difference.Apply);
+        nics.ApplySpoofing(stored);
         if (difference.Changed.Contains("isos") && local.Monitor is QmpMonitor guest)
         {
             warning ??= await InsertAsync(stored, vm.Isos, guest, token);
