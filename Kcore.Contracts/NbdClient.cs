@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Text;
 
 namespace Kcore.Contracts;
 
@@ -8,9 +7,10 @@ namespace Kcore.Contracts;
 public readonly record struct DiskPart(long At, long Length, bool IsZero);
 
 /// <summary>
-/// Reads and writes a disk by the protocol NBD (https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md). Sends one request at a time.
+/// Reads and writes a disk by the protocol NBD (https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md). Only one thread may use an object.
+/// <see cref="ReadBlocks"/> and <see cref="WriteAhead"/> keep several requests in flight. Do not use both at once, because neither side would read.
 /// </summary>
-public sealed class NbdClient
+public sealed partial class NbdClient
 {
     /// <summary>The longest request in bytes.</summary>
     public const int PieceMax = 1024 * 1024;
@@ -18,65 +18,26 @@ public sealed class NbdClient
     /// <summary>The name of the disk from which a VM boots.</summary>
     public const string BootDisk = "disk0";
 
-    private const string Allocation = "base:allocation";
+    /// <summary>ENOSPC. It is the HResult of the exception if the disk of the server is full.</summary>
+    public const int NoSpace = 28;
 
-    /// <summary>Precedes the name of a moment. The blocks that have changed since then have the flag 1 (docs/interop/nbd.txt of QEMU).</summary>
-    private const string ChangesSince = "qemu:dirty-bitmap:since.";
-    private const ulong Greeting = 0x4e42444d41474943; // NBDMAGIC
-    private const ulong OptionMagic = 0x49484156454f5054; // IHAVEOPT
-    private const ulong OptionReplyMagic = 0x3e889045565a9;
+    /// <summary>QEMU works on this many requests of a connection at a time (MAX_NBD_REQUESTS in nbd/server.c).</summary>
+    private const int InFlightMax = 16;
+
+    private const int ZeroesMax = 32 * PieceMax;
     private const uint RequestMagic = 0x25609513;
     private const uint SimpleReplyMagic = 0x67446698;
     private const uint ChunkMagic = 0x668e33ef;
-
-    /// <summary>NBD_FLAG_C_FIXED_NEWSTYLE and NBD_FLAG_C_NO_ZEROES.</summary>
-    private const uint ClientFlags = 3;
+    private const ushort DataChunk = 1, HoleChunk = 2, StatusChunk = 5, ErrorChunk = 0x8000;
 
     private readonly Stream _stream;
+    private readonly Dictionary<ulong, Request> _unanswered = [];
+    private readonly Queue<Request> _writes = [];
 
     /// <summary>The numbers of the two kinds of status that the server reports. It has no changes if it does not know the moment.</summary>
     private readonly uint _allocation;
     private readonly uint? _changes;
     private ulong _cookie;
-
-    /// <param name="stream">Not closed by this object.</param>
-    /// <param name="export">The name of the disk.</param>
-    /// <param name="since">The moment for <see cref="Changes"/>. Null if everything is to be read.</param>
-    /// <exception cref="InvalidDataException">The server does not speak the protocol, or lacks the disk or a feature.</exception>
-    /// <exception cref="IOException">The connection has ended.</exception>
-    public NbdClient(Stream stream, string export, string? since = null)
-    {
-        _stream = stream;
-        if (BinaryPrimitives.ReadUInt64BigEndian(Take(18)) != Greeting)
-        {
-            throw new InvalidDataException("the answer is not that of an NBD server");
-        }
-
-        Send(Number(ClientFlags));
-        Option(Structured, []);
-        byte[] name = Encoding.UTF8.GetBytes(export);
-        string[] contexts = since is null ? [Allocation] : [Allocation, ChangesSince + since];
-        Dictionary<string, uint> known = Option(
-                SetContext, [.. Number((uint)name.Length), .. name, .. Number((uint)contexts.Length), .. contexts.SelectMany(c => (byte[])[.. Number((uint)c.Length), .. Encoding.UTF8.GetBytes(c)])])
-            .Where(r => r is { Type: ContextReply, Data.Length: > sizeof(uint) })
-            .ToDictionary(r => Encoding.UTF8.GetString(r.Data.AsSpan(sizeof(uint))), r => BinaryPrimitives.ReadUInt32BigEndian(r.Data), StringComparer.Ordinal);
-        _allocation = known.TryGetValue(Allocation, out uint allocation) ? allocation : throw new InvalidDataException("the NBD server does not report which parts of the disk are empty");
-        _changes = since is not null && known.TryGetValue(ChangesSince + since, out uint changes) ? changes : null;
-
-        // The information about the size has the type 0, the size and flags. The description has the type 2.
-        List<(uint Type, byte[] Data)> information = Option(Go, [.. Number((uint)name.Length), .. name, 0, 0]);
-        byte[] size = information.Find(r => r is { Type: InfoReply, Data: [0, 0, _, _, _, _, _, _, _, _, ..] }).Data ?? throw new InvalidDataException("the NBD server reports no size");
-        Size = BinaryPrimitives.ReadInt64BigEndian(size.AsSpan(2));
-        Description = information.Find(r => r is { Type: InfoReply, Data: [0, 2, ..] }).Data is [_, _, .. var text] ? Encoding.UTF8.GetString(text) : null;
-    }
-
-    private const uint NoSpace = 28;
-    private const uint Go = 7;
-    private const uint Structured = 8;
-    private const uint SetContext = 10;
-    private const uint Acknowledged = 1;
-    private const uint InfoReply = 3;
-    private const uint ContextReply = 4;
 
     private enum Command : ushort
     {
@@ -104,179 +65,251 @@ public sealed class NbdClient
 
     public void Read(long at, Span<byte> into)
     {
-        into.Clear();
         BytesRead += into.Length;
-        Begin(Command.Read, at, (uint)into.Length, []);
-        while (Next() is { } chunk)
-        {
-            // A hole has the type 2 and needs no work.
-            if (chunk.Type == 1)
-            {
-                long from = BinaryPrimitives.ReadInt64BigEndian(chunk.Data) - at;
-                if (from < 0 || from > into.Length - (chunk.Data.Length - sizeof(long)))
-                {
-                    throw new InvalidDataException("the NBD server sent data that was not requested");
-                }
+        Wait(Begin(Command.Read, at, into.Length, []), into);
+    }
 
-                chunk.Data.AsSpan(sizeof(long)).CopyTo(into[(int)from..]);
+    /// <summary>Reads blocks of <see cref="BlockSum.BlockBytes"/>. Neighbours share a request, and the next requests are sent in advance.</summary>
+    /// <param name="blocks">The numbers of the blocks, in ascending order. All must be inside the disk.</param>
+    /// <returns>Pieces of at most <see cref="PieceMax"/> bytes, in the same order. The data of a piece is valid until the next one is requested.</returns>
+    public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> ReadBlocks(IEnumerable<long> blocks)
+    {
+        Queue<(Request Request, byte[] Buffer)> ahead = [];
+        byte[]? free = null;
+        using IEnumerator<(long At, int Length)> pieces = PiecesOf(blocks).GetEnumerator();
+        while (true)
+        {
+            while (ahead.Count < InFlightMax && pieces.MoveNext())
+            {
+                byte[] buffer = free ?? GC.AllocateUninitializedArray<byte>(PieceMax);
+                Request request = Begin(Command.Read, pieces.Current.At, pieces.Current.Length, []);
+                (request.Into, free) = (buffer.AsMemory(0, request.Length), null);
+                BytesRead += request.Length;
+                ahead.Enqueue((request, buffer));
             }
+
+            if (!ahead.TryDequeue(out (Request Request, byte[] Buffer) oldest))
+            {
+                yield break;
+            }
+
+            Wait(oldest.Request, oldest.Request.Into.Span);
+            yield return (oldest.Request.At, oldest.Request.Into);
+            free = oldest.Buffer;
         }
     }
 
-    public void Write(long at, ReadOnlySpan<byte> data) => Finish(Command.Write, at, (uint)data.Length, data);
+    public void Write(long at, ReadOnlySpan<byte> data) => Wait(Begin(Command.Write, at, data.Length, data), []);
 
-    public void WriteZeroes(long at, long length)
+    /// <summary>Sends a write without waiting for its result. A later write or <see cref="Flush"/> throws its error.</summary>
+    /// <remarks>The server may reorder writes, so they must not overlap until the next flush.</remarks>
+    public void WriteAhead(long at, ReadOnlySpan<byte> data)
     {
-        for (; length > 0; at += PieceMax, length -= PieceMax)
+        WaitForWrites(InFlightMax - 1);
+        _writes.Enqueue(Begin(Command.Write, at, data.Length, data));
+    }
+
+    /// <inheritdoc cref="WriteAhead"/>
+    public void WriteZeroesAhead(long at, long length)
+    {
+        for (; length > 0; at += ZeroesMax, length -= ZeroesMax)
         {
-            Finish(Command.WriteZeroes, at, (uint)Math.Min(length, PieceMax), []);
+            WaitForWrites(InFlightMax - 1);
+            _writes.Enqueue(Begin(Command.WriteZeroes, at, (int)Math.Min(length, ZeroesMax), []));
         }
     }
 
     /// <summary>Returns when everything that was written survives a power failure.</summary>
-    public void Flush() => Finish(Command.Flush, 0, 0, []);
+    public void Flush()
+    {
+        WaitForWrites(0);
+        Wait(Begin(Command.Flush, 0, 0, []), []);
+    }
 
     /// <summary>Returns the parts of a range in ascending order.</summary>
     public IEnumerable<DiskPart> Parts(long at, long length) => Status(_allocation, at, length).Select(s => new DiskPart(s.At, s.Length, (s.Flags & 2) != 0));
 
+    /// <summary>Returns the numbers of the blocks that may have data in a range, in ascending order.</summary>
+    public IEnumerable<long> DataBlocks(long at, long length)
+    {
+        long next = 0;
+        foreach (DiskPart part in Parts(at, length).Where(p => p is { IsZero: false, Length: > 0 }))
+        {
+            for (next = Math.Max(next, part.At / BlockSum.BlockBytes); next * BlockSum.BlockBytes < part.At + part.Length; next++)
+            {
+                yield return next;
+            }
+        }
+    }
+
     /// <summary>Returns everything that may have changed since the given moment, in ascending order. This is the whole disk if the server does not know.</summary>
     public IEnumerable<(long At, long Length)> Changes() =>
         _changes is { } changes ? Status(changes, 0, Size).Where(s => (s.Flags & 1) != 0).Select(s => (s.At, s.Length)) : [(0, Size)];
+
+    /// <param name="error">A number of errno.h.</param>
+    private static InvalidDataException Failed(uint error) =>
+        error == NoSpace ? new("no space is left on the disk") { HResult = NoSpace } : new($"the disk reports error {error}");
+
+    private static InvalidDataException Unrequested() => new("the NBD server sent other data than was requested");
+
+    private IEnumerable<(long At, int Length)> PiecesOf(IEnumerable<long> blocks)
+    {
+        (long from, long to) = (0, 0);
+        foreach (long at in blocks.Select(block => block * BlockSum.BlockBytes))
+        {
+            if (at != to || to - from == PieceMax)
+            {
+                if (to > from)
+                {
+                    yield return (from, (int)(to - from));
+                }
+
+                from = at;
+            }
+
+            to = Math.Min(at + BlockSum.BlockBytes, Size);
+        }
+
+        if (to > from)
+        {
+            yield return (from, (int)(to - from));
+        }
+    }
 
     private IEnumerable<(long At, long Length, uint Flags)> Status(uint context, long at, long length)
     {
         // Requests are limited to 4 GiB. An answer may cover less than was requested.
         for (long end = at + length; at < end;)
         {
-            Begin(Command.BlockStatus, at, (uint)Math.Min(end - at, 1L << 30), []);
-            List<(long At, long Length, uint Flags)> found = [];
-            while (Next() is { } chunk)
+            Request request = Begin(Command.BlockStatus, at, (int)Math.Min(end - at, 1L << 30), []);
+            request.Context = context;
+            Wait(request, []);
+            long asked = at;
+            for (int i = sizeof(uint); i + 8 <= request.Status.Length; i += 8)
             {
-                bool isWanted = chunk is { Type: 5, Data.Length: >= sizeof(uint) } && BinaryPrimitives.ReadUInt32BigEndian(chunk.Data) == context;
-                for (int i = sizeof(uint); isWanted && i + 8 <= chunk.Data.Length; i += 8)
-                {
-                    long size = Math.Min(BinaryPrimitives.ReadUInt32BigEndian(chunk.Data.AsSpan(i)), end - at);
-                    found.Add((at, size, BinaryPrimitives.ReadUInt32BigEndian(chunk.Data.AsSpan(i + 4))));
-                    at += size;
-                }
+                long size = Math.Min(BinaryPrimitives.ReadUInt32BigEndian(request.Status.AsSpan(i)), end - at);
+                yield return (at, size, BinaryPrimitives.ReadUInt32BigEndian(request.Status.AsSpan(i + 4)));
+                at += size;
             }
 
-            if (found.TrueForAll(p => p.Length == 0))
+            if (at == asked)
             {
                 throw new InvalidDataException("the NBD server does not report the status of the disk");
             }
-
-            foreach ((long, long, uint) part in found)
-            {
-                yield return part;
-            }
         }
     }
 
-    private void Finish(Command command, long at, uint length, ReadOnlySpan<byte> data)
+    private Request Begin(Command command, long at, int length, ReadOnlySpan<byte> data)
     {
-        Begin(command, at, length, data);
-        while (Next() is not null)
-        {
-            // The answer has no data.
-        }
-    }
-
-    private void Begin(Command command, long at, uint length, ReadOnlySpan<byte> data)
-    {
-        byte[] header = new byte[28];
+        Span<byte> header = stackalloc byte[28];
         BinaryPrimitives.WriteUInt32BigEndian(header, RequestMagic);
-        BinaryPrimitives.WriteUInt16BigEndian(header.AsSpan(6), (ushort)command);
-        BinaryPrimitives.WriteUInt64BigEndian(header.AsSpan(8), ++_cookie);
-        BinaryPrimitives.WriteInt64BigEndian(header.AsSpan(16), at);
-        BinaryPrimitives.WriteUInt32BigEndian(header.AsSpan(24), length);
+        BinaryPrimitives.WriteUInt32BigEndian(header[4..], (ushort)command);
+        BinaryPrimitives.WriteUInt64BigEndian(header[8..], ++_cookie);
+        BinaryPrimitives.WriteInt64BigEndian(header[16..], at);
+        BinaryPrimitives.WriteInt32BigEndian(header[24..], length);
         _stream.Write(header);
         _stream.Write(data);
         _stream.Flush();
-        _isDone = false;
+        return _unanswered[_cookie] = new Request(at, length, command == Command.Read);
     }
 
-    private bool _isDone;
-
-    /// <summary>Returns the next part of the answer, or null after the last one.</summary>
-    /// <exception cref="InvalidDataException">The server reports an error.</exception>
-    private (ushort Type, byte[] Data)? Next()
+    private void WaitForWrites(int remaining)
     {
-        if (_isDone)
+        while (_writes.Count > remaining)
         {
-            return null;
+            Wait(_writes.Dequeue(), []);
         }
-
-        uint magic = BinaryPrimitives.ReadUInt32BigEndian(Take(4));
-        if (magic == SimpleReplyMagic)
-        {
-            uint error = BinaryPrimitives.ReadUInt32BigEndian(Take(12));
-            _isDone = true;
-            return error == 0 ? null : throw Failed(error);
-        }
-
-        if (magic != ChunkMagic)
-        {
-            throw new InvalidDataException("the NBD server sent an unknown message");
-        }
-
-        byte[] header = Take(16);
-        (ushort flags, ushort type) = (BinaryPrimitives.ReadUInt16BigEndian(header), BinaryPrimitives.ReadUInt16BigEndian(header.AsSpan(2)));
-        uint length = BinaryPrimitives.ReadUInt32BigEndian(header.AsSpan(12));
-        byte[] data = length <= 2 * PieceMax ? Take((int)length) : throw new InvalidDataException($"the NBD server sent a message of {length} bytes");
-        _isDone = (flags & 1) != 0;
-        return (type & 0x8000) == 0 ? (type, data) : throw Failed(data.Length >= 4 ? BinaryPrimitives.ReadUInt32BigEndian(data) : type);
     }
 
-    /// <param name="error">A number of errno.h.</param>
-    private static InvalidDataException Failed(uint error) => new(error == NoSpace ? "no space is left on the disk" : $"the disk reports error {error}");
-
-    private List<(uint Type, byte[] Data)> Option(uint option, byte[] data)
+    /// <summary>Receives replies until a request is answered. The server may answer other requests first.</summary>
+    /// <param name="into">Receives the data of this request.</param>
+    /// <exception cref="InvalidDataException">The server reports an error for this request, or breaks the protocol.</exception>
+    private void Wait(Request wanted, Span<byte> into)
     {
-        byte[] magic = new byte[8];
-        BinaryPrimitives.WriteUInt64BigEndian(magic, OptionMagic);
-        Send([.. magic, .. Number(option), .. Number((uint)data.Length), .. data]);
-        List<(uint Type, byte[] Data)> replies = [];
-        while (true)
+        Span<byte> header = stackalloc byte[20];
+        while (!wanted.IsDone)
         {
-            byte[] header = Take(20);
-            (uint type, uint length) = (BinaryPrimitives.ReadUInt32BigEndian(header.AsSpan(12)), BinaryPrimitives.ReadUInt32BigEndian(header.AsSpan(16)));
-            if (BinaryPrimitives.ReadUInt64BigEndian(header) != OptionReplyMagic || length > PieceMax || replies.Count > 100)
+            // Both kinds of reply have the cookie at the same place. The header of a chunk also has a length.
+            _stream.ReadExactly(header[..16]);
+            (uint magic, ulong cookie) = (BinaryPrimitives.ReadUInt32BigEndian(header), BinaryPrimitives.ReadUInt64BigEndian(header[8..]));
+            if (magic is not (SimpleReplyMagic or ChunkMagic) || !_unanswered.TryGetValue(cookie, out Request? request))
             {
                 throw new InvalidDataException("the NBD server sent an unknown message");
             }
 
-            byte[] body = Take((int)length);
-            if (type >> 31 != 0)
+            if (magic == SimpleReplyMagic)
             {
-                throw new InvalidDataException($"the NBD server refuses the disk: {Encoding.UTF8.GetString(body)}");
+                request.Error = Math.Max(request.Error, BinaryPrimitives.ReadUInt32BigEndian(header[4..]));
+            }
+            else
+            {
+                _stream.ReadExactly(header[16..]);
+                Span<byte> target = request == wanted ? into : request.Into.Span;
+                ReceiveChunk(request, BinaryPrimitives.ReadUInt16BigEndian(header[6..]), BinaryPrimitives.ReadUInt32BigEndian(header[16..]), target);
             }
 
-            replies.Add((type, body));
-            if (type == Acknowledged)
-            {
-                return replies;
-            }
+            request.IsDone = (magic == SimpleReplyMagic || (header[5] & 1) != 0) && _unanswered.Remove(cookie);
+        }
+
+        if (wanted.Error != 0 || wanted.Missing != 0)
+        {
+            throw wanted.Error != 0 ? Failed(wanted.Error) : Unrequested();
         }
     }
 
-    private void Send(byte[] bytes)
+    private void ReceiveChunk(Request request, ushort type, uint length, Span<byte> into)
     {
-        _stream.Write(bytes);
-        _stream.Flush();
+        if (type is DataChunk or HoleChunk)
+        {
+            // Both begin with a position. A hole has its length instead of the data.
+            Span<byte> head = stackalloc byte[type == DataChunk ? 8 : 12];
+            _stream.ReadExactly(length == head.Length || (length > head.Length && type == DataChunk) ? head : throw Unrequested());
+            long from = BinaryPrimitives.ReadInt64BigEndian(head) - request.At;
+            long bytes = type == DataChunk ? length - head.Length : BinaryPrimitives.ReadUInt32BigEndian(head[8..]);
+            Span<byte> part = from >= 0 && from <= into.Length - bytes ? into.Slice((int)from, (int)bytes) : throw Unrequested();
+            request.Missing -= bytes;
+            if (type == DataChunk)
+            {
+                _stream.ReadExactly(part);
+            }
+            else
+            {
+                part.Clear();
+            }
+
+            return;
+        }
+
+        byte[] data = length <= 2 * PieceMax ? Take((int)length) : throw new InvalidDataException($"the NBD server sent a message of {length} bytes");
+        uint? first = data.Length >= sizeof(uint) ? BinaryPrimitives.ReadUInt32BigEndian(data) : null;
+        if ((type & ErrorChunk) != 0)
+        {
+            request.Error = first > 0 ? first.Value : type;
+        }
+        else if (type == StatusChunk && first == request.Context)
+        {
+            request.Status = data;
+        }
     }
 
-    private byte[] Take(int length)
+    private sealed class Request(long at, int length, bool isRead)
     {
-        byte[] bytes = new byte[length];
-        _stream.ReadExactly(bytes);
-        return bytes;
-    }
+        public long At => at;
 
-    private static byte[] Number(uint value)
-    {
-        byte[] bytes = new byte[sizeof(uint)];
-        BinaryPrimitives.WriteUInt32BigEndian(bytes, value);
-        return bytes;
+        public int Length { get; } = length;
+
+        /// <summary>The number of bytes that a read has not received yet.</summary>
+        public long Missing { get; set; } = isRead ? length : 0;
+
+        public Memory<byte> Into { get; set; }
+
+        /// <summary>The kind of status that is wanted. The server reports all kinds.</summary>
+        public uint Context { get; set; }
+
+        public byte[] Status { get; set; } = [];
+
+        public uint Error { get; set; }
+
+        public bool IsDone { get; set; }
     }
 }

@@ -1,53 +1,152 @@
 using Kcore.Contracts;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Backups;
 
-/// <summary>Reads the disks of backups.</summary>
+/// <summary>Reads the disks of backups, and checks all that it reads.</summary>
 internal static class BackupContent
 {
     /// <summary>Passes the content of a disk to <paramref name="use"/>.</summary>
     /// <param name="file">As from <see cref="BackupFolder.DiskOf"/>.</param>
+    /// <exception cref="InvalidDataException">A file is damaged.</exception>
+    /// <exception cref="IOException">A file cannot be read.</exception>
     public static void Use(Session session, string file, Action<IDiskContent> use)
     {
-        using var backup = new LocalDisk(session, file, isWritable: false);
-        use(new ServedContent(backup.Nbd));
+        if (new BackupDamage().OfDisks([file]) is { } damage)
+        {
+            throw new InvalidDataException(damage);
+        }
+
+        using var disk = new StoredDisk(session, file);
+        use(new Content(file, disk));
     }
 
-    /// <summary>Reads all disks of a backup. Changes nothing, and takes no lock: hold a <see cref="BackupChain"/>, or a merge may look like damage.</summary>
+    /// <summary>
+    /// Reads all disks of a backup. If data is damaged, leaves a note in the directory, so that the next backup is complete. Takes no lock: hold a
+    /// <see cref="BackupChain"/>, or a merge may look like damage.
+    /// </summary>
     /// <param name="backup">The file of the disk from which the VM boots.</param>
     /// <param name="known">Pass one object for all backups of a VM, the oldest first. Data that they share is then read only once.</param>
     /// <returns>The damage, which includes a file that cannot be read. Null if the backup can be restored.</returns>
     /// <exception cref="OperationCanceledException">The user has interrupted the command.</exception>
     public static string? Check(Session session, string backup, BackupDamage? known = null)
     {
+        known ??= new BackupDamage();
         try
         {
-            if ((known ?? new BackupDamage()).OfBackup(backup) is { } damage)
-            {
-                return damage;
-            }
-
-            byte[] piece = new byte[NbdClient.PieceMax];
-            IEnumerable<string> further = BackupFolder.FurtherIn(Path.GetDirectoryName(backup)!).Select(f => Path.Combine(f, Path.GetFileName(backup)));
-            foreach (string file in further.Where(File.Exists).Prepend(backup))
-            {
-                using var disk = new LocalDisk(session, file, isWritable: false);
-                foreach (DiskPart part in disk.Nbd.Parts(0, disk.Nbd.Size).Where(p => !p.IsZero))
-                {
-                    for (long at = part.At; at < part.At + part.Length; at += piece.Length)
-                    {
-                        session.Surroundings.Interrupted.ThrowIfCancellationRequested();
-                        disk.Nbd.Read(at, piece.AsSpan(0, (int)Math.Min(piece.Length, part.At + part.Length - at)));
-                    }
-                }
-            }
-
-            return null;
+            WarnOfEdit(session, backup);
+            return known.OfBackup(backup) ?? BackupFolder.DisksOf(backup).Select(file => CheckDisk(session, file, known)).FirstOrDefault(d => d is not null);
         }
-        catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             return $"{backup} cannot be read: {e.Message}";
+        }
+    }
+
+    /// <summary>Reads a disk whose files are complete.</summary>
+    /// <inheritdoc cref="Check"/>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    public static string? CheckDisk(Session session, string file, BackupDamage known)
+    {
+        string? damage = null;
+        try
+        {
+            using var disk = new StoredDisk(session, file);
+            _ = disk.Read(Unchecked(file, disk.Sums, known), isThorough: true).Watched(session, Path.GetFileName(file), disk.Size, pace: null).Count();
+            known.Verified.Add(file);
+        }
+        catch (InvalidDataException e)
+        {
+            damage = e.Message;
+        }
+
+        known.Note(file, damage);
+        return damage;
+    }
+
+    /// <summary>Returns the blocks that the check of the base has not covered. Null if this applies to all.</summary>
+    private static BlockSet? Unchecked(string file, SumsFile? sums, BackupDamage known)
+    {
+        DiskLayer layer = DiskLayer.Read(file);
+        if (layer.BasePath is not { } basis || !known.Verified.Contains(basis))
+        {
+            return null;
+        }
+
+        using SumsFile? earlier = SumsFile.OfDisk(basis);
+        if (earlier is null && sums is not null)
+        {
+            return null;
+        }
+
+        // A damaged table may have lost a block, which is then read from the base. Such a block has another checksum than in the base.
+        BlockSet blocks = earlier is null || sums is null ? new() : earlier.DifferenceFrom(sums.Blocks().Select(b => (b.Block, b.Sum)));
+        using FileStream stream = File.OpenRead(file);
+        _ = DiskLayer.ReadWhole(file, stream, blocks);
+        return blocks;
+    }
+
+    /// <summary>People edit a manifest, for example to restore a VM with less memory. A change is therefore no damage, but must not go unnoticed.</summary>
+    private static void WarnOfEdit(Session session, string backup)
+    {
+        if (BackupFolder.IsBackup(backup) && BackupManifestFile.IsEdited(backup))
+        {
+            Warn(session, $"{BackupFolder.ManifestOf(backup)} was changed after the backup; if you have not edited it, check the settings of the VM");
+        }
+    }
+
+    private static void Warn(Session session, string text) => session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {text}"));
+
+    private sealed class Content(string file, StoredDisk disk) : IDiskContent
+    {
+        public long Size => disk.Size;
+
+        public long DataBytes() => disk.DataBytes();
+
+        public void CopyTo(Session session, string what, NbdClient empty, SendingPace? pace = null)
+        {
+            WarnOfEdit(session, file);
+            if (BackupFolder.IsBackup(file) && BackupFolder.LostAfter(file) is { } lost)
+            {
+                Warn(session, $"a later backup cannot be restored, because {lost} is missing or empty");
+            }
+
+            try
+            {
+                DiskPieces.WriteTo(empty, disk.Read().Watched(session, what, Size, pace));
+            }
+            catch (InvalidDataException e) when (disk.DamagedBlock is { } block)
+            {
+                new BackupDamage().Note(file, e.Message);
+                string advice = Unaffected(session, block) is { } other
+                    ? $"the latest backup without this damage is {Path.GetFileName(other)}"
+                    : "all other backups of this disk are damaged too, or there are none";
+                throw new InvalidDataException($"{e.Message}; {advice}", e);
+            }
+        }
+
+        /// <summary>Returns the file of this disk in the latest other backup that has its data at a block.</summary>
+        private string? Unaffected(Session session, long block)
+        {
+            (BackupDamage damage, BlockSet blocks) = (new(), new());
+            blocks.Add(block * BlockSum.BlockBytes, NbdClient.PieceMax);
+            return Directory.GetFiles(Path.GetDirectoryName(file)!, "*.qcow2")
+                .Where(other => other != file && BackupFolder.TimeOf(other) is not null)
+                .OrderDescending(StringComparer.Ordinal)
+                .FirstOrDefault(other =>
+                {
+                    try
+                    {
+                        string backup = BackupFolder.BackupOf(other);
+                        using StoredDisk? stored = BackupFolder.IsBackup(backup) && damage.OfBackup(backup) is null ? new(session, other) : null;
+                        return stored?.Read(blocks).Count() is not null;
+                    }
+                    catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
+                    {
+                        return false;
+                    }
+                });
         }
     }
 }

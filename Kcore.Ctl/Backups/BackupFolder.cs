@@ -1,12 +1,14 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Contracts;
+using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Backups;
 
 /// <summary>
-/// The files of backups. Each VM has a directory with two files for each backup: the disk as qcow2, which is based on the backup before it, and a manifest for
-/// <c>kctl apply</c>. The disk gets its name when the backup is complete. A disk without a manifest is only the base of others (<see cref="BackupChain"/>). Each data disk of
+/// The files of backups. Each VM has a directory with three files for each backup: the disk as qcow2, which is based on the backup before it,
+/// its checksums, and a manifest for <c>kctl apply</c>.
+/// The disk gets its name when the backup is complete. A disk without a manifest is only the base of others (<see cref="BackupChain"/>). Each data disk of
 /// the VM has a directory in that of the VM, with a file for each backup.
 /// </summary>
 internal static class BackupFolder
@@ -35,7 +37,10 @@ internal static class BackupFolder
     /// <summary>A member of the manifest: the content of <see cref="Routes.UefiVariables"/> in Base64.</summary>
     public const string UefiVariables = "uefiVariables";
 
-    /// <summary>The ending of a disk that is not complete.</summary>
+    /// <summary>A member of the manifest: the names of the disks, with commas between them. Each has a <see cref="SumsFile"/>.</summary>
+    public const string Checksums = "checksums";
+
+    /// <summary>The ending of a disk that is not complete. The endings of other unfinished files begin with it.</summary>
     public const string Unfinished = ".part";
 
     /// <summary>Precedes the name of a data disk in the name of its directory.</summary>
@@ -49,8 +54,9 @@ internal static class BackupFolder
     /// share that is not mounted.
     /// </summary>
     /// <param name="isNew">Whether the user confirms a directory on the system disk.</param>
-    /// <exception cref="CommandFailure">The directory is missing, or its share is not mounted.</exception>
-    public static string Open(string path, bool isNew)
+    /// <param name="warnings">Receives a doubt that does not justify a refusal.</param>
+    /// <exception cref="CommandFailure">The directory is missing or cannot be written, or its share is not mounted.</exception>
+    public static string Open(string path, bool isNew, TextWriter? warnings = null)
     {
         string directory = Path.GetFullPath(path), mark = Path.Combine(directory, Mark);
         if (!Directory.Exists(directory))
@@ -60,14 +66,29 @@ internal static class BackupFolder
 
         if (!File.Exists(mark))
         {
-            string real = new DirectoryInfo(Path.TrimEndingDirectorySeparator(directory)).ResolveLinkTarget(returnFinalTarget: true)?.FullName ?? directory;
-            if (!isNew && MountPoint(real, File.ReadLines("/proc/self/mountinfo")) == "/")
+            IEnumerable<string> planned = File.Exists("/etc/fstab") ? File.ReadLines("/etc/fstab") : [];
+            switch (isNew ? null : BackupMount.Doubt(BackupMount.RealPath(directory), File.ReadLines("/proc/self/mountinfo"), planned))
             {
-                throw CommandFailure.Invalid(
-                    $"{directory} is on the system disk, and has no backups yet", $"mount {directory}", "if a share belongs there, it is not mounted", "--new makes the first backup there nevertheless");
+                case (var reason, true):
+                    throw CommandFailure.Invalid(
+                        $"{directory} {reason}, and has no backups yet",
+                        $"mount {directory}",
+                        "if a share belongs there, it is not mounted",
+                        "--new makes the first backup there nevertheless");
+                case (var reason, false):
+                    warnings?.WriteLine(Printable.Of($"Warning: {directory} {reason}, and has no backups yet; if a share belongs there, it is not mounted"));
+                    break;
             }
 
-            File.WriteAllText(mark, "Backups of virtual machines (kctl backup vm).\n");
+            try
+            {
+                File.WriteAllText(mark, "Backups of virtual machines (kctl backup vm).\n");
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                throw CommandFailure.Invalid(
+                    $"{directory} cannot be written: {e.Message}", $"ls -ld {directory}", "an NFS server may treat root as the user nobody (root_squash)");
+            }
         }
 
         return directory;
@@ -99,7 +120,11 @@ internal static class BackupFolder
     /// <summary>Returns the names of all VMs that have a complete backup.</summary>
     /// <exception cref="CommandFailure">There are none.</exception>
     public static string[] Vms(string directory) =>
-        (Directory.Exists(directory) ? Directory.GetDirectories(directory) : []).Select(d => Path.GetFileName(d)).Where(vm => !All(directory, vm).IsEmpty).Order(StringComparer.Ordinal).ToArray()
+        (Directory.Exists(directory) ? Directory.GetDirectories(directory) : []).Select(d => Path.GetFileName(d))
+
+            // Only root can read such directories of file systems and servers as lost+found, #recycle and .snapshot.
+            .Where(vm => char.IsAsciiLetterOrDigit(vm[0]) && !vm.Any(c => c is '+' or ' ') && !All(directory, vm).IsEmpty)
+            .Order(StringComparer.Ordinal).ToArray()
             is { Length: > 0 } found ? found : throw CommandFailure.Invalid($"{directory} has no backups", $"ls {directory}");
 
     /// <summary>Returns whether a disk exists and has a manifest. An empty one does not count.</summary>
@@ -116,6 +141,42 @@ internal static class BackupFolder
 
     public static string ManifestOf(string disk) => Path.ChangeExtension(disk, ".yaml");
 
+    /// <summary>Returns the place of the <see cref="SumsFile"/> of a disk.</summary>
+    public static string SumsOf(string disk) => Path.ChangeExtension(disk, ".sums");
+
+    /// <summary>Returns the place of the note that a command has found damaged data in a disk.</summary>
+    public static string NoteOf(string disk) => Path.ChangeExtension(disk, ".damaged");
+
+    /// <summary>Returns the file of the disk from which the VM boots, in the backup to which a disk belongs.</summary>
+    public static string BackupOf(string disk) =>
+        Path.GetDirectoryName(disk) is { } folder && Path.GetFileName(folder).StartsWith(Further, StringComparison.Ordinal) && !File.Exists(ManifestOf(disk))
+            ? Path.Combine(Path.GetDirectoryName(folder)!, Path.GetFileName(disk))
+            : disk;
+
+    /// <summary>Returns the files of all disks of a backup. They include missing ones that the manifest names.</summary>
+    /// <param name="backup">The file of the disk from which the VM boots.</param>
+    public static string[] DisksOf(string backup) =>
+    [
+        .. FurtherIn(Path.GetDirectoryName(backup)!).Select(f => Path.Combine(f, Path.GetFileName(backup))).Where(File.Exists).Prepend(backup)
+            .Union((Member(backup, Checksums)?.Split(',') ?? []).Select(name => DiskOf(backup, name.Trim().Replace('\0', '?'))), StringComparer.Ordinal),
+    ];
+
+    /// <summary>
+    /// Returns a file that the latest backup has lost, if the given one only seems to be the latest for this reason. Null otherwise. A backup that is being
+    /// written, or was killed, has an unfinished disk.
+    /// </summary>
+    public static string? LostAfter(string backup)
+    {
+        string[] later =
+        [
+            .. Directory.GetFiles(Path.GetDirectoryName(backup)!)
+                .Where(file => TimeOf(file) > TimeOf(backup) && Path.GetExtension(file) is ".qcow2" or ".yaml")
+                .Select(file => Path.ChangeExtension(file, ".qcow2"))
+                .Where(disk => !File.Exists(Path.ChangeExtension(disk, Unfinished))),
+        ];
+        return Array.Exists(later, IsBackup) || later.Max(StringComparer.Ordinal) is not { } lost ? null : File.Exists(lost) ? ManifestOf(lost) : lost;
+    }
+
     /// <summary>Returns the time in the name of a file. Null if it is no file of a backup.</summary>
     public static DateTimeOffset? TimeOf(string path) =>
         DateTimeOffset.TryParseExact(Path.GetFileNameWithoutExtension(path), TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time : null;
@@ -125,10 +186,4 @@ internal static class BackupFolder
         File.ReadLines(ManifestOf(disk)).Select(l => l.Split(':')).FirstOrDefault(l => l[0].Trim() == name)?[^1].Trim() is { } value and not "null"
             ? value.Trim('"')
             : null;
-
-    /// <param name="mounts">The lines of mountinfo (proc(5)). The fifth field is the mount point, in which a space is <c>\040</c>.</param>
-    internal static string MountPoint(string path, IEnumerable<string> mounts) => mounts
-        .Select(line => line.Split(' ')[4].Replace("\\040", " ", StringComparison.Ordinal))
-        .Where(point => point == "/" || path == point || path.StartsWith(point + "/", StringComparison.Ordinal))
-        .MaxBy(point => point.Length) ?? "/";
 }

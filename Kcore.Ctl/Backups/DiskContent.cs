@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Ctl.Commands;
+using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Backups;
 
@@ -26,5 +27,67 @@ internal sealed class ServedContent(NbdClient disk) : IDiskContent
 
     public long DataBytes() => disk.Parts(0, disk.Size).Where(p => !p.IsZero).Sum(p => p.Length);
 
-    public void CopyTo(Session session, string what, NbdClient empty, SendingPace? pace = null) => DiskDifference.Copy(session, what, disk, empty);
+    public void CopyTo(Session session, string what, NbdClient empty, SendingPace? pace = null) =>
+        DiskPieces.WriteTo(empty, disk.ReadBlocks(disk.DataBlocks(0, Size)).Watched(session, what, Size, pace));
+}
+
+/// <summary>Works with the pieces of <see cref="NbdClient.ReadBlocks"/>.</summary>
+internal static class DiskPieces
+{
+    public static int BlockCount(ReadOnlyMemory<byte> piece) => (piece.Length + BlockSum.BlockBytes - 1) / BlockSum.BlockBytes;
+
+    /// <summary>Returns blocks of a piece. The last block of a disk may be shorter.</summary>
+    public static ReadOnlySpan<byte> Blocks(ReadOnlyMemory<byte> piece, int first, int count = 1) =>
+        piece.Span[(first * BlockSum.BlockBytes)..Math.Min((first + count) * BlockSum.BlockBytes, piece.Length)];
+
+    /// <summary>Returns the runs of neighbouring blocks of a piece that are wanted, so that each run needs one request.</summary>
+    public static IEnumerable<(int First, int Count)> Runs(ReadOnlyMemory<byte> piece, Func<int, bool> isWanted)
+    {
+        for (int first = 0, count = BlockCount(piece), end; first < count; first = end + 1)
+        {
+            end = first;
+            while (end < count && isWanted(end))
+            {
+                end++;
+            }
+
+            if (end > first)
+            {
+                yield return (first, end - first);
+            }
+        }
+    }
+
+    /// <summary>Shows the progress, keeps the pace, and ends if the user interrupts the command.</summary>
+    /// <param name="what">The disk, for the progress.</param>
+    /// <exception cref="OperationCanceledException">The user has interrupted the command.</exception>
+    public static IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Watched(
+        this IEnumerable<(long At, ReadOnlyMemory<byte> Data)> pieces, Session session, string what, long size, SendingPace? pace)
+    {
+        using var progress = new ProgressText(session.Surroundings);
+        foreach ((long at, ReadOnlyMemory<byte> data) in pieces)
+        {
+            session.Surroundings.Interrupted.ThrowIfCancellationRequested();
+            yield return (at, data);
+            pace?.WaitAsync(data.Length, session.Surroundings.Interrupted).GetAwaiter().GetResult();
+            if (LongRequest.ShowsProgress(session))
+            {
+                progress.Show(new TransferProgress(what, at + data.Length, size));
+            }
+        }
+    }
+
+    /// <summary>Writes pieces to an empty disk, and flushes it. Blocks of zeros stay holes.</summary>
+    public static void WriteTo(NbdClient empty, IEnumerable<(long At, ReadOnlyMemory<byte> Data)> pieces)
+    {
+        foreach ((long at, ReadOnlyMemory<byte> data) in pieces)
+        {
+            foreach ((int first, int count) in Runs(data, i => Blocks(data, i).ContainsAnyExcept((byte)0)))
+            {
+                empty.WriteAhead(at + (first * BlockSum.BlockBytes), Blocks(data, first, count));
+            }
+        }
+
+        empty.Flush();
+    }
 }

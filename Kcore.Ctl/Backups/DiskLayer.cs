@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Backups;
 
@@ -20,6 +21,25 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
     /// <summary>QEMU opens no file with a larger table.</summary>
     private const long TableBytesMax = 32 << 20;
 
+    /// <summary>Whether the file has version 3 and clusters of one block, as all files that Kcore writes.</summary>
+    public bool IsUsual { get; init; }
+
+    /// <summary>The full path of the base.</summary>
+    public string? BasePath => Base is null ? null : System.IO.Path.GetFullPath(Base, System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(Path))!);
+
+    /// <summary>Returns a file and all files on which it is based.</summary>
+    /// <inheritdoc cref="Read(string)"/>
+    public static IReadOnlyCollection<string> ChainOf(string path)
+    {
+        HashSet<string> chain = new(StringComparer.Ordinal);
+        for (string? file = path; file is not null && chain.Add(file);)
+        {
+            file = Read(file).BasePath;
+        }
+
+        return chain;
+    }
+
     /// <exception cref="InvalidDataException">The file is not a qcow2 disk.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static DiskLayer Read(string path)
@@ -32,9 +52,10 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
     /// Reads the header, and checks that the file has all clusters that its tables name. <c>qemu-img check</c> accepts a file that lacks a part of its last
     /// cluster.
     /// </summary>
+    /// <param name="own">Receives the blocks that are not read from the base.</param>
     /// <exception cref="InvalidDataException">The file is truncated, or is not a qcow2 disk.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static DiskLayer ReadWhole(string path, Stream file)
+    public static DiskLayer ReadWhole(string path, Stream file, BlockSet? own = null)
     {
         byte[] header = Take(path, file, 0, HeaderBytes);
         DiskLayer layer = Read(path, file, header);
@@ -57,6 +78,11 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
         {
             foreach ((int j, long entry) in Table(table & Position, cluster).Index())
             {
+                if ((entry & (Compressed | Position | ReadsAsZeros)) != 0)
+                {
+                    own?.Add(((i * entries) + j) * cluster, cluster);
+                }
+
                 if ((entry & Compressed) != 0)
                 {
                     // The entry has a position and the number of further sectors. The last sector need not be full.
@@ -84,7 +110,10 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
     {
         long nameBytes = Number(header, 16);
         byte[] name = Number(header, 0) == Magic && nameBytes <= NameMax ? Take(path, file, Long(header, 8), nameBytes) : throw Foreign(path);
-        return name.Contains((byte)0) ? throw Foreign(path) : new DiskLayer(path, nameBytes == 0 ? null : Encoding.UTF8.GetString(name), Long(header, 24));
+        return name.Contains((byte)0) ? throw Foreign(path) : new DiskLayer(path, nameBytes == 0 ? null : Encoding.UTF8.GetString(name), Long(header, 24))
+        {
+            IsUsual = Number(header, 4) == 3 && Number(header, 20) == int.Log2(BlockSum.BlockBytes),
+        };
     }
 
     private static byte[] Take(string path, Stream file, long at, long count)

@@ -19,14 +19,22 @@ internal static class RemoteDisk
     /// <param name="path">The path of the disk in the API.</param>
     /// <param name="since">As for <see cref="NbdClient"/>.</param>
     /// <param name="disk">Name of the disk.</param>
+    /// <param name="compare">Called first, if the node sends a <see cref="SumStream"/>.</param>
     /// <exception cref="CommandFailure">The node refuses, or no daemon answers.</exception>
     /// <exception cref="InvalidDataException">The connection has ended early, or <paramref name="use"/> has failed to read or write.</exception>
-    public static void Use(Session session, string path, Action<NbdClient> use, string? since = null, string disk = NbdClient.BootDisk) =>
+    public static void Use(
+        Session session, string path, Action<NbdClient> use, string? since = null, string disk = NbdClient.BootDisk, Action<Stream>? compare = null) =>
         Open(session, path, socket =>
         {
             using var stream = new NetworkStream(socket);
             try
             {
+                byte[] first = new byte[1];
+                if (compare is not null && socket.Receive(first, SocketFlags.Peek, out _) == 1 && first[0] == SumStream.Greeting[0])
+                {
+                    compare(stream);
+                }
+
                 use(new NbdClient(stream, NbdClient.ExportOf(disk), since));
             }
             catch (IOException e) when (!session.Surroundings.Interrupted.IsCancellationRequested)
@@ -41,10 +49,9 @@ internal static class RemoteDisk
     /// <param name="path">The path of the disks in the API.</param>
     /// <param name="further">The names of the data disks.</param>
     /// <param name="use">Receives the name of each disk.</param>
-    /// <param name="since">Returns for each disk the moment since which changes are read. Null if everything is read.</param>
     /// <inheritdoc cref="Use" path="/exception"/>
-    public static void UseAll(Session session, string path, IReadOnlyCollection<string> further, Action<string, NbdClient> use, Func<string, string?>? since = null) =>
-        AtOnce(session, path, further, (disk, own) => Use(session, own, nbd => use(disk, nbd), since?.Invoke(disk), disk));
+    public static void UseAll(Session session, string path, IReadOnlyCollection<string> further, Action<string, NbdClient> use) =>
+        AtOnce(session, path, further, (disk, own) => Use(session, own, nbd => use(disk, nbd), since: null, disk));
 
     /// <param name="read">Receives the name of each disk, and the path by which it can be read.</param>
     /// <inheritdoc cref="UseAll"/>

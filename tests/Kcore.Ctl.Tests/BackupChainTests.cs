@@ -54,7 +54,12 @@ public sealed class BackupChainTests : IDisposable
             {
                 if (calls-- == 0)
                 {
-                    Kill(call, isAfter == 1 ? null : TimeSpan.FromMilliseconds(random.Next(10)));
+                    // qemu-nbd would wait for its client for ever.
+                    if (call.Program != "qemu-nbd")
+                    {
+                        Kill(call, isAfter == 1 ? null : TimeSpan.FromMilliseconds(random.Next(10)));
+                    }
+
                     throw new IOException("killed");
                 }
 
@@ -77,6 +82,26 @@ public sealed class BackupChainTests : IDisposable
         Assert.Equal(keep.Kept([.. content.Keys.Select(d => BackupFolder.TimeOf(d)!.Value)], TimeZoneInfo.Utc).Count, left);
         Assert.Equal(left, Directory.GetFiles(Path.Combine(_directory.FullName, Vm), "*.qcow2").Length);
         Assert.Equal(left, Directory.GetFiles(Path.Combine(_directory.FullName, Vm), "*.yaml").Length);
+    }
+
+    [SkippableFact]
+    public void A_merge_that_is_interrupted_after_it_has_cleared_the_blocks_of_the_base_loses_nothing()
+    {
+        Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
+        var random = new Random(4);
+        DateTimeOffset first = new(2026, 12, 1, 1, 0, 0, TimeSpan.Zero);
+        string last = Disk(first.AddDays(1), Disk(first, null, random), random), content = HashOf(last);
+        Session session = Session(call =>
+        {
+            _interrupt.Cancel();
+            return ProgramCall.Start(call);
+        });
+        using (var chain = new BackupChain(session, _directory.FullName, Vm))
+        {
+            Assert.Throws<OperationCanceledException>(() => chain.Merge(_series, new Retention(1, 0, 0)));
+        }
+
+        Assert.Equal(content, HashOf(last));
     }
 
     [SkippableFact]

@@ -7,7 +7,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.Ctl.Tests;
 
 /// <summary>Runs the commands that back up, restore and export a VM, with real files.</summary>
-public sealed class BackupCommandTests : IDisposable
+public sealed partial class BackupCommandTests : IDisposable
 {
     /// <summary>The VM in the backups of the released version.</summary>
     private const string Vm = "off-1";
@@ -234,9 +234,11 @@ public sealed class BackupCommandTests : IDisposable
     }
 
     /// <summary>Changes the disks of the VM, and backs it up.</summary>
-    private Made BackUp(double day, params string[] options)
+    private Made BackUp(double day, params string[] options) => BackUp(Change((int)(day * 10)), day, options);
+
+    /// <param name="content">The present content of the disks.</param>
+    private Made BackUp(byte[][] content, double day, params string[] options)
     {
-        byte[][] content = Change((int)(day * 10));
         (ExitCode code, string output, string error) = Run(day, ["backup", "vm", Vm, "--to", Share, "--new", "-o", "json", .. options]);
         Assert.True(code == ExitCode.Done, error);
         var made = new Made(JsonNode.Parse(output)![0]!, error);

@@ -9,7 +9,7 @@ namespace Kcore.Ctl.Tests;
 /// <summary>Copies disks between two servers of QEMU.</summary>
 public sealed class NbdClientTests : IDisposable
 {
-    private const int Size = 8 << 20;
+    private const int Size = (32 << 20) + 512;
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-nbd-");
 
@@ -17,17 +17,13 @@ public sealed class NbdClientTests : IDisposable
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void A_copy_equals_the_disk_and_a_second_one_writes_nothing(int seed)
+    public void A_copy_with_many_requests_in_flight_equals_the_disk(int seed)
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
-        var random = new Random(seed);
-        string from = Disk("from", random), to = Disk("to", random);
+        string from = Disk("from", new Random(seed)), to = Path.Combine(_directory.FullName, "to");
+        File.WriteAllBytes(to, new byte[Size]);
         Copy(from, to);
         Assert.Equal(SHA256.HashData(File.ReadAllBytes(from)), SHA256.HashData(File.ReadAllBytes(to)));
-
-        DateTime written = File.GetLastWriteTimeUtc(to);
-        Copy(from, to);
-        Assert.Equal(written, File.GetLastWriteTimeUtc(to));
     }
 
     [Theory]
@@ -40,11 +36,31 @@ public sealed class NbdClientTests : IDisposable
     }
 
     [Theory]
-    [InlineData("/mnt/backup/vms", "/mnt/backup")]
-    [InlineData("/mnt/backups", "/")]
-    [InlineData("/mnt/my disk", "/mnt/my disk")]
-    public void The_mount_of_a_directory_is_found(string path, string mount) => Assert.Equal(
-        mount, BackupFolder.MountPoint(path, ["1 0 8:1 / / rw - ext4 /dev/sda1 rw", "2 1 0:5 / /mnt/backup rw - nfs nas:/x rw", @"3 1 8:2 / /mnt/my\040disk rw - ext4 /dev/sdb1 rw"]));
+    [InlineData("/mnt/backup/vms", null)]
+    [InlineData("/mnt/my disk", null)]
+    [InlineData("/srv", null)]
+    [InlineData("/mnt/my disk/vms", false)]
+    [InlineData("/mnt/my disk/nas/vms", true)]
+    [InlineData("/mnt/backups", true)]
+    [InlineData("/srv/nas", true)]
+    public void A_directory_that_may_lack_its_share_is_refused_or_named(string path, bool? isRefused)
+    {
+        string[] mounts =
+        [
+            "1 0 8:1 / / rw - ext4 /dev/sda1 rw", "2 1 0:5 / /mnt/backup rw shared:1 - nfs4 nas:/x rw", @"3 1 8:2 / /mnt/my\040disk rw - ext4 /dev/sdb1 rw",
+            "4 1 8:3 / /srv rw - xfs /dev/sda2 rw",
+        ];
+        string[] planned = ["#nas:/y /mnt/backup/vms nfs", "", "nas:/x\t/mnt/backup/ nfs", @"nas:/z  /mnt/my\040disk/nas nfs", "/dev/sda3 none swap"];
+        Assert.Equal(isRefused, BackupMount.Doubt(path, mounts, planned)?.IsStrong);
+    }
+
+    [Fact]
+    public void A_share_is_found_behind_a_linked_parent_directory()
+    {
+        string share = _directory.CreateSubdirectory("mnt/share/vms").FullName;
+        Directory.CreateSymbolicLink(Path.Combine(_directory.FullName, "link"), "mnt/share");
+        Assert.Equal(share, BackupMount.RealPath(Path.Combine(_directory.FullName, "link/vms/")));
+    }
 
     [Fact]
     public void Each_backup_is_later_than_the_one_before_also_if_the_clock_was_set_back()
@@ -67,7 +83,7 @@ public sealed class NbdClientTests : IDisposable
         string path = Path.Combine(_directory.FullName, name);
         using FileStream file = File.Create(path);
         file.SetLength(Size);
-        for (int i = 0; i < 12; i++)
+        for (int i = 0; i < 90; i++)
         {
             byte[] data = new byte[random.Next(1, 400_000)];
             if (i % 3 != 0)
@@ -85,7 +101,8 @@ public sealed class NbdClientTests : IDisposable
     private void Copy(string from, string to)
     {
         using NetworkStream source = Serve(from), target = Serve(to);
-        DiskDifference.Copy(new NbdClient(source, "disk"), new NbdClient(target, "disk"), _ => { });
+        var disk = new NbdClient(source, "disk");
+        DiskPieces.WriteTo(new NbdClient(target, "disk"), disk.ReadBlocks(disk.DataBlocks(0, disk.Size)));
     }
 
     private NetworkStream Serve(string disk)

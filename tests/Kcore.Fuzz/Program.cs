@@ -22,6 +22,7 @@ internal static class Program
         .. KernelTargets.All,
         .. ApiTargets.All,
         .. CtlTargets.All,
+        .. BackupTargets.All,
         .. ImageTargets.All,
         .. VmTargets.All,
     ];

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Disks;
@@ -13,24 +14,60 @@ namespace Kcore.Daemon.Vms.Backups;
 /// <param name="DataDisks">The data disks that the client knows. It would leave out all others.</param>
 internal sealed record DiskQuery(PointName? Point, string? Moment, string? Disk, ImmutableArray<string> DataDisks)
 {
+    /// <summary>When the client wants the <see cref="SumStream"/> of the disk: <see cref="SumStream.Always"/> or <see cref="SumStream.Untracked"/>.</summary>
+    public string? Sums { get; init; }
+
+    /// <summary>The client's limit for reading, in bytes per second. The lower one of this and the <see cref="CopyLimit"/> applies.</summary>
+    public long? Limit { get; init; }
+
     /// <param name="read">Returns a parameter of the request. Null if it is missing.</param>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static DiskQuery Of(Func<string, string?> read) =>
-        new(PointName.Of(read("point"), read("since")), read("moment"), read("disk"), [.. (read("disks") ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries)]);
+        new(PointName.Of(read("point"), read("since")), read("moment"), read("disk"), [.. (read("disks") ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries)])
+        {
+            Sums = read("sums") is null or SumStream.Always or SumStream.Untracked
+                ? read("sums")
+                : throw new RefusedException(ErrorCode.InvalidArgument, $"sums is '{SumStream.Always}' or '{SumStream.Untracked}'"),
+            Limit = read("limit") is not { } text ? null
+                : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long limit) && limit >= ByteSize.MiB ? limit
+                : throw new RefusedException(ErrorCode.InvalidArgument, $"limit is a number of bytes per second, and at least {ByteSize.MiB}"),
+        };
 }
 
 /// <summary>All disks of a VM as they are at one moment.</summary>
-/// <param name="Serve">Serves a disk to one client until it disconnects.</param>
+/// <param name="Open">Passes a new connection to a disk to a method, and closes it afterwards.</param>
 /// <param name="Ended">Cancelled when the disks cannot be read any more.</param>
-internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<Task<Stream>>, CancellationToken, Task> Serve, CancellationToken Ended)
+internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection, Task>, CancellationToken, Task> Open, CancellationToken Ended)
 {
+    /// <summary>Serves a disk to one client until it disconnects.</summary>
     /// <param name="name">As <see cref="Disks.Disk.Name"/>.</param>
     /// <param name="accept">Returns the connection to the client. Called when the disk can be read.</param>
+    /// <param name="query">Says whether checksums precede the disk.</param>
+    /// <param name="pace">Null is no limit.</param>
     /// <exception cref="RefusedException">NotFound.</exception>
-    public async Task ServeAsync(string name, Func<Task<Stream>> accept, CancellationToken token)
+    public async Task ServeAsync(string name, Func<Task<Stream>> accept, CancellationToken token, DiskQuery? query = null, SendingPace? pace = null)
     {
         Disk disk = Disks.FirstOrDefault(d => d.Name == name) ?? throw new RefusedException(ErrorCode.NotFound, $"the VM has no disk '{name}'", next: "kctl get disks");
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(Ended, token);
-        await Serve(disk, accept, either.Token);
+        Stream? client = null;
+        async Task<Stream> ClientAsync() => client ??= await accept();
+        try
+        {
+            if (query?.Sums is { } when)
+            {
+                string? since = when == SumStream.Untracked ? query.Point?.Since : null;
+                await Open(disk, server => server.SendSumsAsync(disk.Export, since, ClientAsync, pace), either.Token);
+            }
+
+            await Open(disk, async server => await server.SendAsync(await ClientAsync(), pace), either.Token);
+        }
+        catch (IOException) when (client is not null)
+        {
+            // The connection no longer uses HTTP, so its end is the only way to report the error.
+        }
+        finally
+        {
+            await (client?.DisposeAsync() ?? ValueTask.CompletedTask);
+        }
     }
 }

@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
@@ -19,7 +18,8 @@ namespace Kcore.Daemon.Vms.Backups;
 /// Serves the disks of a VM as they are at one moment, by the protocol NBD. A running guest goes on and notices nothing. What it overwrites meanwhile is kept in temporary
 /// files.
 /// </summary>
-internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, IDiskPrograms programs, VmDirectories directories, TimeProvider time)
+internal sealed class DiskReader(
+    LocalNode self, LocalVms locals, VmJobs jobs, IDiskPrograms programs, VmDirectories directories, CopyLimit limit, TimeProvider time)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(10);
@@ -38,6 +38,7 @@ internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, I
     /// <exception cref="RefusedException">The disk cannot be read now, or the client does not know all disks.</exception>
     public async Task ServeAsync(VmRecord vm, SnapshotFiles? snapshot, DiskQuery query, Func<Task<Stream>> accept, CancellationToken token)
     {
+        SendingPace? pace = (query.Limit is null || limit.BytesPerSecond < query.Limit ? limit : new CopyLimit(query.Limit)).Pace(time);
         if (query.Disk is { } disk)
         {
             DiskMoment held = _moments.GetValueOrDefault((vm.Id, query.Moment ?? "")) ?? throw new RefusedException(
@@ -45,7 +46,7 @@ internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, I
                 $"VM '{vm.Name}' was started, stopped or moved, or has lost a disk, while its disks were read",
                 ["the command can be repeated"],
                 $"kctl get vm {vm.Name}");
-            await CheckedAsync(vm, () => held.ServeAsync(disk, accept, token));
+            await CheckedAsync(vm, () => held.ServeAsync(disk, accept, token, query, pace));
             return;
         }
 
@@ -60,7 +61,12 @@ internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, I
                 "kctl version");
         }
 
-        await ReadAsync(vm, snapshot, query.Point, moment => query.Moment is { } name ? HoldAsync(vm, name, moment, accept) : moment.ServeAsync(VmDisk.Boot, accept, token), token);
+        await ReadAsync(
+            vm,
+            snapshot,
+            query.Point,
+            moment => query.Moment is { } name ? HoldAsync(vm, name, moment, accept) : moment.ServeAsync(VmDisk.Boot, accept, token, query, pace),
+            token);
     }
 
     /// <summary>Makes all disks of a VM readable while a method runs.</summary>
@@ -110,7 +116,7 @@ internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, I
     private DiskSet DisksOf(VmRecord vm, SnapshotFiles? snapshot) => snapshot is null ? _store.Of(vm).Attached.Reachable : _snapshots.SetOf(snapshot);
 
     private DiskMoment FilesOf(VmFiles files, DiskSet disks, CancellationToken token) =>
-        new(disks, (disk, accept, ended) => ServeFileAsync(files, disk.Path, isWritable: false, accept, ended, disk.Export), token);
+        new(disks, (disk, use, ended) => OpenFileAsync(files, disk.Path, disk.Export, isWritable: false, use, ended), token);
 
     /// <summary>Keeps a moment for as long as a client is connected, so that it can read the disks with other connections.</summary>
     private async Task HoldAsync(VmRecord vm, string name, DiskMoment moment, Func<Task<Stream>> accept)
@@ -159,10 +165,11 @@ internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, I
         try
         {
             ImmutableArray<Disk> exported = await point.BeginAsync(name, token);
-            Task ServeAsync(Disk disk, Func<Task<Stream>> accept, CancellationToken ended) =>
-                exported.Contains(disk) ? SpliceAsync(files.Reading, accept, ended) : ServeFileAsync(files, disk.Path, isWritable: false, accept, ended, disk.Export);
+            Task OpenDiskAsync(Disk disk, Func<DiskConnection, Task> read, CancellationToken ended) => exported.Contains(disk)
+                ? ConnectAsync(files.Reading, file: null, read, ended)
+                : OpenFileAsync(files, disk.Path, disk.Export, isWritable: false, read, ended);
 
-            await local.WhileAsync(v => HasAll(v, disks), t => use(new DiskMoment(disks, ServeAsync, t)), token);
+            await local.WhileAsync(v => HasAll(v, disks), t => use(new DiskMoment(disks, OpenDiskAsync, t)), token);
         }
         finally
         {
@@ -185,34 +192,48 @@ internal sealed class DiskReader(LocalNode self, LocalVms locals, VmJobs jobs, I
         await local.WhileAsync(v => HasAll(v, disks), t => use(FilesOf(directories.Of(vm.Name), disks, t)), started.Token);
     }
 
+    /// <summary>Lets a client write a file that no hypervisor uses, until the client disconnects.</summary>
+    /// <inheritdoc cref="OpenFileAsync"/>
+    public Task ReceiveFileAsync(VmFiles files, string disk, Func<Task<Stream>> accept, CancellationToken token) => OpenFileAsync(
+        files,
+        disk,
+        DiskPoint.Export,
+        isWritable: true,
+        async server =>
+        {
+            await using Stream client = await accept();
+            await server.ReceiveAsync(client, limit.Pace(time));
+        },
+        token);
+
     /// <summary>Serves a file that no hypervisor uses with qemu-nbd, which ends with the connection.</summary>
     /// <param name="files">Names the socket, which serves one file at a time.</param>
-    /// <param name="export">The name of the disk for NBD clients.</param>
     /// <exception cref="RefusedException">qemu-nbd is not installed.</exception>
-    public async Task ServeFileAsync(VmFiles files, string disk, bool isWritable, Func<Task<Stream>> accept, CancellationToken token, string export = DiskPoint.Export)
+    private async Task OpenFileAsync(VmFiles files, string disk, string export, bool isWritable, Func<DiskConnection, Task> use, CancellationToken token)
     {
         using RunningJob job = await jobs.BeginAsync(files.Name, Job.ServeFile, token);
         OwnFiles.Delete(files.ReadingFile);
-        await programs.ServeAsync(disk, files.ReadingFile, export, isWritable, ended => SpliceAsync(files.ReadingFile, accept, ended), token);
+        using HostFile file = Host.Files.Open(disk, OpenMode.Read, followsLinks: true);
+        await programs.ServeAsync(disk, files.ReadingFile, export, isWritable, ended => ConnectAsync(files.ReadingFile, file, use, ended), token);
+        file.Uncache();
     }
 
-    private async Task SpliceAsync(string socket, Func<Task<Stream>> accept, CancellationToken token)
+    private async Task ConnectAsync(string socket, HostFile? file, Func<DiskConnection, Task> use, CancellationToken token)
     {
-        await using Stream disk = await OpenAsync(socket, token);
-        await using Stream client = await accept();
-        await Splice.RunAsync(client, disk, token);
+        await using Stream server = await OpenAsync(socket, token);
+        await use(new DiskConnection(server, file, token));
     }
 
     private async Task<Stream> OpenAsync(string socket, CancellationToken token)
     {
-        using var limit = new TimeLimit(StartTimeout, time, token);
+        using var patience = new TimeLimit(StartTimeout, time, token);
         while (true)
         {
             try
             {
                 return await Host.Current.ConnectAsync(socket, token);
             }
-            catch (IOException) when (!limit.IsOver)
+            catch (IOException) when (!patience.IsOver)
             {
                 await Task.Delay(Look, time, token);
             }

@@ -64,7 +64,7 @@ internal sealed class DiskWriter(
 
         // Later than the file, because the disk of this name is deleted if the VM cannot be created.
         (label with { DataDisks = [.. present, added] }).Write(files.Label);
-        await reader.ServeFileAsync(files, UnfinishedOf(vm, added), isWritable: true, accept, token);
+        await reader.ReceiveFileAsync(files, UnfinishedOf(vm, added), accept, token);
     }
 
     private async Task ReceiveAsync(VmFiles files, DiskLabel label, long bytes, Func<Task<Stream>> accept, CancellationToken token)
@@ -75,7 +75,7 @@ internal sealed class DiskWriter(
         label.Write(files.Label);
         Disk boot = _store.Of(files.Name, VmDisk.ForBoot(bytes));
         NewDisks.CreateEmpty(boot);
-        await reader.ServeFileAsync(files, boot.Pending, isWritable: true, accept, token);
+        await reader.ReceiveFileAsync(files, boot.Pending, accept, token);
     }
 
     /// <summary>Makes the received disks usable.</summary>

@@ -22,9 +22,9 @@ public sealed class SnapshotCopyTests : IDisposable
         using var ended = new CancellationTokenSource();
         var moment = new DiskMoment(
             VmSample.DisksAt("unread.raw"),
-            async (_, accept, _) =>
+            async (_, use, token) =>
             {
-                await using Stream client = await accept();
+                await use(new DiskConnection(Stream.Null, file: null, token));
                 await ended.CancelAsync();
             },
             ended.Token);

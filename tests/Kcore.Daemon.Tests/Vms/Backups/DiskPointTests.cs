@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
-using Kcore.Ctl.Backups;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms.Disks;
@@ -207,19 +206,15 @@ public sealed class DiskPointTests : IDisposable
             using (FileStream file = File.OpenWrite(unfinished))
             {
                 file.SetLength(disk.Size);
-            }
+                foreach ((long at, long length) in disk.Changes())
+                {
+                    RandomAccess.Write(file.SafeFileHandle, new byte[length], at);
+                }
 
-            string place = $"{path}.{Guid.NewGuid():n}";
-            using (Process server = Process.Start("qemu-nbd", ["--fork", "--format=raw", "--discard=unmap", "--export-name=disk", $"--socket={place}", unfinished]))
-            {
-                server.WaitForExit();
-            }
-
-            using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-            socket.Connect(new UnixDomainSocketEndPoint(place));
-            using (var stream = new NetworkStream(socket))
-            {
-                DiskDifference.Copy(disk, new NbdClient(stream, "disk"), _ => { });
+                foreach ((long at, ReadOnlyMemory<byte> data) in disk.ReadBlocks(disk.Changes().SelectMany(c => disk.DataBlocks(c.At, c.Length))))
+                {
+                    RandomAccess.Write(file.SafeFileHandle, data.Span, at);
+                }
             }
 
             if (!isInterrupted)

@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -28,7 +29,7 @@ public sealed class DiskReaderTests : IAsyncLifetime
         _jobs = new VmJobs(_time);
         LocalVms locals = VmSample.OwnerOf(table);
         locals.Of(_vm).Report(s => s with { State = VmState.Stopped });
-        _reader = new DiskReader(_node.Self, locals, _jobs, null!, VmDirectories.Usual, _time);
+        _reader = new DiskReader(_node.Self, locals, _jobs, null!, VmDirectories.Usual, new CopyLimit(null), _time);
     }
 
     public Task InitializeAsync() => Task.CompletedTask;

@@ -61,6 +61,41 @@ public sealed class BackupCommandTests
         }
     }
 
+    [SkippableTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Without_a_bitmap_only_the_blocks_with_other_checksums_are_read(bool isRunning)
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string folder = Directory.CreateDirectory(bench.PathOf("backups")).FullName;
+        await bench.CreateAsync("db", "--stopped");
+        await (isRunning ? bench.RunAsync("attach disk db --size 8M --name data") : Task.CompletedTask);
+        string disk = (await bench.DisksAsync("db"))[^1].Path;
+        byte[] data = new byte[4 << 20];
+        new Random(1).NextBytes(data);
+        Write(data, 1 << 20);
+        await bench.RunAsync($"backup vm db --to {folder} --new");
+
+        // One block changes, one is new, and one becomes zeros.
+        Write([1, 2, 3], 2 << 20);
+        Write([4], 6 << 20);
+        Write(new byte[BlockSum.BlockBytes], 3 << 20);
+        await (isRunning ? bench.RunAsync("start vm db") : Task.CompletedTask);
+        using JsonDocument made = JsonDocument.Parse((await bench.RunAsync($"backup vm db --to {folder} --limit 1Gbit -o json")).Stdout);
+
+        Assert.Equal(3 * BlockSum.BlockBytes, made.RootElement[0].GetProperty("readBytes").GetInt64());
+        await bench.RunAsync($"restore vm db --from {folder} --as copy");
+        byte[] original = await File.ReadAllBytesAsync(disk), restored = await File.ReadAllBytesAsync((await bench.DisksAsync("copy"))[^1].Path);
+        Assert.True(original.AsSpan().SequenceEqual(restored));
+
+        void Write(byte[] bytes, long at)
+        {
+            using FileStream file = File.OpenWrite(disk);
+            file.Position = at;
+            file.Write(bytes);
+        }
+    }
+
     [SkippableFact]
     public async Task An_export_has_a_file_for_each_disk()
     {

@@ -1,0 +1,65 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Platform;
+
+namespace Kcore.Daemon.Vms.Backups;
+
+/// <summary>A new connection to the NBD server of a disk. It can be used for one call.</summary>
+/// <param name="file">The disk, whose data must not stay in the page cache. Null for the disk of a running guest, because QEMU bypasses the cache.</param>
+/// <param name="token">Cancelled when the disk cannot be used any more.</param>
+internal sealed class DiskConnection(Stream server, HostFile? file, CancellationToken token)
+{
+    /// <summary>Lets a client read the disk until it disconnects.</summary>
+    /// <param name="pace">Null is no limit.</param>
+    public Task SendAsync(Stream client, SendingPace? pace) => Splice.RunAsync(server, client, token, (bytes, ended) => CopiedAsync(bytes, pace, ended));
+
+    /// <summary>Lets a client write the disk until it disconnects.</summary>
+    /// <inheritdoc cref="SendAsync"/>
+    public Task ReceiveAsync(Stream client, SendingPace? pace) => Splice.RunAsync(client, server, token, (bytes, ended) => CopiedAsync(bytes, pace, ended));
+
+    /// <summary>Reads the whole disk and sends its <see cref="SumStream"/>, unless the server knows what has changed.</summary>
+    /// <param name="since">As for <see cref="NbdClient"/>.</param>
+    /// <param name="accept">Returns the connection to the client.</param>
+    /// <param name="pace">Counts the bytes that are read, because guests use the same disk. Null is no limit.</param>
+    /// <exception cref="IOException">The disk cannot be read, or the client has disconnected.</exception>
+    public async Task SendSumsAsync(string export, string? since, Func<Task<Stream>> accept, SendingPace? pace)
+    {
+        // The NBD client blocks its thread. Closing the stream ends its wait.
+        await using CancellationTokenRegistration closing = token.Register(server.Dispose);
+        try
+        {
+            var disk = new NbdClient(server, export, since);
+            if (disk.HasChanges)
+            {
+                return;
+            }
+
+            Stream client = await accept();
+            await WriteAsync(client, SumStream.Greeting.ToArray());
+            foreach ((long at, ReadOnlyMemory<byte> data) in disk.ReadBlocks(disk.DataBlocks(0, disk.Size)))
+            {
+                await WriteAsync(client, SumStream.FrameOf(at, data.Span));
+                await CopiedAsync(data.Length, pace, token);
+                await Task.Yield();
+            }
+
+            await WriteAsync(client, [SumStream.End]);
+        }
+        catch (Exception e) when (e is InvalidDataException or ObjectDisposedException)
+        {
+            throw new IOException(e.Message, e);
+        }
+    }
+
+    private async Task WriteAsync(Stream client, byte[] bytes)
+    {
+        await client.WriteAsync(bytes, token);
+        await client.FlushAsync(token);
+    }
+
+    private Task CopiedAsync(int bytes, SendingPace? pace, CancellationToken ended)
+    {
+        file?.NoteCopied(bytes);
+        return pace?.WaitAsync(bytes, ended) ?? Task.CompletedTask;
+    }
+}
