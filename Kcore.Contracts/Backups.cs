@@ -51,7 +51,9 @@ public sealed record RestoreBackupRequest
     /// <summary>Name of the VM in the backups.</summary>
     public required string Vm { get; init; }
 
-    /// <summary>Name of a copy, which gets addresses and an identity of its own. Null restores the VM itself, which must not exist without <see cref="Replace"/>.</summary>
+    /// <summary>
+    /// Name of a copy, which gets addresses and an identity of its own. Null restores the VM itself, which must not exist without <see cref="Replace"/>.
+    /// </summary>
     public string? As { get; init; }
 
     /// <summary>As <see cref="SingleBackup.Name"/>. Null means the latest one.</summary>

@@ -39,17 +39,21 @@ public sealed partial class NbdClient
         Option(Structured, []);
         byte[] name = Encoding.UTF8.GetBytes(export);
         string[] contexts = since is null ? [Allocation] : [Allocation, ChangesSince + since];
-        Dictionary<string, uint> known = Option(
-                SetContext, [.. Number((uint)name.Length), .. name, .. Number((uint)contexts.Length), .. contexts.SelectMany(c => (byte[])[.. Number((uint)c.Length), .. Encoding.UTF8.GetBytes(c)])])
+        IEnumerable<byte> queries = contexts.SelectMany(c => (byte[])[.. Number((uint)c.Length), .. Encoding.UTF8.GetBytes(c)]);
+        Dictionary<string, uint> known = Option(SetContext, [.. Number((uint)name.Length), .. name, .. Number((uint)contexts.Length), .. queries])
             .Where(r => r is { Type: ContextReply, Data.Length: > sizeof(uint) })
-            .DistinctBy(r => Encoding.UTF8.GetString(r.Data.AsSpan(sizeof(uint))), StringComparer.Ordinal)
-            .ToDictionary(r => Encoding.UTF8.GetString(r.Data.AsSpan(sizeof(uint))), r => BinaryPrimitives.ReadUInt32BigEndian(r.Data), StringComparer.Ordinal);
-        _allocation = known.TryGetValue(Allocation, out uint allocation) ? allocation : throw new InvalidDataException("the NBD server does not report which parts of the disk are empty");
+            .Select(r => (Name: Encoding.UTF8.GetString(r.Data.AsSpan(sizeof(uint))), Id: BinaryPrimitives.ReadUInt32BigEndian(r.Data)))
+            .DistinctBy(c => c.Name, StringComparer.Ordinal)
+            .ToDictionary(c => c.Name, c => c.Id, StringComparer.Ordinal);
+        _allocation = known.TryGetValue(Allocation, out uint allocation)
+            ? allocation
+            : throw new InvalidDataException("the NBD server does not report which parts of the disk are empty");
         _changes = since is not null && known.TryGetValue(ChangesSince + since, out uint changes) ? changes : null;
 
         // The information about the size has the type 0, the size and flags. The description has the type 2.
         List<(uint Type, byte[] Data)> information = Option(Go, [.. Number((uint)name.Length), .. name, 0, 0]);
-        byte[] size = information.Find(r => r is { Type: InfoReply, Data: [0, 0, _, _, _, _, _, _, _, _, ..] }).Data ?? throw new InvalidDataException("the NBD server reports no size");
+        byte[] size = information.Find(r => r is { Type: InfoReply, Data: [0, 0, _, _, _, _, _, _, _, _, ..] }).Data
+            ?? throw new InvalidDataException("the NBD server reports no size");
         Size = BinaryPrimitives.ReadInt64BigEndian(size.AsSpan(2));
         Description = information.Find(r => r is { Type: InfoReply, Data: [0, 2, ..] }).Data is [_, _, .. var text] ? Encoding.UTF8.GetString(text) : null;
     }

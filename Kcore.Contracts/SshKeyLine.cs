@@ -2,7 +2,9 @@ using System.Text.RegularExpressions;
 
 namespace Kcore.Contracts;
 
-/// <summary>Finds keys that were joined into one line of authorized_keys, usually because a file had no line end. sshd takes the second for a comment.</summary>
+/// <summary>
+/// Finds keys that were joined into one line of authorized_keys, usually because a file had no line end. sshd takes the second for a comment.
+/// </summary>
 public static partial class SshKeyLine
 {
     /// <summary>The end of a sentence about such a line.</summary>

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace Kcore.Contracts;
 
 /// <summary>
-/// The checksums of all blocks of a disk that have data. If a client asks with the parameter <c>sums</c>, a node sends them on <see cref="Routes.Disk"/> before
-/// NBD begins. Older nodes ignore the parameter, so the client looks at the first byte. <see cref="Greeting"/> is followed by frames, and then by
+/// The checksums of all blocks of a disk that have data. If a client asks with the parameter <c>sums</c>, a node sends them on <see cref="Routes.Disk"/>
+/// before NBD begins. Older nodes ignore the parameter, so the client looks at the first byte. <see cref="Greeting"/> is followed by frames, and then by
 /// <see cref="End"/>. A frame has the number of blocks (1 byte, 1 to 16), the number of the first block (4 bytes), and a <see cref="BlockSum"/> for each.
 /// </summary>
 public static class SumStream

@@ -11,7 +11,9 @@ internal static class BackupDescription
     /// <summary>A member of the manifest: the content of <see cref="Routes.Tpm"/> in Base64.</summary>
     public const string Tpm = "tpmState";
 
-    /// <summary>A member of the manifest, which older versions did not write: the file has the groups and schedules of the cluster, if there are any.</summary>
+    /// <summary>
+    /// A member of the manifest, which older versions did not write: the file has the groups and schedules of the cluster, if there are any.
+    /// </summary>
     public const string Complete = "withGroupsAndSchedules";
 
     /// <summary>Returns the manifests of the networks of the VM, of all groups and schedules, and that of the VM at the end.</summary>
@@ -58,7 +60,8 @@ internal static class BackupDescription
         foreach (JsonObject item in shared.OfType<JsonObject>())
         {
             // The present state is left out. That of a schedule has a line for each VM of the cluster.
-            all.Add((JsonNode)new JsonObject(item.Where(m => m.Key is "kind" or "metadata" or "spec").Select(m => KeyValuePair.Create(m.Key, m.Value?.DeepClone()))));
+            all.Add((JsonNode)new JsonObject(
+                item.Where(m => m.Key is "kind" or "metadata" or "spec").Select(m => KeyValuePair.Create(m.Key, m.Value?.DeepClone()))));
         }
 
         all.Add((JsonNode)manifest);

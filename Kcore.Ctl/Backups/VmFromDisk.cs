@@ -83,7 +83,11 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
             }
 
             throw e as CommandFailure
-                ?? new CommandFailure(new Problem(ErrorCode.Unavailable, $"VM '{request.Name}' was not created: {e.Message}", ["the disk that was copied is not affected, and the command can be repeated"], Next));
+                ?? new CommandFailure(new Problem(
+                    ErrorCode.Unavailable,
+                    $"VM '{request.Name}' was not created: {e.Message}",
+                    ["the disk that was copied is not affected, and the command can be repeated"],
+                    Next));
         }
     }
 
@@ -105,5 +109,6 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
         }
     }
 
-    private void Report(Session session, string warning) => (Warn ?? (text => session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {text}"))))(warning);
+    private void Report(Session session, string warning) =>
+        (Warn ?? (text => session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {text}"))))(warning);
 }

@@ -17,7 +17,10 @@ internal static class BackupFiles
         Argument<string[]> names = Names();
         Option<string?> from = BackupPlace.Option();
         var command = new CommandWithExamples(
-            "list", "List the single backups of a directory.", "kctl backup list --from /mnt/backup", "kctl backup list web-01 --from /mnt/backup") { names, from };
+            "list",
+            "List the single backups of a directory.",
+            "kctl backup list --from /mnt/backup",
+            "kctl backup list web-01 --from /mnt/backup") { names, from };
         return command.Does(open, (parsed, session) =>
         {
             (BackupPlace place, string[] vms) = Read(parsed, names, from);
@@ -121,7 +124,7 @@ internal static class BackupFiles
 
     private static SingleBackup Describe(string vm, string backup, Func<string?> check)
     {
-        DateTimeOffset time = BackupFolder.TimeOf(backup) ?? File.GetLastWriteTimeUtc(backup);
+        DateTimeOffset time = BackupFolder.TimeOf(backup) ?? new DateTimeOffset(File.GetLastWriteTimeUtc(backup));
         var found = new SingleBackup(vm, Path.GetFileNameWithoutExtension(backup), time, 0, [], backup);
         try
         {

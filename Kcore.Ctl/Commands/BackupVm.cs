@@ -25,11 +25,7 @@ internal static class BackupVm
             Description = "a name for these backups; the --keep options merge only backups with the same name",
             HelpName = "NAME",
         };
-        var limit = new Option<string?>("--limit")
-        {
-            Description = "limit for reading the disks, such as 100M (MiB/s) or 1Gbit (default: the setting vms.copyLimit of the node)",
-            HelpName = "RATE",
-        };
+        var limit = new RateOption();
         var command = new CommandWithExamples(
             "vm",
             "Back up VMs while they run. The first backup contains the whole disks, later ones only the changes.",
@@ -38,7 +34,7 @@ internal static class BackupVm
         var keep = new KeepOptions(command);
         return command.Does(open, (parsed, session) =>
         {
-            long? rate = parsed.GetValue(limit) is { } text ? RateOf(text) : null;
+            long? rate = limit.Read(parsed);
             if (parsed.GetValue(schedule)?.Trim() is { Length: > 0 } nightly)
             {
                 return rate is null
@@ -87,8 +83,4 @@ internal static class BackupVm
                 ExitCode.Partial);
         });
     }
-
-    private static long RateOf(string text) => TransferRate.Read(text) is >= ByteSize.MiB and var rate
-        ? rate
-        : throw CommandFailure.Instead($"--limit is not a rate of at least 1 MiB/s: '{text}'", text, "100M", TransferRate.Examples);
 }

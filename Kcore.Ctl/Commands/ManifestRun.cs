@@ -105,7 +105,10 @@ internal sealed class ManifestRun(Session session)
             new Problem(
                 ErrorCode.Unavailable,
                 $"{left.Length} of {manifests.Length} objects were left out, because their nodes are down",
-                [.. left.Select(vm => $"{vm.Place}: VM '{vm.Name}' on node {vm.Request.TargetNode}"), "repeat the command when they are back, or change targetNode"],
+                [
+                    .. left.Select(vm => $"{vm.Place}: VM '{vm.Name}' on node {vm.Request.TargetNode}"),
+                    "repeat the command when they are back, or change targetNode",
+                ],
                 "kctl get nodes"),
             ExitCode.Partial);
     }

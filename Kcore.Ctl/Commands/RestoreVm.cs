@@ -14,7 +14,8 @@ internal static class RestoreVm
     {
         Argument<string[]> names = new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "names of the VMs in the backup" };
         var all = new Option<bool>("--all") { Description = "all VMs of the directory, with the groups and schedules of a lost cluster" };
-        Option<string?> from = BackupPlace.Option(), limit = Limit();
+        Option<string?> from = BackupPlace.Option();
+        var limit = new RateOption();
         var other = new Option<string?>("--as") { Description = "restore a copy with this name; it gets other addresses and its own identity", HelpName = "NEW" };
         var stopped = new Option<bool>("--stopped") { Description = "do not start the VM" };
         var target = new Option<string?>("--target-node") { Description = "the node that gets the VM (default: this one)", HelpName = "NODE" };
@@ -43,7 +44,7 @@ internal static class RestoreVm
                 IsStopped = parsed.GetValue(stopped),
                 TargetNode = Trimmed(parsed.GetValue(target)),
                 Networks = [.. (parsed.GetValue(networks) ?? []).Select(network => network.Trim())],
-                Pace = PaceOf(session, parsed.GetValue(limit)),
+                Pace = limit.Pace(parsed, session),
                 Replaces = parsed.GetValue(replace),
                 Forces = parsed.GetValue(force),
             };
@@ -56,8 +57,9 @@ internal static class RestoreVm
     public static Command BuildDisk(Func<ParseResult, Session> open)
     {
         Argument<string?> name = new("VM") { Arity = ArgumentArity.ZeroOrOne, Description = "name of the VM in the backup" };
-        Option<string?> from = BackupPlace.Option(), limit = Limit();
-        var disk = new Option<string?>("--disk") { Description = "name of the disk in the backup (default: disk0, from which the VM boots)", HelpName = "NAME" };
+        Option<string?> from = BackupPlace.Option();
+        var limit = new RateOption();
+        var disk = new Option<string?>("--disk") { Description = "the disk in the backup (default: disk0, from which the VM boots)", HelpName = "NAME" };
         var to = new Option<string?>("--attach-to") { Description = "the VM that gets the disk (default: the VM of the backup)", HelpName = "VM" };
         var command = new CommandWithExamples(
             "disk",
@@ -68,7 +70,7 @@ internal static class RestoreVm
         {
             var place = new BackupPlace(parsed.Required(from));
             string vm = Trimmed(parsed.GetValue(name)) ?? (place.HasOneVm ? place.Vms()[0] : parsed.Required(name));
-            SendingPace? pace = PaceOf(session, parsed.GetValue(limit));
+            SendingPace? pace = limit.Pace(parsed, session);
             var stored = StoredVm.Open(place.Of(vm)[^1], vm, options: null);
             string? asked = Trimmed(parsed.GetValue(disk));
             string wanted = stored.Disks.FirstOrDefault(d => asked is null ? BackupFolder.DiskOf(stored.Backup, d) == place.Path : d == asked)
@@ -92,13 +94,7 @@ internal static class RestoreVm
         }
     }
 
-    private static Option<string?> Limit() => new("--limit") { Description = "limit for the transfer, such as 100M (MiB/s) or 1Gbit (default: none)", HelpName = "RATE" };
-
     private static string? Trimmed(string? text) => string.IsNullOrWhiteSpace(text) ? null : text.Trim();
-
-    private static SendingPace? PaceOf(Session session, string? limit) => limit is null ? null
-        : TransferRate.Read(limit) is > 0 and var rate ? new SendingPace(rate, session.Surroundings.Time)
-        : throw CommandFailure.Instead($"--limit is not a rate: '{limit}'", limit, "100M", TransferRate.Examples);
 
     /// <summary>
     /// Leaves out a protection that is impossible now, because the VM must return all the same. After the loss of all hosts, the first new one has no other for the copy.

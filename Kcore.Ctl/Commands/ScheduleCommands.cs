@@ -22,7 +22,7 @@ internal static class ScheduleCommands
         var nodes = new Option<string[]>("--node") { Description = "a node that can write to the directory; the first one that is up makes the backups (default: this one); repeatable", HelpName = "NODE" };
         var vms = new Option<string[]>("--vm") { Description = "back up this VM (default: all, also later ones); repeatable", HelpName = "VM" };
         var isNew = new Option<bool>("--new") { Description = "allow a directory that is on the system disk of this node and has no backups yet" };
-        var limit = new Option<string?>("--limit") { Description = "limit for the transfer, such as 100M (MiB/s) or 1Gbit (default: none)", HelpName = "RATE" };
+        var limit = new RateOption();
         var check = new Option<bool>("--check") { Description = "after each backup, read all backups of the VM, as kctl backup check does" };
         var boot = new Option<bool>("--boot") { Description = "like --check, and start each new backup as a temporary copy" };
         var command = new CommandWithExamples(

@@ -28,7 +28,8 @@ internal static class BackupText
 
     public static void WriteSingle(TextWriter output, ImmutableArray<SingleBackup> backups, bool isWide) => Table.Write(
         output,
-        [new("VM"), new("BACKUP"), new("TIME"), new("SIZE", Right: true), new("SERIES"), new("STATE"), .. isWide ? [new("DISKS"), new("FILE")] : Array.Empty<Column>()],
+        [new("VM"), new("BACKUP"), new("TIME"), new("SIZE", Right: true), new("SERIES"), new("STATE"),
+         .. isWide ? [new("DISKS"), new("FILE")] : Array.Empty<Column>()],
         backups.Select(b => ImmutableArray.Create(
         [
             b.Vm, b.Name, EventText.Time(b.Time), ByteSize.Text(b.Bytes), b.Series ?? "",

@@ -45,6 +45,7 @@ internal static class DiskText
             output,
             [new("VM"), new("DISK"), new("SIZE", Right: true), new("USED", Right: true), new("STATE"), new("STORAGE"), new("NODE"), .. isWide ? [new("PATH")] : Array.Empty<Column>()],
             disks.Select(d => ImmutableArray.Create(
-                [d.Vm ?? "", d.Name, ByteSize.Text(d.SizeBytes), ByteSize.Text(d.UsedBytes), StateOf(d), d.StorageName ?? "", d.Node, .. isWide ? [d.Path] : Array.Empty<string>()])));
+                [d.Vm ?? "", d.Name, ByteSize.Text(d.SizeBytes), ByteSize.Text(d.UsedBytes), StateOf(d), d.StorageName ?? "", d.Node,
+                 .. isWide ? [d.Path] : Array.Empty<string>()])));
     }
 }

@@ -32,7 +32,10 @@ internal sealed class BackupPlace
         // The file of a data disk is one directory below its description.
         _folder = Array.Find([folder, System.IO.Path.GetDirectoryName(folder) ?? folder], f => File.Exists(BackupFolder.ManifestOf($"{f}/{disk}")))
             ?? throw new CommandFailure(new Problem(
-                ErrorCode.NotFound, File.Exists(Path) ? $"{Path} is no backup, because it has no description (.yaml)" : $"{Path} does not exist", [], $"ls {folder}"));
+                ErrorCode.NotFound,
+                File.Exists(Path) ? $"{Path} is no backup, because it has no description (.yaml)" : $"{Path} does not exist",
+                [],
+                $"ls {folder}"));
         _file = System.IO.Path.Combine(_folder, disk);
     }
 

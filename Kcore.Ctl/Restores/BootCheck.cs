@@ -40,7 +40,9 @@ internal sealed class BootCheck(Session session, TimeSpan timeout)
                 CopyOn = null,
             };
             byte[] receipt = (stored.Source(session, isCopy: true) with { Warn = _ => { } }).Create(session, request);
-            return VmReceipts.Read(receipt).Vm is { State: "Failed" } vm ? throw Dead($"its copy does not start: {vm.Reason}") : Wait(name, stored.Request.Name);
+            return VmReceipts.Read(receipt).Vm is { State: "Failed" } vm
+                ? throw Dead($"its copy does not start: {vm.Reason}")
+                : Wait(name, stored.Request.Name);
         }
         finally
         {

@@ -28,7 +28,8 @@ internal sealed class DiskTransfer(Session session, StoredVm stored, string vm, 
         byte[] uefiVariables = keepAs is null ? stored.Bytes(BackupFolder.UefiVariables) : [];
         foreach (string disk in disks)
         {
-            Use(disk, content => plan = Paths.With(Paths.With(Paths.With(plan, "disk", disk), "bytes", Text(content.Size)), "data", Text(content.DataBytes())));
+            Use(disk, content =>
+                plan = Paths.With(Paths.With(Paths.With(plan, "disk", disk), "bytes", Text(content.Size)), "data", Text(content.DataBytes())));
         }
 
         // The node deletes the disks if this connection ends before the last request.

@@ -5,7 +5,9 @@ using Kcore.Ctl.Manifests;
 
 namespace Kcore.Ctl.Restores;
 
-/// <summary>Creates the networks and published ports of a backup. The node of the restored VM takes the place of nodes that the cluster does not have.</summary>
+/// <summary>
+/// Creates the networks and published ports of a backup. The node of the restored VM takes the place of nodes that the cluster does not have.
+/// </summary>
 /// <param name="node">Name of the node that gets the VM.</param>
 /// <param name="nodes">The names of all nodes.</param>
 internal sealed class NetworkReturn(Session session, RestoreNotes notes, string node, IReadOnlyCollection<string> nodes)

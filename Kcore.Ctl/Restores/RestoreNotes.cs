@@ -6,7 +6,9 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Restores;
 
-/// <summary>Reports what a restore does besides the VM, and what cannot return. JSON and YAML have the warnings in the receipt, where the web page finds them.</summary>
+/// <summary>
+/// Reports what a restore does besides the VM, and what cannot return. JSON and YAML have the warnings in the receipt, where the web page finds them.
+/// </summary>
 internal sealed class RestoreNotes(Session session)
 {
     private readonly List<string> _warnings = [];

@@ -14,7 +14,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     /// <summary>The names of the disks, the boot disk first.</summary>
     public ImmutableArray<string> Disks => [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Select(d => d.Name!)];
 
-    /// <param name="options">The options of <c>kctl restore vm</c>, each after a space, for the suggestion in an error. Null for <c>kctl restore disk</c>.</param>
+    /// <param name="options">
+    /// The options of <c>kctl restore vm</c>, each after a space, for the suggestion in an error. Null for <c>kctl restore disk</c>.
+    /// </param>
     /// <exception cref="CommandFailure">A file of the backup is truncated, missing or cannot be read.</exception>
     public static StoredVm Open(string backup, string vm, string? options)
     {

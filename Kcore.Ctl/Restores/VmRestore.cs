@@ -151,7 +151,8 @@ internal sealed class VmRestore(Session session, BackupPlace place)
 
         if (stored.Member(BackupDescription.Complete) is null && isElsewhere)
         {
-            notes.Warn($"an older version made the backup of VM '{was.Name}', so it has no groups and no schedules; the rules of a lost group no longer apply");
+            notes.Warn(
+                $"an older version made the backup of VM '{was.Name}', so it has no groups and no schedules; the rules of a lost group no longer apply");
         }
 
         if (stored.Member(BackupDescription.Tpm) is null && was.Os == "windows")

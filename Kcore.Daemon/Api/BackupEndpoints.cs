@@ -10,7 +10,9 @@ using Microsoft.Extensions.Hosting;
 
 namespace Kcore.Daemon.Api;
 
-/// <summary>Serves the routes of backup schedules. All nodes know them, so only requests for single backups are forwarded, to the node that has the files.</summary>
+/// <summary>
+/// Serves the routes of backup schedules. All nodes know them, so only requests for single backups are forwarded, to the node that has the files.
+/// </summary>
 /// <param name="schedules">The schedules of the cluster.</param>
 /// <param name="reports">What they have done.</param>
 /// <param name="restores">Restores VMs.</param>

@@ -141,8 +141,8 @@ internal sealed record AttachmentSet(ImmutableSortedDictionary<AttachmentId, Att
     /// The seed from which the device name and the MAC of another NIC with this name are derived. Null if the name already has the maximum number of NICs.
     /// </summary>
     /// <param name="isMacTaken">
-    /// Whether the network has a NIC with the MAC of a seed. A derived MAC has 24 variable bits, so about one of 30 networks with 1,000 NICs has two names with
-    /// the same one.
+    /// Whether the network has a NIC with the MAC of a seed. A derived MAC has 24 variable bits, so about one of 30 networks with 1,000 NICs has two
+    /// names with the same one.
     /// </param>
     public string? FreeSeed(string name, Func<string, bool>? isMacTaken = null)
     {

@@ -92,7 +92,8 @@ internal sealed partial class NicService
             LeaseFact? reserved = now.View.ReservationOf(network.Uid, request.Name);
             CheckReserved(request, reserved, network);
             IPAddress? given = network.Home is null ? null : LocalAddress(request, network, set);
-            string seed = set.FreeSeed(request.Name, s => request.Mac is null && reserved is null && HolderOf(MacOf(s, network), network, set, now) is not null)
+            bool derivesMac = request.Mac is null && reserved is null;
+            string seed = set.FreeSeed(request.Name, s => derivesMac && HolderOf(MacOf(s, network), network, set, now) is not null)
                 ?? throw new RefusedException(
                     ErrorCode.ResourceExhausted, $"'{request.Name}' has {AttachmentSet.MaxNicsPerName} NICs on this node, the most one name can have");
             PhysicalAddress mac = request.Mac ?? reserved?.Mac ?? MacOf(seed, network);

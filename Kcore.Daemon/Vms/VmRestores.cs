@@ -85,7 +85,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         Transfer transfer = Find(name, id);
         string file = transfer.Files.GetValueOrDefault(disk) ?? throw new RefusedException(ErrorCode.NotFound, $"the transfer has no disk '{disk}'");
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token, transfer.Ended);
-        await reader.ServeFileAsync(directories.Of(name), file, isWritable: true, accept, ended.Token);
+        await reader.ReceiveFileAsync(directories.Of(name), file, accept, ended.Token);
     }
 
     /// <summary>Completes a transfer whose disks the client has written.</summary>

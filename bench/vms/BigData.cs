@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Kcore.Contracts;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Bench.Vms;
@@ -22,12 +23,12 @@ internal static class BigData
         {
             for (int i = 0; i < bytes / PieceBytes; i++)
             {
-                Random.Shared.NextBytes(random);
+                RandomNumberGenerator.Fill(random);
                 ReadOnlySpan<byte> piece = i % 3 == 0 ? random : (i % 3 == 1 ? text : programs).AsSpan(i / 3 % Pieces * PieceBytes, PieceBytes);
                 RandomAccess.Write(file, piece, Start + ((long)i * PieceBytes));
             }
 
-            RandomAccess.FlushToDisk(file);
+            FileSync.Flush(file);
         }
 
         return SumOf(disk, bytes);

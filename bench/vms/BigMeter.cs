@@ -8,7 +8,8 @@ internal sealed class BigMeter(IReadOnlyList<LanNode> nodes)
 {
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(500);
 
-    public static void PrintHeading(string title) => Console.WriteLine($"{title,-52} {"seconds",8} {"of peer",8} {"MiB sent",9} {"kcored",7} {"kctl",5} (MiB)");
+    public static void PrintHeading(string title) =>
+        Console.WriteLine($"{title,-52} {"seconds",8} {"of peer",8} {"MiB sent",9} {"kcored",7} {"kctl",5} (MiB)");
 
     /// <param name="peer">The time with which the step is compared.</param>
     public async Task<TimeSpan> MeasureAsync(string name, Func<Task> step, TimeSpan? peer = null)

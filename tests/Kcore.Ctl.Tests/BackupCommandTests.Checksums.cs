@@ -90,7 +90,8 @@ public sealed partial class BackupCommandTests
 
         bool[] Damaged()
         {
-            var surroundings = new Surroundings(TextWriter.Null, TextWriter.Null, _ => null, TimeProvider.System, _ => { }, false, false, () => Stream.Null, default);
+            var surroundings = new Surroundings(
+                TextWriter.Null, TextWriter.Null, _ => null, TimeProvider.System, _ => { }, false, false, () => Stream.Null, default);
             var session = new Session(surroundings with { Run = ProgramCall.Start }, OutputFormat.Table, new DaemonClient("/nowhere", default));
             var known = new BackupDamage();
             return [.. ((string[])[first, second, third, fourth]).Select(backup => BackupContent.Check(session, backup, known) is not null)];

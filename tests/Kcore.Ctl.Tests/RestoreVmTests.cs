@@ -12,7 +12,8 @@ public sealed class RestoreVmTests
     [Fact]
     public void A_NIC_on_another_network_loses_only_its_address()
     {
-        VmNicRequest first = new() { Network = "private", Model = "virtio", MacAddress = "52:54:00:00:00:01", Ip = "10.0.0.5" }, second = new() { Network = "dmz" };
+        VmNicRequest first = new() { Network = "private", Model = "virtio", MacAddress = "52:54:00:00:00:01", Ip = "10.0.0.5" };
+        VmNicRequest second = new() { Network = "dmz" };
 
         Assert.Equal<VmNicRequest>([first, second], VmRestore.NicsOf([first, second], [], isCopy: false));
         Assert.Equal<VmNicRequest>([first with { Network = "lab", Ip = null }], VmRestore.NicsOf([first, second], ["lab"], isCopy: false));
@@ -38,7 +39,8 @@ public sealed class RestoreVmTests
     public void A_manifest_is_applied_without_the_VMs_of_a_node_that_is_down()
     {
         string file = Path.GetTempFileName();
-        File.WriteAllText(file, "- {kind: VM, metadata: {name: app}, spec: {targetNode: node-c}}\n- {kind: VM, metadata: {name: web-01}, spec: {targetNode: node-a}}");
+        File.WriteAllText(
+            file, "- {kind: VM, metadata: {name: app}, spec: {targetNode: node-c}}\n- {kind: VM, metadata: {name: web-01}, spec: {targetNode: node-a}}");
         int posts = 0;
         using var daemon = new FakeDaemon(request => request.StartsWith("GET", StringComparison.Ordinal)
             ? Reply("""[{"id":"3","name":"node-c","address":"192.0.2.3","status":"dead","role":"voter","vxlanDisabled":false,"networks":0,"version":"1"}]""")

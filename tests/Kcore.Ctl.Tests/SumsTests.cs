@@ -17,7 +17,8 @@ public sealed class SumsTests
     {
         var random = new Random(seed);
         long next = 0;
-        SummedBlock[] blocks = [.. Enumerable.Range(0, count).Select(_ => new SummedBlock(next += random.Next(1, 200), (ulong)random.NextInt64(), (uint)random.Next()))];
+        SummedBlock[] blocks =
+            [.. Enumerable.Range(0, count).Select(_ => new SummedBlock(next += random.Next(1, 200), (ulong)random.NextInt64(), (uint)random.Next()))];
         byte[] bytes = FileOf(blocks);
 
         using var read = new SumsFile("f", new MemoryStream(bytes));
@@ -41,7 +42,8 @@ public sealed class SumsTests
         var random = new Random(seed);
         byte[][] contents = [[], .. Enumerable.Range(0, 3).Select(value => Enumerable.Repeat((byte)value, BlockSum.BlockBytes).ToArray())];
         int[] before = random.GetItems([0, 2, 3], 150), after = random.GetItems([0, 1, 2, 3], 150);
-        using var sums = new SumsFile("f", new MemoryStream(FileOf(before.Index().Where(b => b.Item > 0).Select(b => SummedBlock.Of(b.Index, contents[b.Item])))));
+        using var sums = new SumsFile(
+            "f", new MemoryStream(FileOf(before.Index().Where(b => b.Item > 0).Select(b => SummedBlock.Of(b.Index, contents[b.Item])))));
         IEnumerable<byte> frames = after.Index().Where(b => b.Item > 0).SelectMany(b => SumStream.FrameOf(b.Index * BlockSum.BlockBytes, contents[b.Item]));
         using var node = new MemoryStream([.. SumStream.Greeting, .. frames, SumStream.End, (byte)'N']);
 

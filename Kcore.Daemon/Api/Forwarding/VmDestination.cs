@@ -26,7 +26,8 @@ internal sealed class VmDestination(LocalNode self, NodeProxy proxy) : IVmDestin
     }
 
     public async Task<CopyBases?> OfferCopyAsync(NodeId node, UInt128 vm, CancellationToken token) =>
-        (await proxy.SendAsync(node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Copy, null, CopyJson.Default.CopyOffer, null, token)).Copy;
+        (await proxy.SendAsync(
+            node, HttpMethod.Post, ArrivalEndpoints.PathOf(vm) + ArrivalEndpoints.Copy, null, CopyJson.Default.CopyOffer, null, token)).Copy;
 
     public Task SendDiskAsync(NodeId node, UInt128 vm, CopyBases? copy, Func<Stream, CancellationToken, Task> write, CancellationToken token)
     {

@@ -52,8 +52,8 @@ internal static class KctlCommand
         ImmutableArray<VmNicRequest> nics = request.Nics is { IsDefault: false } given ? given : [];
         bool isChosen = nics.Any(n => n.Ip is not null || n.MacAddress is not null);
         int spoofing = nics.Count(n => n.AllowSpoofing == true);
-        bool needsFile = request.UserData is not null || (spoofing > 0 && spoofing < nics.Length);
-        return needsFile || (request.Disks ?? []).Length > 1 || (request.Disks is null && request.Isos is null && request.Os is null) || (isChosen && nics.Length > 1) ? null : Text(
+        bool needsFile = request.UserData is not null || (spoofing > 0 && spoofing < nics.Length) || (isChosen && nics.Length > 1);
+        return needsFile || (request.Disks ?? []).Length > 1 || (request.Disks is null && request.Isos is null && request.Os is null) ? null : Text(
         [
             "kctl", "create", "vm", request.Name,
             .. nics.SelectMany(n => Option("--network", n.Network)),

@@ -116,7 +116,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             string[] senders = [.. guests[refused.Source]];
             Group[] sources = [.. view.Groups.Where(g => senders.Length > 0 && senders.All(g.Includes))];
             Group[] groups = [.. view.Groups.Where(g => (refused.IsOutgoing ? g.IsLimited : g.IsFiltered) && g.Includes(refused.Nic))];
-            if (groups is not [var group, ..] || groups.Any(g => (refused.IsOutgoing ? g.Outgoing : g.Rules).Any(r => Allows(r, refused, sources, dualStacks))))
+            if (groups is not [var group, ..]
+                || groups.Any(g => (refused.IsOutgoing ? g.Outgoing : g.Rules).Any(r => Allows(r, refused, sources, dualStacks))))
             {
                 continue;
             }

@@ -23,7 +23,8 @@ internal sealed record DiskQuery(PointName? Point, string? Moment, string? Disk,
     /// <param name="read">Returns a parameter of the request. Null if it is missing.</param>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static DiskQuery Of(Func<string, string?> read) =>
-        new(PointName.Of(read("point"), read("since")), read("moment"), read("disk"), [.. (read("disks") ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries)])
+        new(PointName.Of(read("point"), read("since")), read("moment"), read("disk"),
+            [.. (read("disks") ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries)])
         {
             Sums = read("sums") is null or SumStream.Always or SumStream.Untracked
                 ? read("sums")

@@ -226,14 +226,14 @@ internal sealed class DiskReader(
 
     private async Task<Stream> OpenAsync(string socket, CancellationToken token)
     {
-        using var patience = new TimeLimit(StartTimeout, time, token);
+        using var timeout = new TimeLimit(StartTimeout, time, token);
         while (true)
         {
             try
             {
                 return await Host.Current.ConnectAsync(socket, token);
             }
-            catch (IOException) when (!patience.IsOver)
+            catch (IOException) when (!timeout.IsOver)
             {
                 await Task.Delay(Look, time, token);
             }

@@ -26,7 +26,9 @@ internal interface IVmDestination
 
     /// <summary>Sends all disks. Returns when the other node has flushed them to its own disks.</summary>
     /// <param name="write">Writes the content in the format of <see cref="Disks.DiskStream"/>.</param>
-    /// <param name="copy">The stamps for <see cref="ReusedCopy.Link"/> if the copy becomes the disks, which are then sent without data. Otherwise null.</param>
+    /// <param name="copy">
+    /// The stamps for <see cref="ReusedCopy.Link"/> if the copy becomes the disks, which are then sent without data. Otherwise null.
+    /// </param>
     /// <exception cref="RefusedException">The transfer was interrupted, or the node could not store the disk.</exception>
     Task SendDiskAsync(NodeId node, UInt128 vm, CopyBases? copy, Func<Stream, CancellationToken, Task> write, CancellationToken token);
 

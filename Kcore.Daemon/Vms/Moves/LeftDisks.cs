@@ -6,7 +6,9 @@ using Kcore.Daemon.Vms.Running;
 
 namespace Kcore.Daemon.Vms.Moves;
 
-/// <summary>The disks that a protected VM leaves behind when it moves to the node of its copy. They become its new copy, so that nothing is sent back.</summary>
+/// <summary>
+/// The disks that a protected VM leaves behind when it moves to the node of its copy. They become its new copy, so that nothing is sent back.
+/// </summary>
 internal sealed class LeftDisks(VmDirectories directories, VmDisks disks)
 {
     private readonly DiskStore _store = new(directories);

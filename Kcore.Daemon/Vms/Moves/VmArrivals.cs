@@ -178,7 +178,9 @@ internal sealed class VmArrivals(
 
     /// <summary>Serves <see cref="IVmDestination.ConnectAsync"/>.</summary>
     /// <param name="accept">Returns the connection to the other node.</param>
-    /// <param name="token">Only for the time before. It is cancelled as soon as the other node closes the connection, when data may still be in a buffer.</param>
+    /// <param name="token">
+    /// Only for the time before. It is cancelled as soon as the other node closes the connection, when data may still be in a buffer.
+    /// </param>
     public async Task ServeAsync(UInt128 id, string connection, Func<Task<Stream>> accept, CancellationToken token)
     {
         if (connection.StartsWith(PeerConnection.Copy, StringComparison.Ordinal))
@@ -355,7 +357,10 @@ internal sealed class VmArrivals(
         bool hasCopy = table.Current.Current.Find(vm.Id) is { Phase: VmPhase.Standby or VmPhase.Arriving };
         VmRecord copy = (held.Exists(vm) ? HeldCopy.Aside(vm) : vm) with { Disks = placed };
         IEnumerable<long> needed = hasCopy ? dataBytes.Zip(_reused.DataBytesOf(copy), (bytes, present) => Math.Max(0, bytes - present)) : dataBytes;
-        DiskSpace.Check(storages.Zip(needed, (storage, bytes) => (_store.RootOf(storage), bytes)), $"VM '{vm.Name}' with its snapshots on node {self.Name}", isForGuests: false);
+        DiskSpace.Check(
+            storages.Zip(needed, (storage, bytes) => (_store.RootOf(storage), bytes)),
+            $"VM '{vm.Name}' with its snapshots on node {self.Name}",
+            isForGuests: false);
     }
 
     /// <summary>

@@ -77,7 +77,9 @@ internal sealed class ProtectedVm
     /// <summary>Whether all disks in the record of a VM are copied.</summary>
     public bool HasAll(VmRecord vm) => Disk is { } disk && disk.DataDisks.SequenceEqual(vm.Disks);
 
-    /// <summary>Call this before the end of a mirror begins. If the end is interrupted, the mirror misses writes and must not make the copy count again.</summary>
+    /// <summary>
+    /// Call this before the end of a mirror begins. If the end is interrupted, the mirror misses writes and must not make the copy count again.
+    /// </summary>
     public void DistrustMirror() => Mirror = (Mirror.Hypervisor, Mirror.State == MirrorState.Whole ? MirrorState.Copying : Mirror.State);
 
     /// <summary>Returns the state of the mirror. A new hypervisor has none.</summary>

@@ -112,7 +112,8 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
     /// </summary>
     internal static string[] CommandOf(BackupSchedule schedule, VmBackupState state)
     {
-        string[] command = ["backup", "vm", state.Vm, "--to", schedule.Spec.To!, .. schedule.Spec.Limit is { } rate ? ["--limit", rate] : Array.Empty<string>()];
+        string[] command =
+            ["backup", "vm", state.Vm, "--to", schedule.Spec.To!, .. schedule.Spec.Limit is { } rate ? ["--limit", rate] : Array.Empty<string>()];
         return state.IsByHand ? command :
         [
             .. command,

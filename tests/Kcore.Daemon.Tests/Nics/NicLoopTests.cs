@@ -1,6 +1,8 @@
 using System.Net;
 using Kcore.Daemon.Attachments;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Nics.Reserve;
@@ -10,6 +12,7 @@ using Kcore.Daemon.Tests.Attachments;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Ledger.State;
 using Kcore.Daemon.Tests.Storage;
+using Kcore.Gossip;
 using Kcore.TestKit;
 using Microsoft.Data.Sqlite;
 
@@ -129,6 +132,31 @@ public sealed class NicLoopTests
         Assert.True(lab.Table.Current.Current.Records[new AttachmentId(1)].IsResting);
     }
 
+    [Fact]
+    public async Task A_drained_node_takes_back_the_nic_of_a_vm_that_has_stayed_on_it()
+    {
+        var catalog = new GivenCatalog();
+        await using var lab = new Lab(catalog);
+        await lab.StartAsync();
+        lab.Node.Identity.Duty = Duty.Drained;
+        NodeId self = lab.Node.Self.Id;
+        catalog.Current.Replace(TestFacts.Snapshot(
+        [
+            TestFacts.Node(TestFacts.A), TestFacts.Node(self, "node-b"), TestFacts.Claim(TestFacts.Created(TestFacts.A, "prod", 1, 5)),
+            TestFacts.Move(9, 5, begun: 3, to: self), TestFacts.Vm(self, TestFacts.VmFact(7, "web-01")),
+        ]));
+
+        _ = lab.Run();
+
+        AttachmentSet set = await lab.Table.Current.WhenAsync(s => !s.Records.IsEmpty, default).WaitAsync(Patience);
+        Assert.Equal(new MoveId(9), Assert.Single(set.Records.Values).PreparedFor);
+    }
+
+    private sealed class GivenCatalog : ICatalog
+    {
+        public Published<CatalogSnapshot> Current { get; } = new(TestFacts.Snapshot([]));
+    }
+
     private sealed class Lab : IAsyncDisposable
     {
         private readonly TestDatabase _test = new();
@@ -138,15 +166,17 @@ public sealed class NicLoopTests
         private Task _running = Task.CompletedTask;
         private uint _steps;
 
-        public Lab()
+        /// <param name="catalog">Replaces the catalog of the node for the moves of NICs.</param>
+        public Lab(ICatalog? catalog = null)
         {
             Table = new AttachmentTable(_test.Database);
             var reserve = new ReserveStore(_test.Database, new MetaStore(_test.Database));
             var help = new ReserveHelp(Node.Self, Table, reserve, Node.Quorum, Node.Ledger, Node.Catalog, Node.Events, _time, Log);
+            var kernel = new DataplaneReports(Node.Self, Node.Events, _time, Log);
             _loops =
             [
                 new LeaseLoop(Node.Self, Table, help, Node.Proposals, Node.Ledger, Node.Catalog, Faults, Node.Events, _time, Log),
-                new NicLoop(Node.Self, Node.Identity, Table, Node.Catalog, new DataplaneReports(Node.Self, Node.Events, _time, Log), Node.Proposals, Node.Events, _time, Log),
+                new NicLoop(Node.Self, Node.Identity, Table, catalog ?? Node.Catalog, kernel, Node.Proposals, Node.Events, _time, Log),
             ];
         }
 

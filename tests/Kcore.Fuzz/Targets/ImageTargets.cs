@@ -58,8 +58,8 @@ internal static class ImageTargets
             [[.. "QFI"u8, 0xFB, 0, 0, 0, 3, .. new byte[96]], vmdk, vdi, vhd, new byte[104], [.. "<html>\n"u8], [0xFF, 0xFE, (byte)'<', 0]],
             bytes =>
             {
-                DiskFormats.Detect(bytes, "x");
                 DiskFormats.CheckNotText(bytes, "x");
+                return DiskFormats.Detect(bytes, "x");
             })
         {
             IsRefusal = exception => exception is RefusedException,

@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;

@@ -43,7 +43,8 @@ public sealed class NicCommandTests
             {
                 string guarded = bench.InNamespace("nft list set bridge kcore guest_ips");
                 bool IsRight(VmNicInfo nic) => guarded.Contains(nic.Device, StringComparison.Ordinal) != networks.Contains(nic.Network)
-                    && bench.InNamespace($"bridge -d link show dev {nic.Device}").Contains("locked on", StringComparison.Ordinal) != networks.Contains(nic.Network);
+                    && bench.InNamespace($"bridge -d link show dev {nic.Device}").Contains("locked on", StringComparison.Ordinal)
+                        != networks.Contains(nic.Network);
                 return Task.FromResult(vm.Nics.All(IsRight) ? null : guarded);
             });
         }

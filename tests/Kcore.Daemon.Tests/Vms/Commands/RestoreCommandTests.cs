@@ -94,7 +94,8 @@ public sealed class RestoreCommandTests
         void AssertReadOnly() => Assert.Equal(
             [false],
             new DirectoryInfo($"/proc/{Assert.Single(bench.Processes())}/fd").GetFileSystemInfos().Where(f => f.LinkTarget == disk.Path)
-                .Select(f => File.ReadLines(f.FullName.Replace("/fd/", "/fdinfo/", StringComparison.Ordinal)).First(l => l.StartsWith("flags", StringComparison.Ordinal)))
+                .Select(f => File.ReadLines(f.FullName.Replace("/fd/", "/fdinfo/", StringComparison.Ordinal))
+                    .First(l => l.StartsWith("flags", StringComparison.Ordinal)))
                 .Select(flags => flags[^1] != '0')
                 .Distinct());
     }

@@ -202,7 +202,8 @@ public sealed class ScheduleStateTests
 
         ScheduleState state = StateOf(careful, later, fact);
         Assert.Null(state.Vms.Single().Missing);
-        Assert.EndsWith("its check has failed: it did not boot", Assert.Single(BackupReports.FindingsOf(state, "node-a", later)).Text, StringComparison.Ordinal);
+        Assert.EndsWith(
+            "its check has failed: it did not boot", Assert.Single(BackupReports.FindingsOf(state, "node-a", later)).Text, StringComparison.Ordinal);
     }
 
     [Fact]
