@@ -47,27 +47,28 @@ internal static class BackupFiles
         return command.Does(open, (parsed, session) =>
         {
             (BackupPlace place, string[] vms) = Read(parsed, names, from);
-            TimeSpan patience = Durations.Parse(parsed.GetValue(timeout) ?? AnswerWait.DefaultTimeout);
-            BootCheck? start = parsed.GetValue(boot) ? new BootCheck(session, patience) : null;
+            TimeSpan limit = Durations.Parse(parsed.GetValue(timeout) ?? AnswerWait.DefaultTimeout);
+            BootCheck? start = parsed.GetValue(boot) ? new BootCheck(session, limit) : null;
             List<string> faults = [];
             ImmutableArray<SingleBackup> all = [.. vms.SelectMany(vm => Check(session, place, vm, start, faults))];
             Print(session, all);
             session.Out.Flush();
             if (faults.Count > 0)
             {
-                string next = $"kctl backup list --from {place.Path}";
-                if (all.FirstOrDefault(b => b.Damage is not null) is { } damaged)
-                {
-                    next = $"kctl backup vm {damaged.Vm} --to {Path.GetDirectoryName(Path.GetDirectoryName(damaged.File))}";
-                }
-                else if (all.GroupBy(b => b.Vm, StringComparer.Ordinal).Select(vm => vm.Last()).FirstOrDefault(b => b.SignOfLife is null) is { } dead)
-                {
-                    next = $"kctl restore vm {dead.Vm} --from {dead.File} --as {dead.Vm}-test --stopped";
-                }
-
-                throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, faults[0], [.. faults.Skip(1)], next));
+                throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, faults[0], [.. faults.Skip(1)], RemedyOf(place, all)));
             }
         });
+    }
+
+    private static string RemedyOf(BackupPlace place, ImmutableArray<SingleBackup> all)
+    {
+        if (all.FirstOrDefault(b => b.Damage is not null) is { } damaged)
+        {
+            return $"kctl backup vm {damaged.Vm} --to {Path.GetDirectoryName(Path.GetDirectoryName(damaged.File))}";
+        }
+
+        SingleBackup? dead = all.GroupBy(b => b.Vm, StringComparer.Ordinal).Select(vm => vm.Last()).FirstOrDefault(b => b.SignOfLife is null);
+        return dead is null ? $"kctl backup list --from {place.Path}" : $"kctl restore vm {dead.Vm} --from {dead.File} --as {dead.Vm}-test --stopped";
     }
 
     private static Argument<string[]> Names() => new("VM") { Arity = ArgumentArity.ZeroOrMore, Description = "only the backups of these VMs" };

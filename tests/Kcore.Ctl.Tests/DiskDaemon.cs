@@ -11,6 +11,9 @@ namespace Kcore.Ctl.Tests;
 /// <summary>A daemon with one VM that has a data disk. qemu-nbd serves its disks, and receives those of a restored VM.</summary>
 internal sealed class DiskDaemon : IDisposable
 {
+    /// <summary>The network of the backups that a released version has written.</summary>
+    private const string NetworkSpec = """{"name":"private","type":"vxlan","publish":["8443:off-1:443/tcp"]}""";
+
     public static readonly string[] Disks = [NbdClient.BootDisk, "data"];
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-disks-");
@@ -45,7 +48,7 @@ internal sealed class DiskDaemon : IDisposable
     {
         _ when IsDisk(request) => "HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray(),
         ["GET", Routes.Status] => Reply(Samples.Status().Replace("\"c1\"", $"\"{Cluster}\"", StringComparison.Ordinal)),
-        ["GET", Routes.Networks] => Reply(Samples.Networks.Replace("\"nodes\":", "\"spec\":{},\"nodes\":", StringComparison.Ordinal)),
+        ["GET", Routes.Networks] => Reply(Samples.Networks.Replace("\"nodes\":", $"\"spec\":{NetworkSpec},\"nodes\":", StringComparison.Ordinal)),
         ["GET", Routes.Groups or Routes.Backups or Routes.Nodes] => Reply("[]"),
         ["GET", Routes.Vms] => Reply($"[{Samples.Vm(_vm)}]"),
         ["GET", var path] when path == $"{Routes.Vms}/{_vm}" => Reply(Detail()),

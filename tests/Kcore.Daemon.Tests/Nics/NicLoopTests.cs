@@ -142,7 +142,7 @@ public sealed class NicLoopTests
         NodeId self = lab.Node.Self.Id;
         catalog.Current.Replace(TestFacts.Snapshot(
         [
-            TestFacts.Node(TestFacts.A), TestFacts.Node(self, "node-b"), TestFacts.Claim(TestFacts.Created(TestFacts.A, "prod", 1, 5)),
+            TestFacts.Node(TestFacts.A), TestFacts.Node(self, "node-b", "192.0.2.11"), TestFacts.Claim(TestFacts.Created(TestFacts.A, "prod", 1, 5)),
             TestFacts.Move(9, 5, begun: 3, to: self), TestFacts.Vm(self, TestFacts.VmFact(7, "web-01")),
         ]));
 
