@@ -55,7 +55,7 @@ internal static class ImageTargets
         return new FuzzTarget(
             "image-head",
             new ByteMutator(isBigEndian: true, lengthMax: DiskFormats.HeadBytes + DiskFormats.TailBytes),
-            [[.. "QFI"u8, 0xFB, 0, 0, 0, 3, .. new byte[96]], vmdk, vdi, vhd, new byte[104], [.. "<html>\n"u8], [0xFF, 0xFE, (byte)'<', 0]],
+            [[.. "QFI"u8, 0xFB, 0, 0, 0, 3, .. new byte[96]], vmdk, vdi, vhd, new byte[104], [.. "<html>\n"u8, 0], [0xFF, 0xFE, (byte)'<', 0, 0, 0]],
             bytes =>
             {
                 DiskFormats.CheckNotText(bytes, "x");
