@@ -84,8 +84,7 @@ export async function restore(schedule, { vm, state }) {
    * @param {(text: string) => void} report
    */
   async function run(form, report) {
-    /** @type {Kcore.VmProgress | undefined} */
-    const last = await long(`${path}/restore`, requestOf(vm, form, backups[0]?.name), report);
+    const last = /** @type {Kcore.VmProgress | undefined} */ (await long(`${path}/restore`, requestOf(vm, form, backups[0]?.name), report));
     const name = form.attachTo ?? form.as ?? vm, warnings = last?.vm?.warnings ?? [], page = `#/vms/${escape(name)}`;
     if (warnings.length > 0) {
       // A change of the page closes all dialogs, so the warnings follow it.
