@@ -48,6 +48,13 @@ public sealed partial class NbdClient
         BlockStatus = 7,
     }
 
+    /// <summary>Variables for qemu-nbd. Without them, glibc returns the buffer of each request to the kernel, and the next one has page faults.</summary>
+    public static IReadOnlyDictionary<string, string> ServerEnvironment { get; } = new Dictionary<string, string>(StringComparer.Ordinal)
+    {
+        ["MALLOC_MMAP_THRESHOLD_"] = "4194304",
+        ["MALLOC_TRIM_THRESHOLD_"] = "67108864",
+    };
+
     /// <summary>Returns the name by which a node exports a disk of a VM.</summary>
     /// <param name="disk">Name of the disk in commands.</param>
     public static string ExportOf(string disk) => disk == BootDisk ? "disk" : $"disk-{disk}";

@@ -6,6 +6,7 @@ namespace Kcore.Contracts;
 /// The checksums of all blocks of a disk that have data. If a client asks with the parameter <c>sums</c>, a node sends them on <see cref="Routes.Disk"/>
 /// before NBD begins. Older nodes ignore the parameter, so the client looks at the first byte. <see cref="Greeting"/> is followed by frames, and then by
 /// <see cref="End"/>. A frame has the number of blocks (1 byte, 1 to 16), the number of the first block (4 bytes), and a <see cref="BlockSum"/> for each.
+/// The parameter <c>sumKey</c> has their key as a hexadecimal number.
 /// </summary>
 public static class SumStream
 {
@@ -24,7 +25,7 @@ public static class SumStream
     public static ReadOnlySpan<byte> Greeting => "KCORESUM"u8;
 
     /// <summary>Returns the frame for a piece of <see cref="NbdClient.ReadBlocks"/>.</summary>
-    public static byte[] FrameOf(long at, ReadOnlySpan<byte> data)
+    public static byte[] FrameOf(BlockSum sum, long at, ReadOnlySpan<byte> data)
     {
         int count = (data.Length + BlockSum.BlockBytes - 1) / BlockSum.BlockBytes;
         byte[] frame = new byte[HeaderBytes + (count * BlockSum.Bytes)];
@@ -33,7 +34,7 @@ public static class SumStream
         for (int i = 0; i < count; i++)
         {
             ReadOnlySpan<byte> block = data[(i * BlockSum.BlockBytes)..Math.Min((i + 1) * BlockSum.BlockBytes, data.Length)];
-            BinaryPrimitives.WriteUInt128BigEndian(frame.AsSpan(HeaderBytes + (i * BlockSum.Bytes)), BlockSum.Of(block));
+            BinaryPrimitives.WriteUInt128BigEndian(frame.AsSpan(HeaderBytes + (i * BlockSum.Bytes)), sum.Of(block));
         }
 
         return frame;

@@ -53,7 +53,7 @@ internal static class BackupContent
         try
         {
             using var disk = new StoredDisk(session, file);
-            _ = disk.Read(Unchecked(file, disk.Sums, known), isThorough: true).Watched(session, Path.GetFileName(file), disk.Size, pace: null).Count();
+            _ = disk.Read(Unchecked(file, disk.Sums, known)).Watched(session, Path.GetFileName(file), disk.Size, pace: null).Count();
             known.Verified.Add(file);
         }
         catch (InvalidDataException e)

@@ -43,6 +43,6 @@ internal static class BackupManifestFile
     private static string SumOf(IEnumerable<string> lines)
     {
         IEnumerable<string> content = lines.Where(l => l.Trim() is not ([] or ['#', ..]) && l.Split(':')[0].Trim() != Sum).Select(l => l.TrimEnd());
-        return Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', content))), 0, BlockSum.Bytes);
+        return Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', content))), 0, SHA256.HashSizeInBytes / 2);
     }
 }

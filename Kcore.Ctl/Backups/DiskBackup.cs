@@ -1,4 +1,6 @@
+using System.Buffers.Binary;
 using System.Globalization;
+using System.Security.Cryptography;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands;
 using Kcore.Ctl.Output;
@@ -11,9 +13,7 @@ namespace Kcore.Ctl.Backups;
 /// <param name="what">The disk, for the progress.</param>
 internal sealed class DiskBackup(Session session, string file, string? basis, string what) : IDisposable
 {
-    /// <summary>More threads would not help, because QEMU compresses with four.</summary>
-    private static readonly ParallelOptions _hashing = new() { MaxDegreeOfParallelism = Math.Min(Environment.ProcessorCount, 4) };
-
+    private readonly UInt128 _newKey = BinaryPrimitives.ReadUInt128BigEndian(RandomNumberGenerator.GetBytes(BlockSum.Bytes));
     private readonly string _disk = Path.ChangeExtension(file, BackupFolder.Unfinished);
 
     /// <summary>The checksums of the base.</summary>
@@ -21,6 +21,9 @@ internal sealed class DiskBackup(Session session, string file, string? basis, st
 
     /// <summary>The blocks that may differ from the base. Null if all may.</summary>
     private BlockSet? _changed;
+
+    /// <summary>The key of the checksums. Valid after <see cref="Prepare"/>.</summary>
+    public UInt128 Key => _earlier?.Key ?? _newKey;
 
     private string Sums => _disk + "-sums";
 
@@ -34,13 +37,14 @@ internal sealed class DiskBackup(Session session, string file, string? basis, st
             return;
         }
 
+        using (var sum = new BlockSum(Key))
         using (LocalDisk old = LocalDisk.Read(session, basis))
         using (FileStream sums = PrivateFiles.Create(SumsOfBase))
         {
             IEnumerable<SummedBlock> blocks = old.ReadBlocks(old.Nbd.DataBlocks(0, old.Nbd.Size))
                 .Watched(session, $"earlier {what}", old.Nbd.Size, pace: null)
-                .SelectMany(piece => SumsOf(piece.At, piece.Data));
-            SumsFile.Write(sums, old.Nbd.Size, blocks.Where(b => b.Sum != UInt128.Zero));
+                .SelectMany(piece => SumsOf(sum, piece.At, piece.Data));
+            SumsFile.Write(sums, old.Nbd.Size, Key, blocks.Where(b => b.Sum != UInt128.Zero));
         }
 
         _earlier = new SumsFile(SumsOfBase, File.OpenRead(SumsOfBase));
@@ -87,7 +91,7 @@ internal sealed class DiskBackup(Session session, string file, string? basis, st
         PrivateFiles.Create(_disk).Dispose();
         LocalDisk.Run(session, "qemu-img", ["create", "-q", "-f", "qcow2", "-o", "compression_type=zstd", .. based, _disk, size]);
         using FileStream sums = PrivateFiles.Create(Sums);
-        LocalDisk.Write(session, _disk, source.Size, target => SumsFile.Write(sums, source.Size, Store(source, target, pace)));
+        LocalDisk.Write(session, _disk, source.Size, target => SumsFile.Write(sums, source.Size, Key, Store(source, target, pace)));
         FileSync.Flush(sums);
         BackupDamage.NoteWhole(_disk, Sums);
     }
@@ -109,12 +113,10 @@ internal sealed class DiskBackup(Session session, string file, string? basis, st
         }
     }
 
-    private static SummedBlock[] SumsOf(long at, ReadOnlyMemory<byte> piece)
-    {
-        var sums = new SummedBlock[DiskPieces.BlockCount(piece)];
-        _ = Parallel.For(0, sums.Length, _hashing, i => sums[i] = SummedBlock.Of((at / BlockSum.BlockBytes) + i, DiskPieces.Blocks(piece, i)));
-        return sums;
-    }
+    private static SummedBlock[] SumsOf(BlockSum sum, long at, ReadOnlyMemory<byte> piece) =>
+    [
+        .. Enumerable.Range(0, DiskPieces.BlockCount(piece)).Select(i => new SummedBlock((at / BlockSum.BlockBytes) + i, sum.Of(DiskPieces.Blocks(piece, i)))),
+    ];
 
     /// <summary>Writes the blocks that differ from the base.</summary>
     /// <returns>The checksums of all blocks of the disk that have data.</returns>
@@ -127,6 +129,7 @@ internal sealed class DiskBackup(Session session, string file, string? basis, st
                 : Enumerable.Range(0, (int)(LocalDisk.WholeBlocks(range.Length) / BlockSum.BlockBytes)).Select(i => (range.At / BlockSum.BlockBytes) + i));
         using IEnumerator<SummedBlock> old = (_earlier?.Blocks() ?? []).TakeWhile(b => b.At < source.Size).GetEnumerator();
         bool hasOld = old.MoveNext();
+        using var sum = new BlockSum(Key);
         BlockSet cleared = new();
 
         // The empty piece at the end passes the remaining blocks of the base.
@@ -145,7 +148,7 @@ internal sealed class DiskBackup(Session session, string file, string? basis, st
                 }
             }
 
-            SummedBlock[] sums = SumsOf(at, data);
+            SummedBlock[] sums = SumsOf(sum, at, data);
             bool[] isNew = new bool[sums.Length];
             foreach ((int i, SummedBlock block) in sums.Index())
             {

@@ -87,7 +87,7 @@ internal sealed class LocalDisk : IDisposable
     /// <exception cref="IOException">The program has failed.</exception>
     public static void Run(Session session, string program, ImmutableArray<string> arguments)
     {
-        if (session.Surroundings.Run(new ProgramCall(program, arguments, Stream.Null)) is not 0 and var code)
+        if (session.Surroundings.Run(new ProgramCall(program, arguments, Stream.Null) { Environment = NbdClient.ServerEnvironment }) is not 0 and var code)
         {
             throw new IOException($"{program} ended with {code}");
         }

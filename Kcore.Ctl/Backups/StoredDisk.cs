@@ -37,13 +37,14 @@ internal sealed class StoredDisk : IDisposable
 
     /// <summary>Reads the blocks with data. The checksums say which these are, so a damaged table of the file cannot hide one.</summary>
     /// <param name="only">Null for all blocks.</param>
-    /// <param name="isThorough">Whether to check the <see cref="BlockSum"/> too.</param>
     /// <exception cref="InvalidDataException">A block is damaged.</exception>
-    public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Read(BlockSet? only = null, bool isThorough = false)
+    public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> Read(BlockSet? only = null)
     {
+        using BlockSum? sum = Sums is null ? null : new BlockSum(Sums.Key);
+
         // Reads are sent in advance, so several pieces are expected at a time.
         Queue<SummedBlock> expected = [];
-        IEnumerable<SummedBlock> all = Sums?.Blocks() ?? _disk.Nbd.DataBlocks(0, Size).Select(block => new SummedBlock(block, 0, 0));
+        IEnumerable<SummedBlock> all = Sums?.Blocks() ?? _disk.Nbd.DataBlocks(0, Size).Select(block => new SummedBlock(block, 0));
         using IEnumerator<(long At, ReadOnlyMemory<byte> Data)> pieces = _disk.ReadBlocks(all.Where(b => only?.Contains(b.Block) != false).Select(b =>
         {
             expected.Enqueue(b);
@@ -54,8 +55,7 @@ internal sealed class StoredDisk : IDisposable
             for (int i = 0; i < DiskPieces.BlockCount(pieces.Current.Data); i++)
             {
                 SummedBlock block = expected.Dequeue();
-                ReadOnlySpan<byte> data = DiskPieces.Blocks(pieces.Current.Data, i);
-                if (Sums is not null && (SummedBlock.CrcOf(data) != block.Crc || (isThorough && BlockSum.Of(data) != block.Sum)))
+                if (sum is not null && sum.Of(DiskPieces.Blocks(pieces.Current.Data, i)) != block.Sum)
                 {
                     throw Damaged(block, "does not match its checksum");
                 }

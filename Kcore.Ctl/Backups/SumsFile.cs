@@ -1,50 +1,25 @@
 using System.Buffers.Binary;
-using System.Numerics;
-using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Backups;
 
-/// <summary>The checksums of a block that has data.</summary>
-/// <param name="Sum">The <see cref="BlockSum"/>. It decides whether a block must be stored again.</param>
-/// <param name="Crc">CRC-32C. A restore finds damage with it, because SHA-256 is slower than decompression on many processors.</param>
-internal readonly record struct SummedBlock(long Block, UInt128 Sum, uint Crc)
+/// <summary>A block that has data, and its <see cref="BlockSum"/>.</summary>
+internal readonly record struct SummedBlock(long Block, UInt128 Sum)
 {
     public long At => Block * BlockSum.BlockBytes;
-
-    public static SummedBlock Of(long block, ReadOnlySpan<byte> data) => new(block, BlockSum.Of(data), CrcOf(data));
-
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static uint CrcOf(ReadOnlySpan<byte> data)
-    {
-        // Kcore runs only on little-endian processors.
-        uint crc = uint.MaxValue;
-        foreach (ulong word in MemoryMarshal.Cast<byte, ulong>(data))
-        {
-            crc = BitOperations.Crc32C(crc, word);
-        }
-
-        foreach (byte rest in data[(data.Length & ~7)..])
-        {
-            crc = BitOperations.Crc32C(crc, rest);
-        }
-
-        return ~crc;
-    }
 }
 
 /// <summary>
 /// Describes the whole content of a disk in a backup, whichever file of the chain has the data. A merge therefore does not change it.
-/// The file has a mark and the size of the disk (8 bytes each), an entry for each block with data, and the SHA-256 of all this. An entry has the number
-/// of the block (4 bytes, ascending), its <see cref="BlockSum"/> and its CRC. Numbers are big-endian. The file is never loaded into memory.
+/// The file has a mark and the size of the disk (8 bytes each), the key of the checksums, an entry for each block with data, and the SHA-256 of all this.
+/// An entry has the number of the block (4 bytes, ascending) and its <see cref="BlockSum"/>. Numbers are big-endian. The file is never loaded into memory.
 /// </summary>
 internal sealed class SumsFile : IDisposable
 {
     /// <summary>The number of a block has 32 bits, so a disk can have 256 TiB.</summary>
     private const long DiskBytesMax = (long)BlockSum.BlockBytes << 32;
-    private const int HeaderBytes = 16, EntryBytes = 24, BufferBytes = 2048 * EntryBytes;
+    private const int KeyAt = 16, HeaderBytes = KeyAt + BlockSum.Bytes, EntryBytes = 4 + BlockSum.Bytes, BufferBytes = 2048 * EntryBytes;
 
     private readonly Stream _file;
 
@@ -54,7 +29,7 @@ internal sealed class SumsFile : IDisposable
     public SumsFile(string path, Stream file)
     {
         _file = file;
-        Size = CheckedSize();
+        (Size, Key) = CheckedHeader();
         if (Size < 0)
         {
             file.Dispose();
@@ -64,6 +39,9 @@ internal sealed class SumsFile : IDisposable
 
     /// <summary>The size of the disk in bytes.</summary>
     public long Size { get; }
+
+    /// <summary>The key of the checksums. A backup has the key of its base, so that they can be compared.</summary>
+    public UInt128 Key { get; }
 
     /// <summary>The number of blocks with data.</summary>
     public long Count => (_file.Length - HeaderBytes - SHA256.HashSizeInBytes) / EntryBytes;
@@ -75,12 +53,13 @@ internal sealed class SumsFile : IDisposable
     public static SumsFile? OfDisk(string disk) => BackupFolder.SumsOf(disk) is var path && File.Exists(path) ? new SumsFile(path, File.OpenRead(path)) : null;
 
     /// <param name="blocks">In ascending order, and without blocks of zeros.</param>
-    public static void Write(Stream file, long size, IEnumerable<SummedBlock> blocks)
+    public static void Write(Stream file, long size, UInt128 key, IEnumerable<SummedBlock> blocks)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] buffer = new byte[BufferBytes];
         Mark.CopyTo(buffer);
         BinaryPrimitives.WriteInt64BigEndian(buffer.AsSpan(Mark.Length), size);
+        BinaryPrimitives.WriteUInt128BigEndian(buffer.AsSpan(KeyAt), key);
         int used = HeaderBytes;
         foreach (SummedBlock block in blocks)
         {
@@ -91,7 +70,6 @@ internal sealed class SumsFile : IDisposable
 
             BinaryPrimitives.WriteUInt32BigEndian(buffer.AsSpan(used), checked((uint)block.Block));
             BinaryPrimitives.WriteUInt128BigEndian(buffer.AsSpan(used + 4), block.Sum);
-            BinaryPrimitives.WriteUInt32BigEndian(buffer.AsSpan(used + 20), block.Crc);
             used += EntryBytes;
         }
 
@@ -146,16 +124,16 @@ internal sealed class SumsFile : IDisposable
 
     public void Dispose() => _file.Dispose();
 
-    private static SummedBlock EntryOf(ReadOnlySpan<byte> entry) => new(
-        BinaryPrimitives.ReadUInt32BigEndian(entry), BinaryPrimitives.ReadUInt128BigEndian(entry[4..]), BinaryPrimitives.ReadUInt32BigEndian(entry[20..]));
+    private static SummedBlock EntryOf(ReadOnlySpan<byte> entry) =>
+        new(BinaryPrimitives.ReadUInt32BigEndian(entry), BinaryPrimitives.ReadUInt128BigEndian(entry[4..]));
 
-    /// <returns>A negative number if the file is damaged.</returns>
-    private long CheckedSize()
+    /// <returns>A negative size if the file is damaged.</returns>
+    private (long Size, UInt128 Key) CheckedHeader()
     {
         long entryBytes = _file.Length - HeaderBytes - SHA256.HashSizeInBytes;
         if (entryBytes < 0 || entryBytes % EntryBytes != 0)
         {
-            return -1;
+            return (-1, 0);
         }
 
         byte[] header = new byte[HeaderBytes], stored = new byte[SHA256.HashSizeInBytes];
@@ -176,7 +154,8 @@ internal sealed class SumsFile : IDisposable
         }
 
         _file.ReadExactly(stored);
-        return isValid && stored.AsSpan().SequenceEqual(hash.GetHashAndReset()) ? size : -1;
+        isValid &= stored.AsSpan().SequenceEqual(hash.GetHashAndReset());
+        return (isValid ? size : -1, BinaryPrimitives.ReadUInt128BigEndian(header.AsSpan(KeyAt)));
     }
 
     /// <summary>Reads the entries. A part is valid until the next one is requested.</summary>

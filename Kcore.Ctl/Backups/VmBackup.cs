@@ -125,9 +125,10 @@ internal sealed class VmBackup(Session session, string vm, string directory, Bac
                 // A base without checksums is compared completely, because nothing has ever checked it.
                 int i = Array.IndexOf(disks, name);
                 string? tracked = last is not null && File.Exists(BackupFolder.SumsOf(BackupFolder.DiskOf(last, name))) ? since : null;
+                string comparing = Paths.With(route, "sums", tracked is null ? SumStream.Always : SumStream.Untracked);
                 RemoteDisk.Use(
                     session,
-                    Paths.With(route, "sums", bases[i] is null ? null : tracked is null ? SumStream.Always : SumStream.Untracked),
+                    bases[i] is null ? route : Paths.With(comparing, "sumKey", copies[i].Key.ToString("x32", CultureInfo.InvariantCulture)),
                     disk =>
                     {
                         copies[i].Write(disk, pace);

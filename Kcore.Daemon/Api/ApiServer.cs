@@ -5,6 +5,7 @@ using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -57,6 +58,7 @@ internal static partial class ApiServer
     {
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { Args = [] });
         builder.WebHost.UseKestrelCore();
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(LargeBlocks.Pool);
         builder.Services.AddRoutingCore();
 
         // The daemon handles signals itself. Without this, each of its web servers would handle them, too.

@@ -36,7 +36,7 @@ internal sealed class Big(VmLab lab, int gibibytes)
             BigMeter.PrintHeading($"{gibibytes} GiB of data in a disk of {gibibytes * 10} GiB");
             await (Wants("backups") ? BackUpAsync(vm) : Task.CompletedTask);
             await (Wants("moves") ? MoveAsync(vm) : Task.CompletedTask);
-            await (Wants("protection") ? ProtectAsync() : Task.CompletedTask);
+            await (Wants("protection") ? ProtectAsync(vm) : Task.CompletedTask);
             await vm.DeleteAsync();
         }
 
@@ -105,21 +105,23 @@ internal sealed class Big(VmLab lab, int gibibytes)
         }
     }
 
-    private async Task ProtectAsync()
+    private async Task ProtectAsync(TestVm vm)
     {
         await UntilProtectedAsync("first copy", A, () => KctlAsync(A, "set", "vm", Vm, "--copy-on", B.Name));
         await KctlAsync(A, "stop", "vm", Vm);
         await ProtectedAsync(A, Vm);
         await UntilProtectedAsync("protected after a start", A, () => KctlAsync(A, "start", "vm", Vm));
+        await vm.ServesAsync(lab.Guest, _limit);
         await UntilProtectedAsync("protected after a killed hypervisor", A, async () =>
         {
             int pid = (await A.HypervisorsAsync(Vm)).Single();
             using Process hypervisor = Process.GetProcessById(pid);
             hypervisor.Kill();
-            await Until.SeenAsync(_limit, "the VM runs again", async () => await A.HypervisorsAsync(Vm) is [var next] && next != pid ? null : "not yet");
+            await UnprotectedAsync();
         });
+        await vm.ServesAsync(lab.Guest, _limit);
         await B.KillAsync();
-        await Until.SeenAsync(_limit, "the VM runs without its copy", async () => (await A.VmAsync(Vm)).Copy is { IsComplete: false } ? null : "not yet");
+        await UnprotectedAsync();
         await UntilProtectedAsync("protected after the return of the copy's host", A, () =>
         {
             B.Start();
@@ -130,6 +132,9 @@ internal sealed class Big(VmLab lab, int gibibytes)
         Compare(A, Vm);
         Compare(B, Vm);
     }
+
+    private Task<TimeSpan> UnprotectedAsync() =>
+        Until.SeenAsync(_limit, "the VM runs without its copy", async () => (await A.VmAsync(Vm)).Copy is { IsComplete: false } ? null : "not yet");
 
     private async Task EmptyAsync()
     {

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Kcore.Contracts;
 using Kcore.Ctl.Backups;
 
@@ -6,8 +7,21 @@ namespace Kcore.Ctl.Tests;
 /// <summary>The checksums of a backup, and those that a node sends.</summary>
 public sealed class SumsTests
 {
-    [Fact]
-    public void The_CRC_has_the_check_value_of_CRC_32C() => Assert.Equal(0xe3069283, SummedBlock.CrcOf("123456789"u8));
+    private const int Key = 7;
+
+    /// <summary>
+    /// Backups store these values. They are from <c>openssl mac -cipher AES-128-GCM -macopt hexkey:KEY -macopt hexiv:000000000000000000000000 GMAC</c>.
+    /// </summary>
+    [Theory]
+    [InlineData("000102030405060708090a0b0c0d0e0f", "78BFC686B42E63EA65B1F852F4B9ECFA")]
+    [InlineData("ff0102030405060708090a0b0c0d0e0f", "4E7A340901CAEC868248325CB3661117")]
+    public void A_checksum_is_the_GMAC_of_its_block(string key, string expected)
+    {
+        using var sum = new BlockSum(BinaryPrimitives.ReadUInt128BigEndian(Convert.FromHexString(key)));
+
+        Assert.Equal(expected, Convert.ToHexString(BlockSum.BytesOf(sum.Of("123456789"u8))));
+        Assert.Equal(UInt128.Zero, sum.Of(new byte[BlockSum.BlockBytes]));
+    }
 
     [Theory]
     [InlineData(1, 0)]
@@ -17,12 +31,12 @@ public sealed class SumsTests
     {
         var random = new Random(seed);
         long next = 0;
-        SummedBlock[] blocks =
-            [.. Enumerable.Range(0, count).Select(_ => new SummedBlock(next += random.Next(1, 200), (ulong)random.NextInt64(), (uint)random.Next()))];
+        SummedBlock[] blocks = [.. Enumerable.Range(0, count).Select(_ => new SummedBlock(next += random.Next(1, 200), (ulong)random.NextInt64()))];
         byte[] bytes = FileOf(blocks);
 
         using var read = new SumsFile("f", new MemoryStream(bytes));
         Assert.Equal(blocks, read.Blocks());
+        Assert.Equal((UInt128)Key, read.Key);
         for (int i = 0; i < 100; i++)
         {
             byte[] flipped = [.. bytes];
@@ -42,9 +56,11 @@ public sealed class SumsTests
         var random = new Random(seed);
         byte[][] contents = [[], .. Enumerable.Range(0, 3).Select(value => Enumerable.Repeat((byte)value, BlockSum.BlockBytes).ToArray())];
         int[] before = random.GetItems([0, 2, 3], 150), after = random.GetItems([0, 1, 2, 3], 150);
+        using var sum = new BlockSum(Key);
         using var sums = new SumsFile(
-            "f", new MemoryStream(FileOf(before.Index().Where(b => b.Item > 0).Select(b => SummedBlock.Of(b.Index, contents[b.Item])))));
-        IEnumerable<byte> frames = after.Index().Where(b => b.Item > 0).SelectMany(b => SumStream.FrameOf(b.Index * BlockSum.BlockBytes, contents[b.Item]));
+            "f", new MemoryStream(FileOf(before.Index().Where(b => b.Item > 0).Select(b => new SummedBlock(b.Index, sum.Of(contents[b.Item]))))));
+        IEnumerable<byte> frames =
+            after.Index().Where(b => b.Item > 0).SelectMany(b => SumStream.FrameOf(sum, b.Index * BlockSum.BlockBytes, contents[b.Item]));
         using var node = new MemoryStream([.. SumStream.Greeting, .. frames, SumStream.End, (byte)'N']);
 
         BlockSet different = sums.DifferenceFrom(SumStream.Read(node));
@@ -56,7 +72,7 @@ public sealed class SumsTests
     private static byte[] FileOf(IEnumerable<SummedBlock> blocks)
     {
         using var file = new MemoryStream();
-        SumsFile.Write(file, 1L << 40, blocks);
+        SumsFile.Write(file, 1L << 40, Key, blocks);
         return file.ToArray();
     }
 }

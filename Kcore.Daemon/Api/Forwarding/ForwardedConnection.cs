@@ -12,9 +12,13 @@ internal sealed class ForwardedConnection : DefaultConnectionContext
 {
     private const int PieceBytes = 16 * 1024;
 
+    private static readonly PipeOptions Buffers = new(
+        LargeBlocks.Pool, pauseWriterThreshold: 4 * LargeBlocks.BlockBytes,
+        resumeWriterThreshold: 2 * LargeBlocks.BlockBytes, useSynchronizationContext: false);
+
     private readonly PeerStream _stream;
-    private readonly Pipe _incoming = new(new PipeOptions(useSynchronizationContext: false));
-    private readonly Pipe _outgoing = new(new PipeOptions(useSynchronizationContext: false));
+    private readonly Pipe _incoming = new(Buffers);
+    private readonly Pipe _outgoing = new(Buffers);
     private readonly CancellationTokenSource _closed = new();
 
     /// <param name="stream">The caller owns the stream and keeps it open until <see cref="RunAsync"/> has returned.</param>

@@ -19,10 +19,11 @@ internal sealed class DiskConnection(Stream server, HostFile? file, Cancellation
 
     /// <summary>Reads the whole disk and sends its <see cref="SumStream"/>, unless the server knows what has changed.</summary>
     /// <param name="since">As for <see cref="NbdClient"/>.</param>
+    /// <param name="key">As for <see cref="BlockSum"/>.</param>
     /// <param name="accept">Returns the connection to the client.</param>
     /// <param name="pace">Counts the bytes that are read, because guests use the same disk. Null is no limit.</param>
     /// <exception cref="IOException">The disk cannot be read, or the client has disconnected.</exception>
-    public async Task SendSumsAsync(string export, string? since, Func<Task<Stream>> accept, SendingPace? pace)
+    public async Task SendSumsAsync(string export, string? since, UInt128 key, Func<Task<Stream>> accept, SendingPace? pace)
     {
         // The NBD client blocks its thread. Closing the stream ends its wait.
         await using CancellationTokenRegistration closing = token.Register(server.Dispose);
@@ -34,11 +35,12 @@ internal sealed class DiskConnection(Stream server, HostFile? file, Cancellation
                 return;
             }
 
+            using var sum = new BlockSum(key);
             Stream client = await accept();
             await WriteAsync(client, SumStream.Greeting.ToArray());
             foreach ((long at, ReadOnlyMemory<byte> data) in disk.ReadBlocks(disk.DataBlocks(0, disk.Size)))
             {
-                await WriteAsync(client, SumStream.FrameOf(at, data.Span));
+                await WriteAsync(client, SumStream.FrameOf(sum, at, data.Span));
                 await CopiedAsync(data.Length, pace, token);
                 await Task.Yield();
             }

@@ -17,6 +17,9 @@ internal sealed record DiskQuery(PointName? Point, string? Moment, string? Disk,
     /// <summary>When the client wants the <see cref="SumStream"/> of the disk: <see cref="SumStream.Always"/> or <see cref="SumStream.Untracked"/>.</summary>
     public string? Sums { get; init; }
 
+    /// <summary>The key of the <see cref="Sums"/>.</summary>
+    public UInt128 SumKey { get; init; }
+
     /// <summary>The client's limit for reading, in bytes per second. The lower one of this and the <see cref="CopyLimit"/> applies.</summary>
     public long? Limit { get; init; }
 
@@ -29,6 +32,9 @@ internal sealed record DiskQuery(PointName? Point, string? Moment, string? Disk,
             Sums = read("sums") is null or SumStream.Always or SumStream.Untracked
                 ? read("sums")
                 : throw new RefusedException(ErrorCode.InvalidArgument, $"sums is '{SumStream.Always}' or '{SumStream.Untracked}'"),
+            SumKey = read("sums") is null ? 0
+                : UInt128.TryParse(read("sumKey"), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out UInt128 key) ? key
+                : throw new RefusedException(ErrorCode.InvalidArgument, "sums needs sumKey, a random number of 32 hexadecimal digits"),
             Limit = read("limit") is not { } text ? null
                 : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long limit) && limit >= ByteSize.MiB ? limit
                 : throw new RefusedException(ErrorCode.InvalidArgument, $"limit is a number of bytes per second, and at least {ByteSize.MiB}"),
@@ -57,7 +63,7 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
             if (query?.Sums is { } when)
             {
                 string? since = when == SumStream.Untracked ? query.Point?.Since : null;
-                await Open(disk, server => server.SendSumsAsync(disk.Export, since, ClientAsync, pace), either.Token);
+                await Open(disk, server => server.SendSumsAsync(disk.Export, since, query.SumKey, ClientAsync, pace), either.Token);
             }
 
             await Open(disk, async server => await server.SendAsync(await ClientAsync(), pace), either.Token);

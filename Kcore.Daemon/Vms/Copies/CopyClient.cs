@@ -61,9 +61,9 @@ internal sealed class CopyClient
     }
 
     /// <summary>Asks for the checksums of the blocks in a range, as they are after all earlier requests.</summary>
-    public async Task<AskedSums> AskSumsAsync(long at, int length, CancellationToken token)
+    public async Task<AskedSums> AskSumsAsync(UInt128 key, long at, int length, CancellationToken token)
     {
-        await SendAsync(CopyCommand.Sums, at, (uint)length, default, token);
+        await SendAsync(CopyCommand.Sums, at, (uint)length, BlockSum.BytesOf(key), token);
         var asked = new AskedSums(_sent, new byte[CopyServer.SumBytesOf(length)]);
         _asked.Enqueue(asked);
         return asked;

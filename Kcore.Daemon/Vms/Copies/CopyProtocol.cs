@@ -16,7 +16,9 @@ internal enum CopyCommand : ushort
     /// <summary>Not part of NBD. Flushes the copy, and then stores the data of the request in its label, as the name of the flushed state.</summary>
     Checkpoint = 0x4b43,
 
-    /// <summary>Not part of NBD. The data of the reply is the <see cref="Contracts.BlockSum"/> of each block, counted from the start of the range.</summary>
+    /// <summary>
+    /// Not part of NBD. The request has a key. The reply has the <see cref="Contracts.BlockSum"/> of each block, counted from the start of the range.
+    /// </summary>
     Sums = 0x4b53,
 }
 
@@ -29,7 +31,8 @@ internal readonly record struct CopyRequest(CopyCommand Command, ushort Flags, u
     private const uint Magic = 0x25609513;
 
     /// <summary>The number of bytes that follow the header.</summary>
-    public uint DataLength => Command is CopyCommand.Write or CopyCommand.Checkpoint ? Length : 0;
+    public uint DataLength =>
+        Command is CopyCommand.Write or CopyCommand.Checkpoint ? Length : Command == CopyCommand.Sums ? Contracts.BlockSum.Bytes : 0u;
 
     /// <exception cref="InvalidDataException">The header is not one of a request, or the data is longer than <see cref="CopyProtocol.DataMax"/>.</exception>
     public static CopyRequest Read(ReadOnlySpan<byte> header)

@@ -125,7 +125,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
                 await ReadAsync(client, request, token);
                 return;
             case CopyCommand.Sums:
-                await ReplyAsync(client, request, token, SumsOf(request));
+                byte[] key = new byte[request.DataLength];
+                await client.ReadExactlyAsync(key, token);
+                await ReplyAsync(client, request, token, SumsOf(request, BinaryPrimitives.ReadUInt128BigEndian(key)));
                 return;
             case CopyCommand.Write:
                 await WriteAsync(client, request, token);
@@ -161,7 +163,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         await client.FlushAsync(token);
     }
 
-    private byte[] SumsOf(CopyRequest request)
+    private byte[] SumsOf(CopyRequest request, UInt128 key)
     {
         if (!_hasCompared)
         {
@@ -171,12 +173,13 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             _hasCompared = true;
         }
 
+        using var sum = new BlockSum(key);
         byte[] piece = PieceFor(request), sums = new byte[SumBytesOf(request.Length)];
         for (int done = 0; done < request.Length; done += BlockSum.BlockBytes)
         {
             Memory<byte> block = piece.AsMemory(0, (int)Math.Min(BlockSum.BlockBytes, request.Length - done));
             Read(block, (long)request.At + done);
-            BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), BlockSum.Of(block.Span));
+            BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block.Span));
         }
 
         disk.NoteCopied(request.Length);

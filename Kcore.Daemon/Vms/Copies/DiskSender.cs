@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using Kcore.Contracts;
+using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Vms.Disks;
 
 namespace Kcore.Daemon.Vms.Copies;
@@ -20,6 +21,8 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
     {
         Queue<(DiskPart Piece, AskedSums? Sums)> ahead = [];
         byte[] buffer = ArrayPool<byte>.Shared.Rent(NbdClient.PieceMax);
+        UInt128 key = Uid.NewRandom();
+        using var sum = new BlockSum(key);
         long bytes = 0;
         foreach (DiskPart part in parts)
         {
@@ -27,7 +30,7 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
             for (long at = part.At; !part.IsZero && at < part.At + part.Length; at += NbdClient.PieceMax)
             {
                 int length = (int)Math.Min(NbdClient.PieceMax, part.At + part.Length - at);
-                ahead.Enqueue((new DiskPart(at, length, IsZero: false), compares && to.HasSums ? await to.AskSumsAsync(at, length, token) : null));
+                ahead.Enqueue((new DiskPart(at, length, IsZero: false), compares && to.HasSums ? await to.AskSumsAsync(key, at, length, token) : null));
                 await SendAllButAsync(PiecesAhead);
             }
         }
@@ -43,7 +46,7 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
                 (DiskPart piece, AskedSums? asked) = ahead.Dequeue();
                 Memory<byte> data = buffer.AsMemory(0, (int)piece.Length);
                 await read(piece.At, data);
-                await WriteAsync(piece.At, data, asked is null ? null : await to.SumsAsync(asked, token), token);
+                await WriteAsync(piece.At, data, sum, asked is null ? null : await to.SumsAsync(asked, token), token);
                 bytes += data.Length;
                 report(new TransferProgress(disk.IsBoot ? "disk" : $"disk {disk.Name}", piece.At + piece.Length, to.Bytes));
                 await (pace?.WaitAsync(data.Length, token) ?? Task.CompletedTask);
@@ -53,13 +56,13 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
 
     /// <summary>Sends the blocks of a piece that the copy lacks. Neighbours of the same kind share a request.</summary>
     /// <param name="sums">Those of the copy. Null if they are unknown.</param>
-    private async Task WriteAsync(long at, ReadOnlyMemory<byte> data, byte[]? sums, CancellationToken token)
+    private async Task WriteAsync(long at, ReadOnlyMemory<byte> data, BlockSum sum, byte[]? sums, CancellationToken token)
     {
         (int from, Need kind) = (0, Need.Nothing);
         for (int offset = 0; offset < data.Length; offset += BlockSum.BlockBytes)
         {
             UInt128? present = sums is null ? null : BinaryPrimitives.ReadUInt128BigEndian(sums.AsSpan(CopyServer.SumBytesOf(offset)));
-            if (NeedOf(data.Span[offset..Math.Min(offset + BlockSum.BlockBytes, data.Length)], present) is var next && next != kind)
+            if (NeedOf(data.Span[offset..Math.Min(offset + BlockSum.BlockBytes, data.Length)], sum, present) is var next && next != kind)
             {
                 await WriteUntilAsync(offset);
                 (from, kind) = (offset, next);
@@ -77,8 +80,8 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
     }
 
     /// <summary>A block of zeros is always cleared, because this also frees its space. A new copy costs no checksums.</summary>
-    private static Need NeedOf(ReadOnlySpan<byte> block, UInt128? present) =>
-        !block.ContainsAnyExcept((byte)0) ? Need.Zeros : present > UInt128.Zero && present == BlockSum.Of(block) ? Need.Nothing : Need.Data;
+    private static Need NeedOf(ReadOnlySpan<byte> block, BlockSum sum, UInt128? present) =>
+        !block.ContainsAnyExcept((byte)0) ? Need.Zeros : present > UInt128.Zero && present == sum.Of(block) ? Need.Nothing : Need.Data;
 
     private enum Need
     {

@@ -25,6 +25,7 @@ internal sealed class DiskPrograms(LocalNode self, TimeProvider time) : IDiskPro
             ErrorCode.FailedPrecondition, $"node {self.Name} cannot serve disks of stopped VMs: qemu-nbd is not installed", next: "apt-get install qemu-utils");
         string[] command =
         [
+            "env", .. NbdClient.ServerEnvironment.Select(variable => $"{variable.Key}={variable.Value}"),
             program, isWritable ? "--discard=unmap" : "--read-only", "--socket=" + socket, "--export-name=" + export,
             "--description=" + DiskConsistency.Stopped,
             "--image-opts", $"driver=raw,file.driver=file,file.locking=off,file.filename={QemuCommand.Escape(disk)}",

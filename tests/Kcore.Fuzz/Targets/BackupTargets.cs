@@ -14,7 +14,7 @@ internal static class BackupTargets
     private static FuzzTarget Stored()
     {
         using var file = new MemoryStream();
-        SumsFile.Write(file, 1L << 30, [new(0, 1, 2), new(1, 3, 4), new(9000, 5, 6)]);
+        SumsFile.Write(file, 1L << 30, key: 7, [new(0, 1), new(1, 3), new(9000, 5)]);
         return new FuzzTarget("backup-sums", new ByteMutator(isBigEndian: true), [file.ToArray()[..^SHA256.HashSizeInBytes]], bytes =>
         {
             using var sums = new SumsFile("f", new MemoryStream([.. bytes, .. SHA256.HashData(bytes)]));
@@ -31,7 +31,7 @@ internal static class BackupTargets
     private static FuzzTarget Sent() => new(
         "backup-sum-stream",
         new ByteMutator(isBigEndian: true),
-        [[.. SumStream.Greeting, .. SumStream.FrameOf(0, new byte[70_000]), .. SumStream.FrameOf(1 << 20, [1]), SumStream.End]],
+        [SentSums()],
         bytes =>
         {
             long[] blocks = [.. SumStream.Read(new MemoryStream(bytes)).Select(b => b.Block)];
@@ -40,4 +40,10 @@ internal static class BackupTargets
     {
         IsRefusal = exception => exception is InvalidDataException or EndOfStreamException,
     };
+
+    private static byte[] SentSums()
+    {
+        using var sum = new BlockSum(7);
+        return [.. SumStream.Greeting, .. SumStream.FrameOf(sum, 0, new byte[70_000]), .. SumStream.FrameOf(sum, 1 << 20, [1]), SumStream.End];
+    }
 }

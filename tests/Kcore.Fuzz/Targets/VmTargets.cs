@@ -146,13 +146,14 @@ internal static class VmTargets
         }
 
         byte[] flags = [0, 0, 0, 3], go = [.. "IHAVEOPT"u8, 0, 0, 0, 7, 0, 0, 0, 10, 0, 0, 0, 4, .. "copy"u8, 0, 0];
+        byte[] key = Contracts.BlockSum.BytesOf(7);
         return new FuzzTarget(
             "vm-copy",
             new ByteMutator(isBigEndian: true),
             [
                 [.. flags, .. "IHAVEOPT"u8, 0, 0, 0, 8, 0, 0, 0, 0, .. go, .. Request(CopyCommand.Write, 4096, 5), 1, 2, 3, 4, 5, .. Request(CopyCommand.Flush, 0, 0), .. Request(CopyCommand.Disconnect, 0, 0)],
                 [.. flags, .. go, .. Request(CopyCommand.Read, 0, 512), .. Request(CopyCommand.WriteZeroes, Size - 5, 5), .. Request(CopyCommand.Trim, 0, 4096)],
-                [.. flags, .. go, .. Request(CopyCommand.Sums, 5, Size - 5), .. Request(CopyCommand.Sums, 0, 0)],
+                [.. flags, .. go, .. Request(CopyCommand.Sums, 5, Size - 5), .. key, .. Request(CopyCommand.Sums, 0, 0), .. key],
                 [.. flags, .. go, .. Request(CopyCommand.Checkpoint, 0, 8), .. "mirror.1"u8, .. Request(CopyCommand.Disconnect, 0, 0)],
             ],
             bytes =>
