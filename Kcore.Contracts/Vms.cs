@@ -8,6 +8,15 @@ public sealed record CreateVmRequest
 {
     public required string Name { get; init; }
 
+    /// <summary>One line for people, at most 300 bytes of UTF-8. An empty text means none.</summary>
+    public string? Description { get; init; }
+
+    /// <summary>
+    /// At most 16 labels, with 512 bytes in all. A key has 1 to 63 letters, digits, <c>-</c>, <c>_</c>, <c>.</c> and <c>/</c>, and a value 0 to 63.
+    /// In an update, they replace all labels of the VM.
+    /// </summary>
+    public ImmutableSortedDictionary<string, string>? Labels { get; init; }
+
     /// <summary>Number of virtual processors. Null means 2.</summary>
     public int? Cpu { get; init; }
 
@@ -51,7 +60,19 @@ public sealed record CreateVmRequest
     /// </summary>
     public ImmutableArray<string>? SshKeys { get; init; }
 
-    /// <summary>cloud-init user data, passed on unchanged. Cannot be combined with <see cref="SshKeys"/>.</summary>
+    /// <summary>
+    /// How often <see cref="SshKeys"/> were replaced since the VM was created. The guest installs the keys of each revision once, so a restored VM
+    /// needs this number. Null means never. An update ignores it.
+    /// </summary>
+    public int? SshKeysRevision { get; init; }
+
+    /// <summary>Password of the default user of the image, for the console. The daemon stores only its hash.</summary>
+    public string? Password { get; init; }
+
+    /// <summary>Instead of <see cref="Password"/>: its hash in the format of crypt(5). <c>!</c> removes the password.</summary>
+    public string? PasswordHash { get; init; }
+
+    /// <summary>cloud-init user data, passed on unchanged. Can be combined with <see cref="SshKeys"/> only if they have a revision.</summary>
     public string? UserData { get; init; }
 
     /// <summary><c>running</c> or <c>stopped</c>. Null means <c>running</c>.</summary>
@@ -73,6 +94,9 @@ public sealed record CreateVmRequest
 
     /// <summary>Name or id of the node that runs the VM. Null means the serving node.</summary>
     public string? TargetNode { get; init; }
+
+    /// <summary>If true, a new VM is created on the node with the most free memory that accepts it. Excludes <see cref="TargetNode"/>.</summary>
+    public bool? AnyNode { get; init; }
 }
 
 /// <summary>A NIC of a VM, in its manifest and as the request of <c>kctl attach nic --vm</c>.</summary>
@@ -119,6 +143,21 @@ public sealed record VmDiskRequest
 /// <summary>Request of <c>kctl set vm</c>. Null members stay unchanged. New values for CPU and memory take effect at the next start.</summary>
 public sealed record SetVmRequest
 {
+    /// <inheritdoc cref="CreateVmRequest.Description"/>
+    public string? Description { get; init; }
+
+    /// <summary>Labels to add or to change. The other labels of the VM stay.</summary>
+    public ImmutableSortedDictionary<string, string>? Labels { get; init; }
+
+    /// <summary>Keys of the labels to remove. A key that the VM does not have is no error.</summary>
+    public ImmutableArray<string>? RemoveLabels { get; init; }
+
+    /// <summary>Public keys that replace all keys of the default user of the image, at the next start. At least one.</summary>
+    public ImmutableArray<string>? SshKeys { get; init; }
+
+    /// <summary>Password of the default user of the image, for the console, from the next start. An empty text removes the password.</summary>
+    public string? Password { get; init; }
+
     public int? Cpu { get; init; }
 
     [JsonConverter(typeof(ByteSizeConverter))]
@@ -208,6 +247,18 @@ public sealed record VmSummary(
 
     /// <summary>What the running guest has, if <c>kctl set vm</c> has changed the VM since it started. Null otherwise.</summary>
     public VmSize? UntilRestart { get; init; }
+
+    /// <summary>Null if the VM has none, and from older nodes.</summary>
+    public string? Description { get; init; }
+
+    /// <summary>Null if the VM has none, and from older nodes.</summary>
+    public ImmutableSortedDictionary<string, string>? Labels { get; init; }
+
+    /// <summary>
+    /// True if another node would start the VM if its node failed now. False if the VM should be protected, but is not at the moment. Null if no
+    /// protection was requested, and from older nodes.
+    /// </summary>
+    public bool? Protected { get; init; }
 }
 
 /// <summary>The processors and the memory of a guest.</summary>
@@ -260,7 +311,21 @@ public sealed record VmDetail
 
     /// <summary>The copy of the disks on another node. Null if the VM is not protected, and from older nodes.</summary>
     public VmCopyInfo? Copy { get; init; }
+
+    /// <summary>The groups of which the VM is a member, ordered by name. Null from older nodes.</summary>
+    public ImmutableArray<VmGroupInfo>? Groups { get; init; }
+
+    /// <summary>The ports of the hosts that lead to the VM. Null from older nodes.</summary>
+    public ImmutableArray<VmPortInfo>? Published { get; init; }
 }
+
+/// <summary>A group of a VM.</summary>
+/// <param name="Allow">As <see cref="CreateGroupRequest.Allow"/>: empty admits nobody, and null does not limit connections.</param>
+public sealed record VmGroupInfo(string Name, ImmutableArray<string>? Allow);
+
+/// <summary>A published port of a VM.</summary>
+/// <param name="Rule">As in <see cref="CreateNetworkRequest.Publish"/>, such as <c>8080:web-01:80</c>.</param>
+public sealed record VmPortInfo(string Network, string Rule);
 
 /// <summary>The copy of the disks of a protected VM.</summary>
 /// <param name="Node">The node with the copy. Null until Kcore has chosen one.</param>
