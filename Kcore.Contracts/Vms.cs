@@ -12,8 +12,7 @@ public sealed record CreateVmRequest
     public string? Description { get; init; }
 
     /// <summary>
-    /// At most 16 labels, with 512 bytes in all. A key has 1 to 63 letters, digits, <c>-</c>, <c>_</c>, <c>.</c> and <c>/</c>, and a value 0 to 63.
-    /// In an update, they replace all labels of the VM.
+    /// <see cref="LabelText"/> has the limits. In an update, they replace all labels of the VM.
     /// </summary>
     public ImmutableSortedDictionary<string, string>? Labels { get; init; }
 
@@ -95,7 +94,7 @@ public sealed record CreateVmRequest
     /// <summary>Name or id of the node that runs the VM. Null means the serving node.</summary>
     public string? TargetNode { get; init; }
 
-    /// <summary>If true, a new VM is created on the node with the most free memory that accepts it. Excludes <see cref="TargetNode"/>.</summary>
+    /// <summary>If true, a new VM is created on the node with the most room in its memory that accepts it. Excludes <see cref="TargetNode"/>.</summary>
     public bool? AnyNode { get; init; }
 }
 
@@ -256,7 +255,7 @@ public sealed record VmSummary(
 
     /// <summary>
     /// True if another node would start the VM if its node failed now. False if the VM should be protected, but is not at the moment. Null if no
-    /// protection was requested, and from older nodes.
+    /// protection was requested, in receipts, and from older nodes.
     /// </summary>
     public bool? Protected { get; init; }
 }
@@ -324,7 +323,7 @@ public sealed record VmDetail
 public sealed record VmGroupInfo(string Name, ImmutableArray<string>? Allow);
 
 /// <summary>A published port of a VM.</summary>
-/// <param name="Rule">As in <see cref="CreateNetworkRequest.Publish"/>, such as <c>8080:web-01:80</c>.</param>
+/// <param name="Rule">As in <see cref="CreateNetworkRequest.Publish"/>, such as <c>8080:web-01:80/tcp</c>.</param>
 public sealed record VmPortInfo(string Network, string Rule);
 
 /// <summary>The copy of the disks of a protected VM.</summary>

@@ -14,7 +14,7 @@ internal static class CommandAliases
         ["delete", "rm"],
         ["vm", "vms"],
         ["network", "networks", "net"],
-        ["node", "nodes", "no"],
+        ["node", "nodes", "no", "host", "hosts"],
         ["nic", "nics", "ni"],
         ["image", "images"],
         ["snapshot", "snapshots"],

@@ -13,6 +13,19 @@ internal sealed class CommandWithExamples(string name, string description, param
 
     public ImmutableArray<string> Examples { get; } = examples;
 
+    /// <summary>The groups of options in the help, with their titles. Empty if the command has one list.</summary>
+    public ImmutableArray<(string Title, ImmutableArray<Option> Options)> Groups { get; private set; } = [];
+
+    /// <summary>Adds options that the help shows under a title. Options without a group must be added after all groups.</summary>
+    public void AddGroup(string title, params ImmutableArray<Option> options)
+    {
+        Groups = Groups.Add((title, options));
+        foreach (Option option in options)
+        {
+            Add(option);
+        }
+    }
+
     /// <summary>Sets what the command does, and returns the command.</summary>
     /// <param name="open">Creates the client and the output of one execution.</param>
     public Command Does(Func<ParseResult, Session> open, Func<ParseResult, Session, ExitCode> run)
@@ -80,7 +93,7 @@ internal sealed class HelpWithExamples(HelpAction inner) : SynchronousCommandLin
             argument.Arity = new ArgumentArity(1, argument.Arity.MaximumNumberOfValues);
         }
 
-        int code = inner.Invoke(parseResult);
+        int code = command is CommandWithExamples { Groups.IsEmpty: false } grouped ? WriteGroups(parseResult, grouped) : inner.Invoke(parseResult);
         output.WriteLine("Examples:");
         foreach (string example in CommandWithExamples.Of(command))
         {
@@ -88,6 +101,32 @@ internal sealed class HelpWithExamples(HelpAction inner) : SynchronousCommandLin
         }
 
         output.WriteLine();
+        return code;
+    }
+
+    /// <summary>Inserts the titles into the standard help, because System.CommandLine has no groups, and its formatter is not public.</summary>
+    private int WriteGroups(ParseResult parseResult, CommandWithExamples command)
+    {
+        InvocationConfiguration configuration = parseResult.InvocationConfiguration;
+        TextWriter output = configuration.Output;
+        using var standard = new StringWriter();
+        configuration.Output = standard;
+        int code = inner.Invoke(parseResult);
+        configuration.Output = output;
+
+        // The help has the options in the order in which they were added. Further lines of a description are indented more.
+        string?[] titles = [.. command.Groups.SelectMany(g => g.Options.Select((_, i) => i == 0 ? g.Title : null)), "Other options"];
+        int option = 0;
+        foreach (string line in standard.ToString().Split('\n').SkipLast(1).Where(line => line != "Options:"))
+        {
+            if (line.StartsWith("  -", StringComparison.Ordinal) && titles.ElementAtOrDefault(option++) is { } title)
+            {
+                output.WriteLine(option == 1 ? $"{title}:" : $"\n{title}:");
+            }
+
+            output.WriteLine(line);
+        }
+
         return code;
     }
 }

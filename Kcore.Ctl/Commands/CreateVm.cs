@@ -25,6 +25,10 @@ internal sealed class CreateVm
     private readonly Option<string?> _disk = new("--disk") { Description = "40G; a bare number is GiB (default: 10G or the size of the image, whichever is larger)", HelpName = "SIZE" };
     private readonly Option<string[]> _keys = new("--ssh-key") { Description = "public key (text or file) that may log in; repeatable (default: /etc/kcore/authorized_keys of the VM's node)", HelpName = "KEY" };
     private readonly Option<string?> _userData = new("--user-data") { Description = "cloud-init user data, instead of --ssh-key; - is standard input", HelpName = "FILE" };
+    private readonly Option<string?> _password = PasswordOption.Create("password of the default user, for the console");
+    private readonly Option<string?> _description = NoteOptions.Description();
+    private readonly Option<string[]> _labels = NoteOptions.Labels();
+    private readonly Option<bool> _anyNode = new("--any-node") { Description = "choose the node that has the most room in its memory, and is not drained" };
     private readonly Option<string[]> _ips = new("--ip") { Description = "address on the first network. Repeat the flag for the second one", HelpName = "IPV4" };
     private readonly Option<string[]> _macs = new("--mac") { Description = "MAC on the first network. Repeat the flag for the second one", HelpName = "MAC" };
     private readonly Option<bool> _spoofing = new("--allow-spoofing") { Description = "allow other MAC and IP addresses on all NICs, as a router needs" };
@@ -52,10 +56,14 @@ internal sealed class CreateVm
             "kctl create vm web-01 --network private --image ubuntu-24.04 --cpus 2 --memory 4096 --wait",
             "kctl create vm db-01 --network private --image debian-12 --disk 100G --target-node node-b")
         {
-            flags._name, flags._networks, flags._image, flags._isos, flags._isoDigests, flags._os, flags._boot, flags._firmware, flags._from, flags._sha256, flags._cpus, flags._memory, flags._disk, flags._keys, flags._userData, flags._ips,
-            flags._macs, flags._spoofing, flags._publish, flags._target, flags._restart, flags._stopped, flags._hypervisor,
-            flags._protect, flags._copyOn, flags._wait, flags._timeout,
+            flags._name,
         };
+        command.AddGroup("Usual options", flags._image, flags._networks, flags._keys, flags._cpus, flags._memory, flags._disk, flags._wait, flags._timeout);
+        command.AddGroup("Description and login", flags._description, flags._labels, flags._password, flags._userData);
+        command.AddGroup("Node and protection", flags._target, flags._anyNode, flags._protect, flags._copyOn, flags._restart, flags._stopped);
+        command.AddGroup("Addresses and ports", flags._ips, flags._macs, flags._publish, flags._spoofing);
+        command.AddGroup("Other sources of the system", flags._from, flags._sha256, flags._isos, flags._isoDigests);
+        command.AddGroup("Hardware", flags._os, flags._boot, flags._firmware, flags._hypervisor);
         return command.Does(open, (parsed, session) => flags.Run(session, parsed));
     }
 
@@ -154,10 +162,16 @@ internal sealed class CreateVm
         string name = parsed.Required(_name);
         string? image = UserFiles.Image(session, parsed.GetValue(_image));
         ImmutableArray<VmDiskRequest>? isos = IsoOptions.Read(session, parsed, _isos, _isoDigests);
-        string[] keys = [.. (parsed.GetValue(_keys) ?? []).SelectMany(key => UserFiles.SshKeys(session, key))];
+        if (parsed.GetValue(_password) == "-" && parsed.GetValue(_userData) == "-")
+        {
+            throw CommandFailure.Invalid("--password and --user-data cannot both read standard input", "kctl create vm --help");
+        }
+
         return new CreateVmRequest
         {
             Name = name,
+            Description = parsed.GetValue(_description),
+            Labels = NoteOptions.Read(parsed, _labels),
             Cpu = parsed.GetValue(_cpus),
             MemoryBytes = Sizes.Parse("--memory", parsed.GetValue(_memory), ByteSize.MiB),
             StorageSizeBytes = Sizes.Parse("--disk", parsed.GetValue(_disk), ByteSize.GiB),
@@ -170,7 +184,8 @@ internal sealed class CreateVm
             Os = parsed.GetValue(_os),
             Boot = parsed.GetValue(_boot),
             Firmware = parsed.GetValue(_firmware),
-            SshKeys = keys.Length > 0 ? [.. keys] : null,
+            SshKeys = UserFiles.SshKeys(session, parsed.GetValue(_keys)),
+            Password = PasswordOption.Read(session, parsed.GetValue(_password)),
             UserData = UserFiles.UserData(session, parsed.GetValue(_userData)),
             DesiredState = parsed.GetValue(_stopped) ? "stopped" : null,
             Restart = parsed.GetValue(_restart),
@@ -178,6 +193,7 @@ internal sealed class CreateVm
             Protect = parsed.GetValue(_protect),
             CopyOn = parsed.GetValue(_copyOn),
             TargetNode = parsed.GetValue(_target),
+            AnyNode = parsed.GetValue(_anyNode) ? true : null,
         };
     }
 
@@ -185,7 +201,7 @@ internal sealed class CreateVm
     /// <param name="source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
     private static CreateVmRequest CopyOf(Session session, string source, CreateVmRequest given)
     {
-        if (given.TargetNode is not null)
+        if (given.TargetNode is not null || given.AnyNode is not null)
         {
             throw CommandFailure.Invalid("a copy is created on this node; it can move afterwards", $"kctl move vm {given.Name}");
         }
@@ -195,6 +211,8 @@ internal sealed class CreateVm
             ?? throw CommandFailure.Invalid($"the node of VM '{original}' has an older version, which cannot describe the VM", $"kctl describe vm {original}");
         return given with
         {
+            Description = given.Description ?? known.Description,
+            Labels = known.Labels?.SetItems(given.Labels ?? LabelText.None) ?? given.Labels,
             Cpu = given.Cpu ?? known.Cpu,
             MemoryBytes = given.MemoryBytes ?? known.MemoryBytes,
             StorageSizeBytes = given.StorageSizeBytes ?? known.StorageSizeBytes,
@@ -203,6 +221,10 @@ internal sealed class CreateVm
             Os = given.Os ?? known.Os,
             Firmware = given.Firmware ?? known.Firmware,
             SshKeys = given.SshKeys ?? known.SshKeys,
+
+            // The disk may still have the keys that were replaced, and so may the user data.
+            SshKeysRevision = given.UserData is null ? known.SshKeysRevision : null,
+            PasswordHash = given.Password is null ? known.PasswordHash : null,
             UserData = given.UserData ?? known.UserData,
             Restart = given.Restart ?? known.Restart,
             Hypervisor = given.Hypervisor ?? known.Hypervisor,

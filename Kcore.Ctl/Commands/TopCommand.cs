@@ -16,7 +16,7 @@ internal static class TopCommand
         command.SetAction(parsed => parsed.GetValue(kind)?.Trim().ToLowerInvariant() switch
         {
             null or "" or "guest" or "guests" or "vm" or "vms" => Run(open(parsed), UsageText.WriteGuests),
-            "node" or "nodes" or "no" => Run(open(parsed), UsageText.WriteNodes),
+            "node" or "nodes" or "no" or "host" or "hosts" => Run(open(parsed), UsageText.WriteNodes),
             var other => throw CommandFailure.Invalid($"kctl top shows guests or nodes, not '{other}'", "kctl top nodes"),
         });
         return command;

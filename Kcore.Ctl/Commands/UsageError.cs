@@ -16,6 +16,11 @@ internal static class UsageError
         Command command = parsed.CommandResult.Command;
         bool isGroup = command.Subcommands.Count > 0;
         string spelling = Spelling(parsed.CommandResult);
+        if (CopyInstead(args) is { } copy)
+        {
+            return copy;
+        }
+
         if (UnknownWords.Of(parsed) is [{ } word, ..])
         {
             string message = UnknownWords.IsOption(word) ? $"{spelling} has no option {word.Split('=')[0]}"
@@ -38,6 +43,22 @@ internal static class UsageError
         }
 
         return !isGroup ? CommandFailure.Invalid(error.Message, $"{spelling} --help") : WithKind(parsed, args) ?? MissingWord(parsed);
+    }
+
+    /// <summary>Creates the error for <c>kctl clone vm OLD NEW</c> and similar commands. Null for all others.</summary>
+    private static CommandFailure? CopyInstead(IReadOnlyList<string> args)
+    {
+        string[] words = [.. args.TakeWhile(word => !UnknownWords.IsOption(word)).Where((word, i) => i > 1 || ForeignWords.Kind(word) != "vm")];
+        if (words is not [("clone" or "copy" or "cp" or "duplicate" or "rename") and var verb, .. var names] || names.Take(1).Any(n => ForeignWords.Kind(n) is not null))
+        {
+            return null;
+        }
+
+        string original = names.ElementAtOrDefault(0) ?? "web-01";
+        string next = CommandText.Of(["create", "vm", names.ElementAtOrDefault(1) ?? $"{original.Split('/')[0]}-2", "--from", original]);
+        return verb == "rename"
+            ? CommandFailure.Invalid("a VM cannot be renamed", next, "a copy can have the new name, but it gets other addresses and SSH host keys")
+            : CommandFailure.Suggest($"there is no command 'kctl {verb}'", next);
     }
 
     /// <summary>Creates the error for an object without a verb, such as <c>kctl network</c>. Null if the group is no kind of object.</summary>

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
@@ -8,8 +9,12 @@ internal static class UserFiles
     /// <summary>Maximum size of a file. The daemon accepts requests of up to 256 KiB, and some characters need more space in JSON than in the file.</summary>
     private const int MaxBytes = 128 << 10;
 
-    /// <summary>Returns the public keys of <c>--ssh-key</c>. The value is either a file or the key itself.</summary>
-    public static string[] SshKeys(Session session, string value)
+    /// <summary>Returns the public keys of all occurrences of <c>--ssh-key</c>. Null if the option is not given.</summary>
+    public static ImmutableArray<string>? SshKeys(Session session, string[]? values) =>
+        values is { Length: > 0 } ? [.. values.SelectMany(value => SshKeysIn(session, value))] : null;
+
+    /// <param name="value">Either a file or the key itself.</param>
+    private static string[] SshKeysIn(Session session, string value)
     {
         // Never treat a value that contains a key as a path, because the error for a missing file would show it.
         if (SshPublicKey.IsKey(value) || value.Contains('\n', StringComparison.Ordinal) || value.Contains("PRIVATE KEY", StringComparison.Ordinal))

@@ -57,15 +57,29 @@ internal static class VmCommands
             Arity = ArgumentArity.ZeroOrOne,
         };
         var network = new Option<string?>("--network") { Description = "change --allow-spoofing only for the NIC on this network", HelpName = "NETWORK" };
+        Option<string?> description = NoteOptions.Description();
+        Option<string[]> labels = NoteOptions.Labels(), removals = NoteOptions.Removals();
+        var keys = new Option<string[]>("--ssh-key")
+        {
+            Description = "public key (text or file) of the default user, from the next start; repeatable. All other keys of this user stop working",
+            HelpName = "KEY",
+        };
+        Option<string?> password = PasswordOption.Create("password of the default user, for the console, from the next start; '' removes it");
         var command = new CommandWithExamples(
             "vm",
-            "Change processors, memory, disk, CD drives, restart policy, protection or permitted addresses of a VM.",
+            "Change the size, description, labels, SSH keys, password, protection, CD drives or permitted addresses of a VM.",
             "kctl set vm web-01 --cpus 4 --memory 8G",
             "kctl set vm db-01 --disk 80G --protect",
+            "kctl set vm web-01 --label env=prod --description \"Web shop\"",
+            "kctl set vm web-01 --ssh-key ~/.ssh/id_ed25519.pub",
             "kctl set vm win --iso /srv/drivers.iso")
         {
-            name, cpus, memory, disk, restart, machine, isos, isoDigests, eject, boot, protect, copyOn, spoofing, network,
+            name,
         };
+        command.AddGroup("Size", cpus, memory, disk);
+        command.AddGroup("Description and login", description, labels, removals, keys, password);
+        command.AddGroup("Protection", protect, copyOn, restart);
+        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, spoofing, network);
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
@@ -75,8 +89,20 @@ internal static class VmCommands
                 throw CommandFailure.Invalid("--iso and --eject exclude each other: --iso also ejects what was in the drives", $"kctl set vm {vm} --eject");
             }
 
+            ImmutableSortedDictionary<string, string>? added = NoteOptions.Read(parsed, labels);
+            if (added?.FirstOrDefault(l => l is { Key: [_, .., '-'], Value: "" }) is { Key: { } dashed })
+            {
+                // kubectl removes a label in this way.
+                throw CommandFailure.Invalid($"the key of a label cannot end with '-': {dashed}", $"kctl set vm {vm} --remove-label {dashed[..^1]}");
+            }
+
             var request = new SetVmRequest
             {
+                Description = parsed.GetValue(description),
+                Labels = added,
+                RemoveLabels = NoteOptions.Read(parsed, removals) is { } removed ? [.. removed.Keys] : null,
+                SshKeys = UserFiles.SshKeys(session, parsed.GetValue(keys)),
+                Password = PasswordOption.Read(session, parsed.GetValue(password)),
                 Cpu = parsed.GetValue(cpus),
                 MemoryBytes = Sizes.Parse("--memory", parsed.GetValue(memory), ByteSize.MiB),
                 StorageSizeBytes = Sizes.Parse("--disk", parsed.GetValue(disk), ByteSize.GiB),
@@ -92,8 +118,8 @@ internal static class VmCommands
             if (request == new SetVmRequest())
             {
                 throw CommandFailure.Invalid(
-                    "nothing to change was given: --cpus, --memory, --disk, --restart, --machine, --iso, --eject, --boot, --protect, --copy-on "
-                        + "or --allow-spoofing",
+                    "nothing to change was given: --cpus, --memory, --disk, --description, --label, --remove-label, --ssh-key, --password, --restart, "
+                        + "--machine, --iso, --eject, --boot, --protect, --copy-on or --allow-spoofing",
                     $"kctl set vm {vm} --memory 4G");
             }
 
@@ -105,8 +131,15 @@ internal static class VmCommands
     {
         Argument<string[]> names = SeveralVms.Names();
         var force = new Option<bool>("--force") { Description = "delete the VM even if it runs" };
-        var keep = new Option<bool>("--keep-disk") { Description = "keep the disk, and print where it is" };
-        var command = new CommandWithExamples("vm", "Delete VMs, their disks and addresses.", "kctl delete vm web-01", "kctl delete vm web-01 --force --keep-disk") { names, force, keep };
+        var keep = new Option<bool>("--keep-disk") { Description = "keep the boot disk and its snapshots too, and print where they are" };
+        var command = new CommandWithExamples(
+            "vm",
+            "Delete VMs with their boot disks, snapshots and addresses. Data disks and backups are kept.",
+            "kctl delete vm web-01",
+            "kctl delete vm web-01 --force --keep-disk")
+        {
+            names, force, keep,
+        };
         return command.Does(open, (parsed, session) =>
         {
             return SeveralVms.Change(session, parsed.GetValue(names), vm => session.Client.Delete(DeletePath(vm, parsed.GetValue(force), parsed.GetValue(keep))));

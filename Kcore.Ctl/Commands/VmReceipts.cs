@@ -26,9 +26,16 @@ internal static class VmReceipts
             session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {warning}"));
         }
 
-        if (session.IsText && receipt.Vm.State == "Running" && receipt.Fields.OrEmpty().Any(f => f is "cpu" or "memoryBytes"))
+        IEnumerable<string> pending = receipt.Fields.OrEmpty().Select(field => field switch
         {
-            session.Surroundings.Error.WriteLine(Printable.Of($"VM '{receipt.Vm.Name}' gets its new CPUs and memory at the next start: kctl restart vm {receipt.Vm.Name}"));
+            "cpu" or "memoryBytes" => "CPUs and memory",
+            "sshKeys" => "SSH keys",
+            "password" => "password",
+            _ => null,
+        }).OfType<string>().Distinct(StringComparer.Ordinal);
+        foreach (string what in session.IsText && receipt.Vm.State == "Running" ? pending : [])
+        {
+            session.Surroundings.Error.WriteLine(Printable.Of($"VM '{receipt.Vm.Name}' gets its new {what} at the next start: kctl restart vm {receipt.Vm.Name}"));
         }
     }
 

@@ -25,6 +25,12 @@ internal sealed class VmSelection
     private readonly Option<string?> _node = new("--node") { Description = "only VMs on this node", HelpName = "NODE" };
     private readonly Option<string?> _network = new("--network") { Description = "only VMs on this network", HelpName = "NETWORK" };
     private readonly Option<string?> _state = new("--state") { Description = "only VMs in this state, such as running, stopped or failed", HelpName = "STATE" };
+    private readonly Option<string[]> _labels = new("--label", "-l", "--selector")
+    {
+        Description = "only VMs with this label: env=prod, env!=prod, or env for any value; repeatable",
+        HelpName = "KEY=VALUE",
+    };
+
     private readonly Option<string?> _sort = new("--sort") { Description = $"{string.Join(", ", _orders.SkipLast(1).Select(o => o.Name))} or {_orders[^1].Name}. Amounts begin with the largest", HelpName = "COLUMN" };
 
     public static string SortNames => string.Join(' ', _orders.Select(o => o.Name));
@@ -34,6 +40,7 @@ internal sealed class VmSelection
         command.Add(_node);
         command.Add(_network);
         command.Add(_state);
+        command.Add(_labels);
         command.Add(_sort);
     }
 
@@ -44,7 +51,8 @@ internal sealed class VmSelection
     {
         string? node = parsed.GetValue(_node), network = parsed.GetValue(_network);
         string? state = Known(parsed.GetValue(_state), "state", States), sort = Known(parsed.GetValue(_sort), "column", [.. _orders.Select(o => o.Name)]);
-        if ((node ?? network ?? state ?? sort) is null)
+        Func<VmSummary, bool>[] conditions = [.. (parsed.GetValue(_labels) ?? []).SelectMany(text => text.Split(',')).Select(ConditionOf)];
+        if ((node ?? network ?? state ?? sort) is null && conditions.Length == 0)
         {
             return body;
         }
@@ -52,7 +60,11 @@ internal sealed class VmSelection
         bool IsOn(VmSummary vm) => (vm.Networks ?? throw CommandFailure.BadReply("kcored does not say on which networks the VMs are")).Contains(network);
         return OneOf.Choose(body, Replies.Json.VmSummary, all =>
         {
-            VmSummary[] found = [.. all.Where(v => (node is null || v.Node == node) && (network is null || IsOn(v)) && (state is null || v.State == state))];
+            VmSummary[] found =
+            [
+                .. all.Where(v => (node is null || v.Node == node) && (network is null || IsOn(v)) && (state is null || v.State == state))
+                    .Where(v => Array.TrueForAll(conditions, holds => holds(v))),
+            ];
             if (found.Length == 0)
             {
                 ObjectNames.CheckExists(client, "node", node);
@@ -61,6 +73,17 @@ internal sealed class VmSelection
 
             return _orders.First(o => o.Name == (sort ?? "name")).Order(found);
         });
+    }
+
+    /// <summary>Reads one condition for a label. An empty one is refused, because a script with an unset variable would otherwise get all VMs.</summary>
+    private static Func<VmSummary, bool> ConditionOf(string text)
+    {
+        string[] parts = text.Split(["!=", "==", "="], 2, StringSplitOptions.TrimEntries);
+        (string key, string? value) = (parts[0], parts.ElementAtOrDefault(1));
+        bool isWanted = !text.Contains("!=", StringComparison.Ordinal);
+        return LabelText.FaultOf(LabelText.None.Add(key, value ?? "")) is { } fault
+            ? throw CommandFailure.Invalid($"--label: {fault}", "kctl get vms -o wide", "the forms are env=prod, env!=prod and env")
+            : vm => (vm.Labels?.GetValueOrDefault(key) is { } present && (value ?? present) == present) == isWanted;
     }
 
     /// <summary>Returns the value as kctl writes it.</summary>

@@ -18,7 +18,15 @@ internal static class VmViews
         Argument<string?> name = NameArgument.Create("only this VM");
         var selection = new VmSelection();
         var command = new CommandWithExamples(
-            "vms", "List the VMs of all nodes.", "kctl get vms", "kctl get vms --node node-a --state running --sort memory", "kctl get vm web-01 -o json") { name };
+            "vms",
+            "List the VMs of all nodes.",
+            "kctl get vms",
+            "kctl get vms --node node-a --state running --sort memory",
+            "kctl get vms -l env=prod -o wide",
+            "kctl get vm web-01 -o json")
+        {
+            name,
+        };
         selection.AddTo(command);
         return command.Does(open, (parsed, session) =>
         {
@@ -29,7 +37,7 @@ internal static class VmViews
     public static Command BuildDescribe(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("the VM. If two nodes have a VM with this name: NAME@NODE");
-        var command = new CommandWithExamples("vm", "Show a VM: its network interfaces, disk, image, and why it does not run.", "kctl describe vm web-01") { name };
+        var command = new CommandWithExamples("vm", "Show a VM: its NICs, disks, who can reach it, and why it does not run.", "kctl describe vm web-01") { name };
         return command.Does(open, (parsed, session) =>
         {
             session.Print(session.Client.Get(Paths.Vm(parsed.Required(name))), Replies.Json.VmDetail, VmText.WriteDetail, v => v.Summary.Name);

@@ -49,6 +49,17 @@ internal sealed class Fields
         { } other => throw Failure(other, $"{At(name)} must be one value"),
     };
 
+    /// <summary>Reads a text that can be removed. A field without a value is an empty text here.</summary>
+    public string? RemovableText(string name) => Text(name) ?? (_given.ContainsKey(name) ? "" : null);
+
+    /// <summary>Reads a mapping whose keys the user chooses. A field without a value is an empty mapping, and a key without a value has an empty text.</summary>
+    public ImmutableSortedDictionary<string, string>? Labels(string name) => Take(name, form: null) switch
+    {
+        null => _given.ContainsKey(name) ? LabelText.None : null,
+        YamlMappingNode mapping => PairsOf(name, mapping),
+        { } other => throw Failure(other, $"{At(name)} must hold keys with their values", $"{name}: {{env: prod}}"),
+    };
+
     public int? Number(string name) => Take(name) is { } node ? NumberOf(name, node) : null;
 
     /// <summary>Returns a size in bytes. The field contains a number or a size with a unit, such as <c>4G</c>.</summary>
@@ -164,6 +175,16 @@ internal sealed class Fields
             Add(merged as YamlMappingNode ?? throw Failure(merged, "<< must name fields to add, such as <<: *base"), isMerged: true);
         }
     }
+
+    /// <summary>Unlike the names of fields, these keys stay as they are written.</summary>
+    private ImmutableSortedDictionary<string, string> PairsOf(string name, YamlMappingNode mapping) => mapping.Children
+        .OrderBy(pair => !IsMergeKey(pair.Key))
+        .Aggregate(LabelText.None, (pairs, pair) => (pair.Key, pair.Value) switch
+        {
+            (var key, YamlMappingNode merged) when IsMergeKey(key) => pairs.SetItems(PairsOf(name, merged)),
+            (YamlScalarNode { Value: { } key }, YamlScalarNode value) => pairs.SetItem(key, YamlReader.IsNull(value) ? "" : value.Value!),
+            _ => throw Failure(pair.Key, $"{At(name)} must have one value for each key", $"{name}: {{env: prod}}"),
+        });
 
     private static bool IsMergeKey(YamlNode key) => key is YamlScalarNode { Style: ScalarStyle.Plain, Value: "<<" };
 

@@ -66,13 +66,14 @@ internal static class ManifestFile
         }
 
         string name = metadata.Text("name") ?? throw metadata.Wrong("metadata.name is required");
+        ImmutableSortedDictionary<string, string>? labels = kind.Equals("VM", StringComparison.OrdinalIgnoreCase) ? VmManifest.Labels(metadata) : null;
         metadata.End();
         return kind.ToUpperInvariant() switch
         {
             "NETWORK" => new Manifest.Network(NetworkManifest.Read(name, spec)) { Place = place },
             "GROUP" => new Manifest.Group(GroupManifest.Read(name, spec)) { Place = place },
             "BACKUP" => new Manifest.Backup(BackupManifest.Read(name, spec)) { Place = place },
-            _ => new Manifest.Vm(VmManifest.Read(name, spec)) { Place = place },
+            _ => new Manifest.Vm(VmManifest.Read(name, spec) with { Labels = labels }) { Place = place },
         };
     }
 }

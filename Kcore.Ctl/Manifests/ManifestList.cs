@@ -9,8 +9,8 @@ namespace Kcore.Ctl.Manifests;
 /// <summary>Reads networks and VMs as a list that <c>kctl apply -f -</c> accepts. Each element has the members of a manifest, followed by those of the summary.</summary>
 internal static class ManifestList
 {
-    /// <summary>Members of a request that a manifest expresses in another way: as <c>metadata.name</c> and as <c>enableOutboundNat: false</c>.</summary>
-    private static readonly ImmutableArray<string> _notInSpec = ["name", "noOutboundNat"];
+    /// <summary>Members of a request that a manifest expresses in another way: in <c>metadata</c>, and as <c>enableOutboundNat: false</c>.</summary>
+    private static readonly ImmutableArray<string> _notInSpec = ["name", "labels", "noOutboundNat"];
 
     /// <param name="name">Selects one network. Null selects all.</param>
     public static JsonArray Networks(DaemonClient client, string? name = null)
@@ -101,6 +101,11 @@ internal static class ManifestList
         var manifest = new JsonObject { ["kind"] = kind, ["metadata"] = new JsonObject { ["name"] = summary["name"]?.DeepClone() } };
         if (spec is JsonObject request)
         {
+            if (request["labels"] is { } labels)
+            {
+                manifest["metadata"]!["labels"] = labels.DeepClone();
+            }
+
             manifest["spec"] = new JsonObject(request.Where(m => !_notInSpec.Contains(m.Key)).Select(Clone));
         }
 

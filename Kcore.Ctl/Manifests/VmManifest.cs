@@ -11,6 +11,7 @@ internal static class VmManifest
         var request = new CreateVmRequest
         {
             Name = name,
+            Description = spec.RemovableText("description"),
             Cpu = spec.Number("cpu"),
             MemoryBytes = spec.Size("memoryBytes"),
             StorageBackend = spec.Text("storageBackend"),
@@ -22,6 +23,8 @@ internal static class VmManifest
             Boot = spec.Text("boot"),
             Firmware = spec.Text("firmware"),
             SshKeys = Keys(spec),
+            SshKeysRevision = spec.Number("sshKeysRevision"),
+            PasswordHash = spec.Text("passwordHash"),
             UserData = spec.Text("userData", "cloudInitUserData"),
             DesiredState = spec.Text("desiredState"),
             Restart = spec.Text("restart"),
@@ -29,8 +32,11 @@ internal static class VmManifest
             Protect = spec.Flag("protect"),
             CopyOn = spec.Text("copyOn"),
             TargetNode = spec.Text("targetNode"),
+            AnyNode = spec.Flag("anyNode"),
         };
         spec.Refuse("dc", "has no meaning: Kcore has nodes, but no data centres", "kctl get nodes", "targetNode chooses the node");
+        spec.Refuse("password", "would be readable for everybody who has the file", "openssl passwd -6", "passwordHash takes the output of this command");
+        spec.Refuse("labels", "belongs into metadata", "metadata: {name: web-01, labels: {env: prod}}");
         spec.Instead("memory", "memoryBytes", size => WithUnit(size, 'M'));
         spec.Instead("disk", "storageSizeBytes", size => ByteSize.Read(size, ByteSize.GiB).Bytes is null ? null : WithUnit(size, 'G'));
         spec.Instead("disk", "disks", image => $"[{{image: {image}}}]");
@@ -43,6 +49,13 @@ internal static class VmManifest
         return request is { SshKeys: [], UserData: null }
             ? throw spec.WrongAt("sshKeys", "has no entries", null, "add a key, or remove the field to admit the keys of the node")
             : request;
+    }
+
+    /// <summary>Reads the labels, which are the only field of a VM in <c>metadata</c> besides its name.</summary>
+    public static ImmutableSortedDictionary<string, string>? Labels(Fields metadata)
+    {
+        metadata.Refuse("description", "belongs into spec", "spec: {description: Web shop}");
+        return metadata.Labels("labels");
     }
 
     /// <summary>A number without a unit means bytes in a manifest. People who write it for another field mean the unit of the flag.</summary>

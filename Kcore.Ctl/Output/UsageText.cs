@@ -11,7 +11,10 @@ internal static class UsageText
         [new("NAME"), new("NODE"), new("CPU", Right: true), new("MEMORY", Right: true), new("RECEIVED", Right: true), new("SENT", Right: true), new("DROPPED", Right: true)];
 
     private static readonly ImmutableArray<Column> _nodeColumns =
-        [new("NODE"), new("CPU", Right: true), new("CORES", Right: true), new("MEMORY", Right: true), new("DISK", Right: true), new("GUESTS", Right: true)];
+    [
+        new("NODE"), new("CPU", Right: true), new("CORES", Right: true), new("MEMORY", Right: true), new("FREE", Right: true), new("VM-MEMORY", Right: true),
+        new("DISK", Right: true), new("GUESTS", Right: true),
+    ];
 
     /// <summary>Writes the guests, beginning with the one that uses the processors most.</summary>
     public static void WriteGuests(TextWriter output, UsageReport report)
@@ -32,7 +35,11 @@ internal static class UsageText
     }
 
     public static void WriteNodes(TextWriter output, UsageReport report) => Table.Write(output, _nodeColumns, report.Nodes.OrEmpty().Select(n => ImmutableArray.Create(
-        n.Node, Percent(n.Cpu, n.Processors), $"{n.Processors}", ByteSize.Text(n.UsedMemoryBytes, n.MemoryBytes), ByteSize.Text(n.UsedDiskBytes, n.DiskBytes), $"{n.Guests.OrEmpty().Length}")));
+        n.Node, Percent(n.Cpu, n.Processors), $"{n.Processors}", Gibibytes(n.MemoryBytes), Gibibytes(n.MemoryBytes - n.UsedMemoryBytes),
+        n.VmMemoryBytes is { } given ? Gibibytes(given) : "", ByteSize.Text(n.UsedDiskBytes, n.DiskBytes), $"{n.Guests.OrEmpty().Length}")));
+
+    /// <summary>One unit for all nodes, so that the rows can be compared.</summary>
+    private static string Gibibytes(long bytes) => ((double)bytes / ByteSize.GiB).ToString("0.0", CultureInfo.InvariantCulture) + " GiB";
 
     /// <summary>If all processors of a node or a guest are busy, this is 100%, as on the web page.</summary>
     private static string Percent(double busy, int processors) => (busy * 100 / processors).ToString("0", CultureInfo.InvariantCulture) + "%";

@@ -10,6 +10,15 @@ internal static class VmText
     private static readonly ImmutableArray<Column> _columns =
         [new("NAME"), new("CPU", Right: true), new("MEMORY"), new("DISK"), new("STATE"), new("NODE"), new("ADDRESS")];
 
+    /// <summary>The wide table has each of these columns if one of its VMs has a value.</summary>
+    private static readonly ImmutableArray<(Column Column, Func<VmSummary, string?> Cell)> _optionalColumns =
+    [
+        (new("IPV6"), v => v.Ipv6Address),
+        (new("PROTECTED"), v => v.Protected switch { true => "yes", false => "not now", null => null }),
+        (new("LABELS"), v => LabelText.Write(v.Labels)),
+        (new("DESCRIPTION"), v => v.Description),
+    ];
+
     /// <param name="times">Exact for the wide table.</param>
     public static void WriteList(TextWriter output, ImmutableArray<VmSummary> vms, TimeText times)
     {
@@ -19,12 +28,11 @@ internal static class VmText
             return;
         }
 
-        // Most clusters have no IPv6.
-        bool hasIpv6 = times.IsExact && vms.Any(v => v.Ipv6Address is not null);
+        (Column Column, Func<VmSummary, string?> Cell)[] further = [.. _optionalColumns.Where(c => times.IsExact && vms.Any(v => c.Cell(v) is not null))];
         Table.Write(
             output,
-            [.. _columns, .. times.IsExact ? (Column[])[new("CREATED"), new("ID"), new("NETWORKS"), new("REASON")] : [new("AGE")], .. hasIpv6 ? (Column[])[new("IPV6")] : []],
-            vms.Select(v => hasIpv6 ? [.. Row(v, times), v.Ipv6Address ?? ""] : Row(v, times)));
+            [.. _columns, .. times.IsExact ? (Column[])[new("CREATED"), new("ID"), new("NETWORKS"), new("REASON")] : [new("AGE")], .. further.Select(c => c.Column)],
+            vms.Select(v => Row(v, times).AddRange(further.Select(c => c.Cell(v) ?? ""))));
     }
 
     /// <summary>Explains what the row of a VM does not show.</summary>
@@ -96,8 +104,18 @@ internal static class VmText
     public static void WriteDetail(TextWriter output, VmDetail vm)
     {
         VmSummary summary = vm.Summary;
-        Labels labels = new Labels()
-            .Add("Name", summary.Name)
+        Labels labels = new Labels().Add("Name", summary.Name);
+        if (summary.Description is { } description)
+        {
+            labels.Add("Description", description);
+        }
+
+        if (LabelText.Write(summary.Labels) is { } text)
+        {
+            labels.Add("Labels", text);
+        }
+
+        labels
             .Add("ID", summary.Id)
             .Add("Node", summary.Node)
             .Add("State", summary.Reason is null ? summary.State : $"{summary.State}: {summary.Reason}")
@@ -130,6 +148,7 @@ internal static class VmText
         }
 
         labels.Add("NICs", $"{nics.Length}").Indent(nics.Select(Line));
+        AddAccess(labels, vm);
         ImmutableArray<VmDiskInfo> disks = [.. vm.Disks.OrEmpty().Where(d => d is not null)];
         labels.Add("Disks", $"{disks.Length}").Indent(disks.SelectMany(Lines));
         if (vm.Spec is { Os: { } system } spec)
@@ -151,6 +170,22 @@ internal static class VmText
 
         ImmutableArray<string> warnings = vm.Warnings.OrEmpty();
         labels.Add("Warnings", warnings.IsEmpty ? "(none)" : $"{warnings.Length}").Indent(warnings).Write(output);
+    }
+
+    /// <summary>Adds who can reach a VM. Older nodes do not say it.</summary>
+    private static void AddAccess(Labels labels, VmDetail vm)
+    {
+        if (vm.Groups is { IsDefault: false } groups)
+        {
+            string count = groups.IsEmpty ? "(none)" : $"{groups.Length}";
+            labels.Add("Groups", groups.Any(g => g.Allow is not null) ? count : $"{count}, so no rule limits who may connect")
+                .Indent(groups.Select(g => $"{g.Name}  {g.Allow switch { null => "no rules", [] => "allows nobody", { } rules => $"allows {string.Join(' ', rules)}" }}"));
+        }
+
+        if (vm.Published is { IsDefault: false } ports)
+        {
+            labels.Add("Published", ports.IsEmpty ? "(none)" : $"{ports.Length}").Indent(ports.Select(p => $"{p.Network}  {p.Rule}"));
+        }
     }
 
     /// <param name="present">Empty if it does not change with the restart.</param>

@@ -11,7 +11,7 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api;
 
-/// <summary>Finds the node to which a VM of this node moves.</summary>
+/// <summary>Finds the node to which a VM of this node moves, or on which a new VM is created.</summary>
 internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageReports usage, VmMoves moves, IVmDestination destination, TimeProvider time)
 {
     private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(2);
@@ -52,6 +52,39 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
         }
 
         throw VmPlacement.Refusal(vm, refusing);
+    }
+
+    /// <summary>Returns the node with the most room that accepts a new VM.</summary>
+    /// <param name="check">Asks a node whether it would create the VM. A drained node refuses, as does one that lacks a network or the image.</param>
+    /// <exception cref="RefusedException">No node accepts the VM. The error has the reason of each node.</exception>
+    public async Task<NodeId> ChooseForNewAsync(string vm, Func<NodeId, Task> check, ApiCaller? caller, CancellationToken token) =>
+        await FirstAcceptingAsync(vm, await usage.AllAsync(caller, token), catalog.Current.Current, check);
+
+    /// <inheritdoc cref="ChooseForNewAsync"/>
+    internal static async Task<NodeId> FirstAcceptingAsync(string vm, UsageReport report, CatalogSnapshot now, Func<NodeId, Task> check)
+    {
+        List<RefusingNode> refusing = [];
+        foreach (NodeUsage candidate in report.Nodes.OrderByDescending(NodeRoom.Of))
+        {
+            try
+            {
+                NodeId node = MoveCheck.FindNode(candidate.Node, now);
+                await check(node);
+                return node;
+            }
+            catch (RefusedException e)
+            {
+                refusing.Add(new RefusingNode(candidate.Node, e.Problem));
+            }
+        }
+
+        throw refusing.DistinctBy(r => r.Problem.Message).ToArray() is [{ Problem: var only }]
+            ? new RefusedException(only.Code, only.Message, only.Details, only.Next)
+            : new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"no node can take VM '{vm}'",
+                [.. refusing.Select(r => $"node {r.Name}: {r.Problem.Message}"), .. report.Missing],
+                "kctl get nodes");
     }
 
     /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>

@@ -9,6 +9,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Seed;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -100,7 +101,7 @@ internal sealed class VmEndpoints(
 
     private async Task CreateAsync(HttpContext context)
     {
-        CreateVmRequest body = await ApiMessage.Body(context, ApiJson.Default.CreateVmRequest);
+        CreateVmRequest body = await PlacedAsync(context, GuestPassword.Hashed(await ApiMessage.Body(context, ApiJson.Default.CreateVmRequest)));
         NodeId? wanted = target.Other(body.TargetNode) ?? (string.IsNullOrWhiteSpace(body.TargetNode) ? null : self.Id);
         NodeId? present = IsSet(context, "update") ? reports.PlaceOf(body.Name, wanted) : null;
         if ((present ?? wanted ?? self.Id) is var node && node != self.Id)
@@ -118,9 +119,7 @@ internal sealed class VmEndpoints(
         var request = VmRequest.Check(body, ApiCaller.Of(context)?.ForPaths);
         bool isMoving = present == self.Id && wanted is not null && wanted != self.Id;
 
-        // These networks will be created before the VM, so its NICs on them cannot be checked.
-        string?[] planned = dryRun ? [.. context.Request.Query["plannedNetwork"]] : [];
-        ImmutableArray<VmNic> checkable = [.. request.Nics.Where(n => !planned.Contains(n.Network))];
+        ImmutableArray<VmNic> checkable = dryRun ? Checkable(context, request) : request.Nics;
         if (IsSet(context, "update") && await vms.UpdateAsync(body, request, dryRun || isMoving, context.RequestAborted) is { } compared)
         {
             if (dryRun && !isMoving)
@@ -138,17 +137,46 @@ internal sealed class VmEndpoints(
             return;
         }
 
+        await ProgressLines.ServeAsync(context, lines => CreateHereAsync(context, body, request, dryRun, lines.WriteAsync));
+    }
+
+    private async Task CreateHereAsync(HttpContext context, CreateVmRequest body, VmRequest request, bool dryRun, Func<VmProgress, Task> report)
+    {
         if (dryRun)
         {
-            request = request with { Nics = checkable };
+            request = request with { Nics = Checkable(context, request) };
             disks.CheckSpace(request, Query(context, "plannedBytes").Split(',').Select(NumberIn));
         }
 
-        await ProgressLines.ServeAsync(context, async lines =>
+        await prechecks.CheckNewAsync(body, request, dryRun, dryRun && IsSet(context, "plannedDisk"), context.RequestAborted);
+        await vms.CreateAsync(request, dryRun, report, context.RequestAborted);
+    }
+
+    /// <summary>Leaves out the NICs on networks that will be created before the VM, because a dry run cannot check them.</summary>
+    private static ImmutableArray<VmNic> Checkable(HttpContext context, VmRequest request) =>
+        [.. request.Nics.Where(n => !context.Request.Query["plannedNetwork"].Contains(n.Network))];
+
+    /// <summary>Returns a request that names the node instead of <see cref="CreateVmRequest.AnyNode"/>. A VM that exists stays where it is.</summary>
+    private async Task<CreateVmRequest> PlacedAsync(HttpContext context, CreateVmRequest body)
+    {
+        CreateVmRequest plain = body with { AnyNode = null };
+        if (body.AnyNode != true)
         {
-            await prechecks.CheckNewAsync(body, request, dryRun, dryRun && IsSet(context, "plannedDisk"), context.RequestAborted);
-            await vms.CreateAsync(request, dryRun, lines.WriteAsync, context.RequestAborted);
-        });
+            return plain;
+        }
+
+        ApiCaller? caller = ApiCaller.Of(context);
+        var request = VmRequest.Check(body, caller?.ForPaths);
+        if (reports.PlaceOf(request.Name, preferred: null) is not null)
+        {
+            return plain;
+        }
+
+        string dryRun = Routes.Vms + (IsSet(context, "dryRun") ? context.Request.QueryString.Value : "?dryRun=true");
+        Task CheckAsync(NodeId node) => node == self.Id
+            ? CreateHereAsync(context, plain, request, dryRun: true, _ => Task.CompletedTask)
+            : proxy.SendAsync(node, HttpMethod.Post, dryRun, plain, ApiJson.Default.CreateVmRequest, ApiJson.Default.VmProgress, caller, context.RequestAborted);
+        return plain with { TargetNode = (await choice.ChooseForNewAsync(request.Name, CheckAsync, caller, context.RequestAborted)).ToString() };
     }
 
     /// <summary>Moves a VM whose manifest names another node. All other changes are made there, because a change may start or stop the VM.</summary>

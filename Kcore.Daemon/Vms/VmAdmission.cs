@@ -63,6 +63,26 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
         }
     }
 
+    /// <summary>Refuses what an older node of the cluster would drop from the record of the VM when the VM moves there.</summary>
+    /// <param name="present">Null for a new VM.</param>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public void CheckVersions(VmRecord wanted, VmRecord? present)
+    {
+        string? added = wanted.Description is not null && wanted.Description != present?.Description ? "a description"
+            : wanted.Labels is not null && wanted.Labels != present?.Labels ? "labels"
+            : wanted.SshKeysRevision > (present?.SshKeysRevision ?? 0) ? "other SSH keys"
+            : wanted.PasswordHash != present?.PasswordHash ? "a password"
+            : null;
+        if (added is not null && OlderNodes.Below(VmRecord.LabelsLevel, catalog.Current.Current) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{wanted.Name}' cannot get {added}, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
+                [$"it is possible after an upgrade of kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+    }
+
     /// <summary>Checks a network for an existing VM.</summary>
     /// <exception cref="RefusedException">The VM cannot have a NIC on this network.</exception>
     public void CheckNic(VmRecord vm, string network)

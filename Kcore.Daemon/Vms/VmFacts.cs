@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -13,10 +14,12 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Publishes the VMs of this node to the other nodes.</summary>
-internal sealed class VmFacts(LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, TimeProvider time, ILogger logger)
+internal sealed class VmFacts(
+    LocalNode self, IOwnFacts cluster, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, ProtectionService protection, TimeProvider time,
+    ILogger logger)
     : Upkeep<ImmutableArray<LocalWrite>>("the published state of the virtual machines", time, logger)
 {
-    /// <summary>The NICs of the VMs send no notification.</summary>
+    /// <summary>The NICs and the copies of the VMs send no notification.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(5);
 
     /// <summary>Returns the writes that update the published facts to <paramref name="wanted"/>. Empty if nothing has changed.</summary>
@@ -62,5 +65,8 @@ internal sealed class VmFacts(LocalNode self, IOwnFacts cluster, ICatalog catalo
     {
         DrainedFrom = vm.DrainedFrom,
         UntilRestart = status.SizeUntilRestart(vm),
+        Description = vm.Description,
+        Labels = vm.Labels,
+        Cover = protection.Describe(vm) switch { null => VmCover.None, { IsComplete: true } => VmCover.Complete, _ => VmCover.Incomplete },
     };
 }

@@ -4,6 +4,7 @@ using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Platform;
@@ -14,6 +15,7 @@ using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Seed;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms;
@@ -30,7 +32,8 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
     public ImmutableArray<VmSummary> List()
     {
         CatalogSnapshot now = catalog.Current.Current;
-        IEnumerable<(NodeId Node, VmSummary Vm)> own = table.Current.Current.Records.Values.Where(v => v.IsHere).Select(v => (self.Id, Summarise(v)));
+        IEnumerable<(NodeId Node, VmSummary Vm)> own = table.Current.Current.Records.Values.Where(v => v.IsHere)
+            .Select(v => (self.Id, Summarise(v) with { Protected = protection.Describe(v)?.IsComplete }));
         var byAttachment = now.View.Nics.ToDictionary(n => n.Fact.AttachmentId, n => n.Fact);
         IEnumerable<(NodeId Node, VmSummary Vm)> others = now.View.Vms.Where(v => v.Node != self.Id).Select(v => (v.Node, Summarise(v, now, byAttachment)));
         return
@@ -55,6 +58,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         });
     }
 
+    /// <summary>Leaves out <see cref="VmSummary.Protected"/>, because an older node refuses the receipt of a move that has an unknown member.</summary>
     public VmSummary Summarise(VmRecord vm)
     {
         VmStatus status = locals.Of(vm).Status.Current;
@@ -66,6 +70,8 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             CreatedAt = vm.CreatedAt,
             Networks = [.. vm.Nics.Select(n => n.Network)],
             UntilRestart = status.SizeUntilRestart(vm),
+            Description = vm.Description,
+            Labels = VmNotes.LabelsIn(vm.Labels),
         };
     }
 
@@ -73,9 +79,11 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
     {
         VmStatus status = locals.Of(vm).Status.Current;
         string disk = Path.GetFullPath(directories.Of(vm.Name).Disk);
+        VmCopyInfo? copyInfo = protection.Describe(vm);
+        CatalogSnapshot now = catalog.Current.Current;
         return new VmDetail
         {
-            Summary = Summarise(vm),
+            Summary = Summarise(vm) with { Protected = copyInfo?.IsComplete },
             DesiredState = vm.IsWanted ? "running" : "stopped",
             Restart = VmRequest.NameOf(vm.Restart),
             Hypervisor = NameOf(RunningKind(vm, status)) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
@@ -107,7 +115,9 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             InstanceId = vm.InstanceId ?? nics.Of(vm).FirstOrDefault()?.AttachmentId,
             Uuid = vm.Identity?.Uuid.ToString(),
             GenerationId = vm.Identity?.Generation.ToString(),
-            Copy = protection.Describe(vm),
+            Copy = copyInfo,
+            Groups = [.. now.View.Groups.Where(g => g.Includes(vm.Name)).Select(g => new VmGroupInfo(g.Name, g.Spec.Allow))],
+            Published = [.. PortsOf(vm, now)],
             Snapshots = [.. SnapshotFiles.Of(directories.Of(vm.Name)).Select(s => _snapshots.Describe(s, self.Name))],
         };
     }
@@ -180,9 +190,10 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             token);
     }
 
-    // A VM that continues with its disk knows its users already.
-    public static ImmutableArray<string> WarningsOf(VmRecord vm) => vm is { SshKeys.IsEmpty: true, Image.IsNone: false } && vm.UserData is null && vm.InstanceId is null
-        ? ["nobody can log in: no SSH key was given (--ssh-key, or /etc/kcore/authorized_keys); the console works"]
+    /// <param name="hasUsers">Whether the VM has just been created with the disk of an earlier one, whose keys the request need not repeat.</param>
+    public static ImmutableArray<string> WarningsOf(VmRecord vm, bool hasUsers = false) =>
+        !hasUsers && vm is { SshKeys.IsEmpty: true, Image.IsNone: false, UserData: null, PasswordHash: null or GuestPassword.Removed }
+        ? [$"nobody can log in: the VM has no SSH key and no password; it gets a key with: kctl set vm {vm.Name} --ssh-key ~/.ssh/id_ed25519.pub"]
         : vm.SshKeys.Any(SshKeyLine.HasSeveralKeys) ? [$"an entry of the SSH keys {SshKeyLine.SeveralKeys}"]
         : [];
 
@@ -215,6 +226,14 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
                 $"kctl describe vm {name}@{now.NameOf(meant[0])}"),
         };
     }
+
+    /// <summary>Returns the published ports that lead to a VM of this node. A rule without a target leads to the only NIC of its network.</summary>
+    private IEnumerable<VmPortInfo> PortsOf(VmRecord vm, CatalogSnapshot now) =>
+        from network in now.View.AllNetworks
+        where (network.Home ?? self.Id) == self.Id && vm.Nics.Any(n => n.Network == network.Name)
+        from rule in PortChecks.Named(network.Spec, now).Ports.Rules
+        where (rule.Nic ?? (now.View.NicsOf(network.Uid) is [var only] ? only.Fact.Name : null)) == vm.Name
+        select new VmPortInfo(network.Name, (rule with { Nic = vm.Name }).ToString());
 
     /// <summary>Returns the nodes that have a VM with this name, starting with this node.</summary>
     private (NodeId Node, UInt128 Id)[] Places(string name)
@@ -256,6 +275,9 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(vm.Fact.CreatedAt),
             Networks = [.. nics.Select(n => n is null ? null : now.View.NetworksByUid.GetValueOrDefault(n.Network)?.Name).OfType<string>()],
             UntilRestart = vm.Fact.UntilRestart,
+            Description = vm.Fact.Description,
+            Labels = VmNotes.LabelsIn(vm.Fact.Labels),
+            Protected = vm.Fact.Cover == VmCover.None ? null : isHeard && vm.Fact.Cover == VmCover.Complete,
         };
     }
 

@@ -43,6 +43,7 @@ internal sealed class VmService(
         {
             Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn),
         };
+        admission.CheckVersions(asked, present: null);
         CheckProtected(asked, host);
         if (!asked.Disks.IsEmpty)
         {
@@ -103,16 +104,13 @@ internal sealed class VmService(
         }
 
         admission.CheckSpoofing(vm.Name, request.Nics, vm.Nics);
+        admission.CheckVersions(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
             difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) });
         }
 
-        using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
-        ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun, token);
-        return difference.Changed.IsEmpty || dryRun
-            ? Receipt(difference.Changed.IsEmpty && protect.IsEmpty ? "unchanged" : "updated", vm, [.. protect, .. difference.Changed])
-            : WithFields(protect, await ChangeAsync(locals.Find(vm.Name), difference, token));
+        return await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun, token);
     }
 
     /// <param name="caller">The user whose permissions apply when a path is opened. Null if the caller may not use paths.</param>
@@ -128,21 +126,21 @@ internal sealed class VmService(
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
         MachineIdentity? identity = asksNewest ? NewIdentity() : null;
         ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
+        ImmutableArray<string>? keys = VmRequest.CheckNewKeys(name, request.SshKeys);
+        string? passwordHash = request.Password is null ? null : GuestPassword.Hash(request.Password);
         VmComparison Compare() =>
-            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing);
+            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing)
+                .AndNotes(vm, request).AndLogin(vm, keys, passwordHash);
         VmComparison difference = Compare();
         admission.CheckSpoofing(name, difference.Apply(vm).Nics, vm.Nics);
+        admission.CheckVersions(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos"))
         {
             isos = await FetchAsync(vm, isos!.Value, token);
             difference = Compare();
         }
 
-        using IDisposable? resize = await ReserveForResizeAsync(vm, difference, token);
-        ImmutableArray<string> protect = await ProtectAsync(vm, request.Protect, request.CopyOn, dryRun: false, token);
-        VmReceipt receipt = difference.Changed.IsEmpty
-            ? Receipt(protect.IsEmpty ? "unchanged" : "updated", vm, protect)
-            : WithFields(protect, await ChangeAsync(locals.Find(name), difference, token));
+        VmReceipt receipt = await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun: false, token);
         return asksNewest ? receipt with { Warnings = [.. receipt.Warnings, .. OlderHardware(vm)] } : receipt;
     }
 
@@ -286,8 +284,9 @@ internal sealed class VmService(
 
     private ImmutableArray<string> WarningsOf(VmRecord created, HypervisorChoice choice) =>
         [
-            .. choice.Warnings, .. VmReports.WarningsOf(created), .. OlderHardware(created),
+            .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers: created.InstanceId is not null), .. OlderHardware(created),
             .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),
+            .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
         ];
 
     private VmReceipt Receipt(string verb, VmRecord vm, ImmutableArray<string> fields) => new(verb, reports.Summarise(vm), fields, []);
@@ -296,6 +295,8 @@ internal sealed class VmService(
     {
         Id = Uid.NewRandom(),
         Name = request.Name,
+        Description = request.Description,
+        Labels = request.Labels,
         Cpus = request.Cpus,
         MemoryBytes = request.MemoryBytes,
         DiskBytes = request.DiskBytes,
@@ -306,6 +307,8 @@ internal sealed class VmService(
         HasPorts = hypervisor != HypervisorKind.CloudHypervisor,
         Nics = request.Nics,
         SshKeys = keys,
+        SshKeysRevision = request.SshKeysRevision,
+        PasswordHash = request.PasswordHash,
         UserData = request.UserData,
         Os = request.Os,
         Isos = request.Isos,
@@ -317,7 +320,31 @@ internal sealed class VmService(
         CreatedAt = time.GetUtcNow(),
     };
 
-    private static VmReceipt WithFields(ImmutableArray<string> changed, VmReceipt receipt) => receipt with { Fields = [.. changed, .. receipt.Fields] };
+    /// <summary>Makes the changes of a request, and records them as one event.</summary>
+    private async Task<VmReceipt> ApplyAsync(VmRecord vm, VmComparison difference, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
+    {
+        using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
+        ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
+        if (dryRun || fields.IsEmpty)
+        {
+            return Receipt(fields.IsEmpty ? "unchanged" : "updated", vm, fields);
+        }
+
+        try
+        {
+            return difference.Changed.IsEmpty
+                ? Receipt("updated", vm, fields)
+                : await ChangeAsync(locals.Find(vm.Name), difference, token) with { Fields = fields };
+        }
+        finally
+        {
+            // If a step fails or the caller disconnects, the earlier steps stay, so they need their event too.
+            if (table.Current.Current.Find(vm.Id) is { } now && VmChangeText.Of(vm, now, fields, catalog.Current.Current.NameOf) is { Length: > 0 } text)
+            {
+                locals.Of(now).Event("VmChanged", $" was changed: {text}");
+            }
+        }
+    }
 
     private async Task<ImmutableArray<string>> ProtectAsync(VmRecord vm, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
     {
@@ -364,7 +391,10 @@ internal sealed class VmService(
             warning ??= await InsertAsync(stored, vm.Isos, guest, token);
         }
 
-        VmReceipt receipt = Receipt("updated", stored, difference.Changed) with { Warnings = warning is null ? [] : [warning] };
+        string? doubt = stored.Image.IsNone && difference.Changed.Any(field => field is "sshKeys" or "password")
+            ? $"the system of VM '{vm.Name}' is not from a cloud image, so it gets keys and passwords only if it has cloud-init"
+            : null;
+        VmReceipt receipt = Receipt("updated", stored, difference.Changed) with { Warnings = [.. new[] { warning, doubt }.OfType<string>()] };
 
         // A booting host starts the VM from files, so report success only when the change is in them.
         try

@@ -18,6 +18,7 @@ public sealed class TableWidthTests
 
     private const string Usage = """
         {"nodes":[{"node":"node-a","processors":16,"cpu":12.5,"memoryBytes":67430760448,"usedMemoryBytes":27430760448,"diskBytes":967430760448,"usedDiskBytes":27430760448,
+          "vmMemoryBytes":34359738368,
           "guests":[{"name":"web-01","cpu":1.02,"processors":2,"memoryBytes":2147483648,"received":1234567.8,"sent":123456,"dropped":0.2}]}],"missing":[]}
         """;
 
@@ -70,6 +71,10 @@ public sealed class TableWidthTests
         Assert.Contains(" 51% ", Kctl.Against(_ => Reply(Usage), "top").Out, StringComparison.Ordinal);
         Assert.Contains(" 78% ", Kctl.Against(_ => Reply(Usage), "top", "nodes").Out, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public void Nodes_have_their_memory_the_free_part_and_that_of_their_VMs_in_GiB() => Assert.Matches(
+        "MEMORY +FREE +VM-MEMORY .*\n.* 62.8 GiB +37.3 GiB +32.0 GiB ", Kctl.Against(_ => Reply(Usage), "top", "hosts").Out);
 
     [Fact]
     public void A_terminal_gets_shorter_names_but_a_file_and_the_wide_format_do_not()

@@ -88,6 +88,8 @@ public sealed class VmManifestTests
     [InlineData("image: debian-12", "there is no field spec.image", "disks: [{image: debian-12}]")]
     [InlineData("network: private", "there is no field spec.network", "nics: [{network: private}]")]
     [InlineData("sshKey: a", "there is no field spec.sshKey", "sshKeys: [a]")]
+    [InlineData("password: secret", "spec.password would be readable", "openssl passwd -6")]
+    [InlineData("labels: {env: prod}", "spec.labels belongs into metadata", "metadata: ")]
     [InlineData("cpus: 2", "there is no field spec.cpus", "cpu: 2")]
     [InlineData("cpu: two", "spec.cpu must be a whole number", null)]
     [InlineData("nics: [{netwrk: a}]", "there is no field spec.nics[0].netwrk", "network: a")]

@@ -54,7 +54,7 @@ internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, Vm
         var drops = kernel.Status.Current.Drops.ToLookup(d => d.Nic, d => (long)d.Count.Packets, StringComparer.Ordinal);
         DriveInfo disk = new(Directory.Exists(directories.Data) ? directories.Data : "/");
         ImmutableDictionary<string, GuestCounters>.Builder guests = ImmutableDictionary.CreateBuilder<string, GuestCounters>(StringComparer.Ordinal);
-        foreach (VmRecord vm in vms.Current.Current.Records.Values)
+        foreach (VmRecord vm in vms.Current.Current.Records.Values.Where(v => v.IsHere))
         {
             VmStatus status = locals.Of(vm).Status.Current;
             guests[vm.Name] = new GuestCounters(status.Process?.CpuTime(), status.Process?.MemoryBytes(), 0, 0, 0) { Processors = status.Size?.Cpu };

@@ -32,7 +32,7 @@ internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObs
         ImmutableArray<NodeReply<UsageReport>> replies = await survey.AskAsync(
             now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left), Routes.Usage, ApiJson.Default.UsageReport, OwnAsync, caller, token);
         return new UsageReport(
-            [.. replies.SelectMany(r => r.Answer?.Nodes ?? []).OrderBy(n => n.Node, StringComparer.Ordinal)],
+            [.. replies.SelectMany(r => r.Answer?.Nodes ?? []).Select(n => NodeRoom.WithVms(n, now)).OrderBy(n => n.Node, StringComparer.Ordinal)],
             [.. replies.Select(r => r.Failure).OfType<string>().Order(StringComparer.Ordinal)]);
     }
 }

@@ -168,7 +168,13 @@ internal static partial class FactCodec
             DrainedFrom = f.OptionalId(10, v?.DrainedFrom?.Value) is { } node ? new NodeId(node) : null,
         };
         var size = new VmSize((int)f.OptionalNumber(11, (ulong?)v?.UntilRestart?.Cpu, int.MaxValue), (long)f.OptionalNumber(12, (ulong?)v?.UntilRestart?.MemoryBytes, long.MaxValue));
-        vm = vm with { UntilRestart = size.Cpu == 0 ? null : size };
+        vm = vm with
+        {
+            UntilRestart = size.Cpu == 0 ? null : size,
+            Description = f.OptionalText(13, v?.Description),
+            Labels = f.OptionalText(14, v?.Labels, LabelText.MaxLength),
+            Cover = f.OptionalNumber(15, (ulong?)v?.Cover) switch { 0 => VmCover.None, (ulong)VmCover.Complete => VmCover.Complete, _ => VmCover.Incomplete },
+        };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.
         return v ?? (ObjectName.IsValid(vm.Name) ? vm : throw new WireFormatException("not the name of a VM"));

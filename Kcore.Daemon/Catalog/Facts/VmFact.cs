@@ -21,6 +21,17 @@ internal enum VmState
     Deleting = 10,
 }
 
+/// <summary>Whether a VM would survive the loss of its node. The numbers are part of the wire format.</summary>
+internal enum VmCover
+{
+    /// <summary>No protection was requested, or the node of the VM has an older version.</summary>
+    None = 0,
+
+    /// <summary>The VM should be protected, but is not at the moment.</summary>
+    Incomplete = 1,
+    Complete = 2,
+}
+
 /// <summary>A VM, published by the node that hosts it.</summary>
 /// <param name="Cpus">Number of virtual processors.</param>
 /// <param name="DiskBytes">0 until the size of the disk is known.</param>
@@ -39,10 +50,18 @@ internal sealed record VmFact(
     /// <summary>What the running guest has, if it differs from <see cref="Cpus"/> and <see cref="MemoryBytes"/>. Null otherwise.</summary>
     public VmSize? UntilRestart { get; init; }
 
+    public string? Description { get; init; }
+
+    /// <summary>As from <see cref="LabelText.Write"/>.</summary>
+    public string? Labels { get; init; }
+
+    public VmCover Cover { get; init; }
+
     public bool Equals(VmFact? other) =>
         other is not null
         && (Id, Name, Cpus, MemoryBytes, DiskBytes, State, Reason, CreatedAt, DrainedFrom, UntilRestart)
             == (other.Id, other.Name, other.Cpus, other.MemoryBytes, other.DiskBytes, other.State, other.Reason, other.CreatedAt, other.DrainedFrom, other.UntilRestart)
+        && (Description, Labels, Cover) == (other.Description, other.Labels, other.Cover)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 
     public override int GetHashCode() => Id.GetHashCode();

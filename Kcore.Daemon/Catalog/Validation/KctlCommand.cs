@@ -52,7 +52,8 @@ internal static class KctlCommand
         ImmutableArray<VmNicRequest> nics = request.Nics is { IsDefault: false } given ? given : [];
         bool isChosen = nics.Any(n => n.Ip is not null || n.MacAddress is not null);
         int spoofing = nics.Count(n => n.AllowSpoofing == true);
-        bool needsFile = request.UserData is not null || (spoofing > 0 && spoofing < nics.Length) || (isChosen && nics.Length > 1);
+        bool hasSecrets = (request.UserData ?? request.Password ?? request.PasswordHash) is not null;
+        bool needsFile = hasSecrets || request.SshKeysRevision is not null || (spoofing > 0 && spoofing < nics.Length) || (isChosen && nics.Length > 1);
         return needsFile || (request.Disks ?? []).Length > 1 || (request.Disks is null && request.Isos is null && request.Os is null) ? null : Text(
         [
             "kctl", "create", "vm", request.Name,
@@ -76,6 +77,9 @@ internal static class KctlCommand
             .. Flag("--protect", request.Protect == true && request.CopyOn is null),
             .. Option("--copy-on", request.CopyOn),
             .. Option("--target-node", request.TargetNode),
+            .. Flag("--any-node", request.AnyNode),
+            .. Option("--description", request.Description),
+            .. Option("--label", LabelText.Write(request.Labels)),
         ]);
     }
 

@@ -24,7 +24,7 @@ internal static class VmJson
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
-            r.Identity),
+            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash),
         VmRowContext.Default.Row);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
@@ -58,7 +58,11 @@ internal static class VmJson
                 Disks = [.. row.Disks ?? []],
                 HasPorts = row.HasPorts,
                 SshKeys = [.. row.SshKeys],
+                SshKeysRevision = row.SshKeysRevision,
+                PasswordHash = row.PasswordHash,
                 UserData = row.UserData,
+                Description = row.Description,
+                Labels = row.Labels,
                 Restart = (VmRestart)row.Restart,
                 IsWanted = row.IsWanted,
                 IsRestarting = row.IsRestarting,
@@ -161,7 +165,11 @@ internal static class VmJson
         int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsFirmwareRequested = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Predecessor = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MachineIdentity? Identity = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MachineIdentity? Identity = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Description = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Labels = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] int SshKeysRevision = 0,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? PasswordHash = null);
 
     internal sealed record ImageRow(string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source);
 

@@ -50,9 +50,20 @@ internal sealed record VmRecord
     /// <summary>Number of PCIe ports for data disks and NICs.</summary>
     public const int Ports = 16;
 
+    /// <summary>
+    /// Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="Description"/>, <see cref="Labels"/>, <see cref="SshKeysRevision"/> and
+    /// <see cref="PasswordHash"/>.
+    /// </summary>
+    public const int LabelsLevel = 12;
+
     public required UInt128 Id { get; init; }
 
     public required string Name { get; init; }
+
+    public string? Description { get; init; }
+
+    /// <summary>As from <see cref="Contracts.LabelText.Write"/>.</summary>
+    public string? Labels { get; init; }
 
     public required int Cpus { get; init; }
 
@@ -80,6 +91,12 @@ internal sealed record VmRecord
     public bool HasPorts { get; init; }
 
     public required ImmutableArray<string> SshKeys { get; init; }
+
+    /// <summary>How often a user has replaced <see cref="SshKeys"/>. With 0, cloud-init installs them at the first boot, and never again.</summary>
+    public int SshKeysRevision { get; init; }
+
+    /// <summary>The password of the guest's default user, in the format of crypt(5). Null if Kcore has never set one.</summary>
+    public string? PasswordHash { get; init; }
 
     public string? UserData { get; init; }
 

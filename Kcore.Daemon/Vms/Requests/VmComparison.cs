@@ -61,7 +61,10 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             isos: asked.Isos is null ? null : request.Isos,
             bootsFromIso: asked.Boot is null ? null : request.BootsFromIso,
             spoofing: (asked.Nics is { IsDefault: false } nics ? nics : []).Zip(request.Nics).Where(n => n.First.AllowSpoofing is not null)
-                .ToImmutableDictionary(n => n.Second.Network, n => n.Second.AllowSpoofing, StringComparer.Ordinal));
+                .ToImmutableDictionary(n => n.Second.Network, n => n.Second.AllowSpoofing, StringComparer.Ordinal))
+            .And(vm, "description", v => asked.Description is null ? v : v with { Description = request.Description })
+            .And(vm, "labels", v => asked.Labels is null ? v : v with { Labels = request.Labels })
+            .AndLogin(vm, request.SshKeys is { IsEmpty: false } keys && !keys.SequenceEqual(vm.SshKeys, StringComparer.Ordinal) ? keys : null, request.PasswordHash);
         ImmutableArray<string> different = Differing(
 
             // The list itself can change (Networking.VmNicService).
@@ -70,12 +73,25 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             ("disks", request.Image.Asked != vm.Image.Asked || (request.Image.Sha256 is { } sha256 && sha256 != vm.Image.Sha256)),
             ("os", asked.Os is not null && request.Os != vm.Os),
             ("firmware", request.Firmware is { } firmware && firmware != vm.Firmware),
-            ("sshKeys", request.SshKeys is { } keys && !keys.SequenceEqual(vm.SshKeys, StringComparer.Ordinal)),
 
             // Earlier versions stored tabs that the validation replaces by blanks.
             ("userData", request.UserData is { } userData && userData.Replace('\t', ' ') != vm.UserData?.Replace('\t', ' ')));
         return changes with { Immutable = different };
     }
+
+    /// <summary>Adds the changes of the description and the labels that a request asks for.</summary>
+    /// <exception cref="Catalog.RefusedException">InvalidArgument.</exception>
+    public VmComparison AndNotes(VmRecord vm, SetVmRequest request) =>
+        And(vm, "description", v => request.Description is null ? v : v with { Description = VmNotes.CheckDescription(request.Description) })
+            .And(vm, "labels", v => v with { Labels = VmNotes.Changed(v.Labels, request) });
+
+    /// <param name="keys">Also a change if the VM has these keys, because somebody may have added or deleted one in the guest.</param>
+    public VmComparison AndLogin(VmRecord vm, ImmutableArray<string>? keys, string? passwordHash) =>
+        And(vm, "sshKeys", v => keys is { } wanted ? v with { SshKeys = wanted, SshKeysRevision = v.SshKeysRevision + 1 } : v)
+            .And(vm, "password", v => v with { PasswordHash = passwordHash ?? v.PasswordHash });
+
+    private VmComparison And(VmRecord vm, string field, Func<VmRecord, VmRecord> change) =>
+        change(vm).Equals(vm) ? this : this with { Changed = Changed.Add(field), Apply = v => change(Apply(v)) };
 
     private static ImmutableArray<string> Differing(params (string Field, bool IsDifferent)[] fields) => [.. fields.Where(f => f.IsDifferent).Select(f => f.Field)];
 }

@@ -21,11 +21,17 @@ internal sealed record VmRequest
     public const long MaxMemory = 16L << 40;
     public const long MaxDisk = 64L << 40;
 
+    private const int MaxRevision = 1_000_000_000;
     private const int DefaultCpus = 2;
     private const long DefaultMemory = 2L << 30;
     private const string DefaultNetwork = "default";
 
     public required string Name { get; init; }
+
+    public string? Description { get; init; }
+
+    /// <inheritdoc cref="VmRecord.Labels"/>
+    public string? Labels { get; init; }
 
     public required int Cpus { get; init; }
 
@@ -42,6 +48,12 @@ internal sealed record VmRequest
 
     /// <summary>If null, the VM gets the default keys of the node, unless it has user data.</summary>
     public required ImmutableArray<string>? SshKeys { get; init; }
+
+    /// <inheritdoc cref="VmRecord.SshKeysRevision"/>
+    public int SshKeysRevision { get; init; }
+
+    /// <inheritdoc cref="VmRecord.PasswordHash"/>
+    public string? PasswordHash { get; init; }
 
     public required string? UserData { get; init; }
 
@@ -70,6 +82,7 @@ internal sealed record VmRequest
     /// <inheritdoc cref="CreateVmRequest.CopyOn"/>
     public string? CopyOn { get; init; }
 
+    /// <param name="request">A password must have been replaced by its hash (<see cref="Seed.GuestPassword.Hashed"/>).</param>
     /// <param name="caller">The user whose permissions apply when a path is opened. Null if the caller may not use paths.</param>
     /// <exception cref="RefusedException">InvalidArgument. The error names the field.</exception>
     public static VmRequest Check(CreateVmRequest request, PathCaller? caller)
@@ -77,10 +90,21 @@ internal sealed record VmRequest
         string name = ObjectName.CheckNew(request.Name, "VM");
         CheckBackend(request.StorageBackend);
         ImmutableArray<string>? keys = request.SshKeys is { IsDefaultOrEmpty: false } given ? Seed.SshKeys.Parse(string.Join('\n', given), "sshKeys") : null;
+        int revision = request.SshKeysRevision ?? 0;
+        if (revision is < 0 or > MaxRevision || (revision > 0 && keys is not { IsEmpty: false }))
+        {
+            throw Invalid($"sshKeysRevision must be 0 to {MaxRevision}, and needs sshKeys");
+        }
+
         string? userData = string.IsNullOrWhiteSpace(request.UserData) ? null : Seed.UserData.Check(request.UserData);
-        if (keys is not null && userData is not null)
+        if (keys is not null && userData is not null && revision == 0)
         {
             throw Invalid("sshKeys and userData exclude each other", "kctl create vm --help", "user data can contain keys itself, as ssh_authorized_keys");
+        }
+
+        if (request.AnyNode == true && !string.IsNullOrWhiteSpace(request.TargetNode))
+        {
+            throw Invalid("anyNode and targetNode exclude each other", KctlCommand.Of(request with { AnyNode = null }));
         }
 
         ImmutableArray<VmImage> isos = CheckIsos(request.Isos, caller) ?? [];
@@ -91,6 +115,8 @@ internal sealed record VmRequest
         return new VmRequest
         {
             Name = name,
+            Description = VmNotes.CheckDescription(request.Description),
+            Labels = VmNotes.CheckLabels(request.Labels),
             Cpus = CheckCpus(request.Cpu) ?? DefaultCpus,
             MemoryBytes = CheckMemory(request.MemoryBytes, KctlCommand.Of(request with { MemoryBytes = DefaultMemory })) ?? DefaultMemory,
             DiskBytes = CheckDisk(request.StorageSizeBytes, KctlCommand.Of(request with { StorageSizeBytes = null })),
@@ -108,6 +134,8 @@ internal sealed record VmRequest
                 _ => VmFirmware.Uefi,
             },
             SshKeys = keys,
+            SshKeysRevision = revision,
+            PasswordHash = Seed.GuestPassword.CheckHash(request.PasswordHash),
             UserData = userData,
             IsWanted = Word(request.DesiredState, "desiredState", "running", "stopped") != "stopped",
             Restart = CheckRestart(request.Restart) ?? VmRestart.OnFailure,
@@ -123,6 +151,8 @@ internal sealed record VmRequest
     public static CreateVmRequest Of(VmRecord vm, string node, string? copyOn = null) => new()
     {
         Name = vm.Name,
+        Description = vm.Description,
+        Labels = VmNotes.LabelsIn(vm.Labels),
         Cpu = vm.Cpus,
         MemoryBytes = vm.MemoryBytes,
         StorageSizeBytes = vm.DiskBytes,
@@ -140,6 +170,8 @@ internal sealed record VmRequest
         // The firmware of a cloud image follows from the image, unless the user has asked for one.
         Firmware = vm.Firmware is { } firmware && (vm.Os is not null || vm.IsFirmwareRequested || firmware == VmFirmware.SecureUefi) ? HardwareChoice.WordFor(firmware) : null,
         SshKeys = vm.SshKeys.IsEmpty ? null : vm.SshKeys,
+        SshKeysRevision = vm.SshKeysRevision == 0 ? null : vm.SshKeysRevision,
+        PasswordHash = vm.PasswordHash,
         UserData = vm.UserData,
         DesiredState = vm.IsWanted ? "running" : "stopped",
         Restart = NameOf(vm.Restart),
@@ -196,6 +228,13 @@ internal sealed record VmRequest
         "iso" when !hasDrives => throw Invalid("a VM without CD drives cannot boot from an ISO file", "kctl create vm --help", "--iso names the file"),
         var word => word == "iso",
     };
+
+    /// <summary>Checks the keys that replace those of a VM.</summary>
+    /// <exception cref="RefusedException">InvalidArgument. An empty list is refused, because it would lock everybody out.</exception>
+    public static ImmutableArray<string>? CheckNewKeys(string vm, ImmutableArray<string>? asked) =>
+        asked is not { IsDefault: false } given ? null
+        : Seed.SshKeys.Parse(string.Join('\n', given), "sshKeys") is { IsEmpty: false } keys ? keys
+        : throw Invalid("sshKeys has no key", $"kctl set vm {vm} --ssh-key ~/.ssh/id_ed25519.pub");
 
     public static int? CheckCpus(int? cpus) =>
         cpus is null or (>= 1 and <= MaxCpus) ? cpus : throw Invalid($"cpu must be 1 to {MaxCpus}, not {cpus}");

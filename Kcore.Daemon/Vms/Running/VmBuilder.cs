@@ -113,7 +113,8 @@ internal sealed class VmBuilder(
 
         vm = await WithHardwareAsync(vm, files, host, token);
         HardwareChoice.CheckKnown(vm, host, $"kctl set vm {vm.Name} --machine {HardwareChoice.Newest}");
-        SeedImage.Write(files.Seed, SeedText.For(vm.Name, vm.InstanceId ?? ordered[0].AttachmentId, [.. ordered.Select(NicOf)], vm.SshKeys, vm.UserData));
+        string instance = vm.InstanceId ?? ordered[0].AttachmentId;
+        SeedImage.Write(files.Seed, SeedText.For(vm.Name, instance, [.. ordered.Select(NicOf)], vm.SshKeys, vm.UserData, GuestLogin.ScriptFor(vm)));
         UefiFirmware? uefi = vm.Hypervisor == HypervisorKind.CloudHypervisor || vm.Firmware == VmFirmware.Bios ? null : (vm.Firmware == VmFirmware.SecureUefi ? host.SecureUefi : host.Uefi) ?? throw new RefusedException(
             ErrorCode.FailedPrecondition, $"VM '{vm.Name}' boots by UEFI, and its firmware is not installed", [.. host.Faults], HypervisorChoice.InstallQemu(host.Architecture));
         if (uefi is not null)

@@ -15,11 +15,13 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     /// </param>
     /// <param name="sshKeys">Public keys for the default user of the image. Ignored if there is user data.</param>
     /// <param name="userData">The result of <see cref="Seed.UserData.Check"/>. If null, the seed contains a cloud-config with the keys.</param>
-    public static SeedText For(string vm, string instanceId, ImmutableArray<SeedNic> nics, ImmutableArray<string> sshKeys, string? userData) => new(
+    /// <param name="login">The result of <see cref="GuestLogin.ScriptFor"/>.</param>
+    public static SeedText For(
+        string vm, string instanceId, ImmutableArray<SeedNic> nics, ImmutableArray<string> sshKeys, string? userData, string? login = null) => new(
         $"instance-id: {YamlScalar.Write(instanceId)}\nlocal-hostname: {YamlScalar.Write(HostName(vm))}\n",
         Network(nics),
         userData ?? Keys(sshKeys),
-        Seed.VendorData.For(nics));
+        Seed.VendorData.For(nics, login));
 
     /// <summary>The name of a VM can have an underscore, and a host name cannot (RFC 1123, section 2.1).</summary>
     private static string HostName(string vm) => vm.Replace('_', '-').Trim('-');

@@ -76,15 +76,20 @@ internal static class VendorData
 
         """;
 
-    public static string For(ImmutableArray<SeedNic> nics)
+    /// <param name="login">
+    /// The result of <see cref="GuestLogin.ScriptFor"/>. As a boot hook it runs at every boot before sshd starts, and as a script at the end of the first boot.
+    /// </param>
+    public static string For(ImmutableArray<SeedNic> nics, string? login = null)
     {
-        if (nics.Length < 2)
+        if (nics.Length < 2 && login is null)
         {
             return Updates;
         }
 
         IEnumerable<string> calls = nics.Skip(1).SelectMany((nic, i) => Calls($"eth{i + 1} {101 + i}", nic.Address));
-        return "#cloud-config-archive\n" + Part("text/cloud-config", Updates) + Part("text/cloud-boothook", Script + string.Concat(calls));
+        return "#cloud-config-archive\n" + Part("text/cloud-config", Updates)
+            + (nics.Length < 2 ? "" : Part("text/cloud-boothook", Script + string.Concat(calls)))
+            + (login is null ? "" : Part("text/cloud-boothook", login) + Part("text/x-shellscript", login));
     }
 
     private static IEnumerable<string> Calls(string nicAndTable, SeedAddress? address) =>

@@ -129,6 +129,27 @@ public sealed class VmRecordTests : IDisposable
     }
 
     [Fact]
+    public void The_event_of_a_change_has_only_the_fields_of_its_command()
+    {
+        VmRecord before = VmSample.Record with { Machine = "pc-q35-7.2" };
+        VmRecord after = before with
+        {
+            Cpus = 4,
+            MemoryBytes = 1L << 30,
+            Protection = new VmProtection(TestFacts.B, 1) { IsChosen = true },
+            Machine = "pc-q35-10.0",
+            Isos = [new VmImage("rescue", null, null)],
+            BootsFromIso = true,
+            IsWanted = false,
+            PasswordHash = "!",
+        };
+        Assert.Equal(
+            "protection off → on, with the copy on node-b; CPUs 2 → 4; machine pc-q35-7.2 → pc-q35-10.0; ISO files none → rescue; boot disk → iso; "
+                + "desired state running → stopped; password removed",
+            VmChangeText.Of(before, after, ["copyOn", "cpu", "restart", "machine", "isos", "boot", "desiredState", "password"], _ => "node-b"));
+    }
+
+    [Fact]
     public void The_MAC_and_the_address_of_a_NIC_cannot_change()
     {
         string[] Immutable(VmNicRequest nic)

@@ -49,6 +49,10 @@ internal static class CatalogTargets
             new VmFact(1, "web-01", 2, 4L << 30, 10L << 30, VmState.Paused, "the disk of node-a is full", [new AttachmentId(1), new AttachmentId(UInt128.MaxValue)], 1_800_000_000_000),
             FactCodec.Encode),
         () => Fact(
+            FactKind.Vm,
+            new VmFact(1, "db", 1, 1, 1, VmState.Running, null, [], 0) { Description = "Orders", Labels = "env=prod,sql", Cover = VmCover.Complete },
+            FactCodec.Encode),
+        () => Fact(
             FactKind.Backup,
             new BackupFact("nightly", "web-01", "node-a") { Made = DateTimeOffset.UnixEpoch.AddDays(9), Count = 3, Failed = DateTimeOffset.UnixEpoch.AddDays(10), Failure = "the disk is full" },
             FactCodec.Encode),

@@ -8,6 +8,7 @@ using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.Fuzz.Mutators;
 using Microsoft.Win32.SafeHandles;
@@ -17,7 +18,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Replies of hypervisors, user data for guests, and disks from other nodes.</summary>
 internal static class VmTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, UserDataText, Disk, Copy, Snapshot];
+    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, Labels, UserDataText, Disk, Copy, Snapshot];
 
     private static FuzzTarget Snapshot() => new(
         "snapshot-list",
@@ -61,6 +62,9 @@ internal static class VmTargets
             "# old\r\n\r\nfrom=\"10.0.0.0/8\",command=\"a \\\" b\" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMMs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u\r\n",
         ],
         text => _ = SshKeys.Parse(text, "sshKeys").Count(SshKeyLine.HasSeveralKeys));
+
+    private static FuzzTarget Labels() => Text(
+        "vm-labels", ["env=prod,team=shop", " web , example.org/tier = 1,web="], text => VmNotes.CheckLabels(LabelText.Parse(text)) ?? "");
 
     private static FuzzTarget UserDataText() => Text(
         "user-data",

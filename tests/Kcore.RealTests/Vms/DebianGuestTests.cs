@@ -16,12 +16,18 @@ public sealed class DebianGuestTests(RealCluster cluster, ITestOutputHelper outp
         systemctl restart qemu-guest-agent
         """;
 
+    private const string UserData = """
+        printf '%s\n' '#cloud-config' 'disable_root: false' "ssh_authorized_keys: [$(cat .ssh/id_ed25519.pub)]" 'runcmd: [echo >> /first-boots]' > user-data
+        """;
+
+    private const string Identity = "cat /etc/ssh/ssh_host_ed25519_key.pub; wc -l /first-boots";
+
     [SkippableFact]
-    public async Task The_guest_can_write_after_a_slow_freeze_and_returns_free_memory_to_its_host()
+    public async Task The_guest_can_write_after_a_slow_freeze_returns_free_memory_and_gets_another_key()
     {
         GuestImage debian = await GuestImages.DebianAsync();
         await H1.ReceiveAsync(debian.Path ?? throw new SkipException(debian.MissingBecause), "debian");
-        await H1.RunAsync("""printf '#cloud-config\ndisable_root: false\nssh_authorized_keys: [%s]\n' "$(cat .ssh/id_ed25519.pub)" > user-data""");
+        await H1.RunAsync(UserData);
         string address = await CreateVmAsync("debian", "--image /root/debian --cpus 1 --memory 1024 --disk 2G --user-data user-data");
         string InGuest(string script) => $"timeout 120 ssh root@{address} sh -e <<'GUEST'\n{script}\nGUEST";
         await H1.UntilAsync(InGuest(SlowFreeze));
@@ -38,5 +44,17 @@ public sealed class DebianGuestTests(RealCluster cluster, ITestOutputHelper outp
         await H1.RunAsync(InGuest("umount /mnt"));
         string freed = await H1.UntilAsync($"now=$({resident}); echo $now; ((now < {full} - 400))", TimeSpan.FromMinutes(2));
         Output.WriteLine($"After the guest had freed 512 MiB, its hypervisor went from {full} MiB to {freed} MiB.");
+
+        string before = await H1.RunAsync(InGuest(Identity));
+        await ChangeAsync(H1, "ssh-keygen -q -t ed25519 -N '' -f new-key", "rm new-key new-key.pub");
+        await H1.RunAsync("kctl set vm debian --ssh-key new-key.pub --password secret; kctl restart vm debian");
+        string WithKey(string key, string user, string command) => $"timeout 120 ssh -o BatchMode=yes -o IdentitiesOnly=yes -i {key} {user}@{address} '{command}'";
+        await H1.UntilAsync(WithKey("new-key", "debian", "cloud-init status --wait"), TimeSpan.FromMinutes(7));
+        Assert.Equal(before, await H1.RunAsync(WithKey("new-key", "root", Identity)));
+        Assert.StartsWith("debian P ", await H1.RunAsync(WithKey("new-key", "root", "passwd --status debian")), StringComparison.Ordinal);
+        foreach (string user in (string[])["debian", "root"])
+        {
+            Assert.Contains("Permission denied", (await H1.TryAsync(WithKey(".ssh/id_ed25519", user, "true") + " 2>&1")).Stdout, StringComparison.Ordinal);
+        }
     }
 }

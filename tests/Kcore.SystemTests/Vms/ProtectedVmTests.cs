@@ -1,4 +1,6 @@
+using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
+using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Xunit.Abstractions;
@@ -25,10 +27,20 @@ public sealed class ProtectedVmTests(ITestOutputHelper output)
 
             await FaultCourse.VotersAsync(lan, 3);
             using ProtectionCourse course = await ProtectionCourse.CreateAsync(lan, image, hasSecondDisk: true);
+            LanNode observer = lan.Nodes[3];
+            (await observer.KctlAsync("set", "vm", "protected", "--label", "env=prod")).OrThrow();
             output.WriteLine($"without the LAN: silent for {await course.WithoutNetworkAsync(_outage)}");
             await course.GrowSecondDiskAsync();
             output.WriteLine($"power cut: {await course.CutAsync(hasPower: false)}");
             output.WriteLine($"cable cut: {await course.CutAsync(hasPower: true)}");
+            await Until.SeenAsync("the VM is listed with its label and as protected, and its copy is no guest", async () =>
+            {
+                KctlResult list = await observer.KctlAsync("get", "vms", "-l", "env=prod", "-o", "json"), top = await observer.KctlAsync("top", "-o", "json");
+                return list.Read(ApiJson.Default.ImmutableArrayVmSummary) is [{ Protected: true }]
+                    && top.Read(ApiJson.Default.UsageReport) is { Missing.IsEmpty: true } usage && usage.Nodes.Count(n => n.Guests.Any(g => g.Name == "protected")) == 1
+                    ? null
+                    : list.Stdout + top.Stdout;
+            });
         });
     }
 }

@@ -26,7 +26,8 @@ public sealed class VmMoveTests(ITestOutputHelper output)
             await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromSeconds(60));
             await NodeLan.SettledAsync(lan.Nodes);
             await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "vms", "10.97.0");
-            TestVm vm = await TestVm.CreateAsync(a, "web-01", network.Name, BootSector.WriteImage(Path.Combine(lan.Directory, "sector.raw")), "--stopped");
+            string image = BootSector.WriteImage(Path.Combine(lan.Directory, "sector.raw"));
+            TestVm vm = await TestVm.CreateAsync(a, "web-01", network.Name, image, "--stopped", "--description", "Web shop", "--label", "env=prod");
             VmNicInfo before = Assert.Single((await vm.DetailAsync()).Nics);
 
             // At this rate, the transfer takes more than a minute.
@@ -48,6 +49,14 @@ public sealed class VmMoveTests(ITestOutputHelper output)
             VmNicInfo after = Assert.Single(there.Nics);
             Assert.Equal((before.Mac, before.Address, b.Name), (after.Mac, after.Address, there.Summary.Node));
             Assert.False(Directory.Exists(Path.Combine(a.VmDirectory, "vms", vm.Name)));
+            await Until.SeenAsync("a third node lists the VM with its notes", async () =>
+                (await c.KctlAsync("get", "vms", "--node", b.Name, "-l", "env=prod", "-o", "wide")).Stdout is var list
+                    && list.Contains("Web shop", StringComparison.Ordinal) ? null : list);
+
+            (await c.KctlAsync("node", "drain", c.Name)).OrThrow();
+            TestVm placed = await TestVm.CreateAsync(c, "placed", network.Name, image, "--stopped", "--any-node");
+            Assert.NotEqual(c.Name, placed.Created.Vm.Node);
+            await (placed with { Node = lan.Nodes.Single(n => n.Name == placed.Created.Vm.Node) }).DeleteAsync();
 
             (await a.KctlAsync("start", "vm", vm.Name)).OrThrow();
             await moved.BootedAsync();

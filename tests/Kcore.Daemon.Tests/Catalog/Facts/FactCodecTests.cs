@@ -78,6 +78,10 @@ public sealed class FactCodecTests
         Sample(FactKind.Move, new MoveFact(new MoveId(9), Moving with { AllowSpoofing = true }, 7, 9, TargetKnows: true), FactCodec.Encode),
         Sample(FactKind.Vm, new VmFact(UInt128.MaxValue, "web-01", 64, long.MaxValue, 0, VmState.Failed, "the hypervisor ended", [new AttachmentId(3), new AttachmentId(1), new AttachmentId(2)], 1_800_000_000_000), FactCodec.Encode),
         Sample(FactKind.Vm, new VmFact(1, "web-01", 1, 1, 1, VmState.Running, null, [], 0) { DrainedFrom = TestFacts.C, UntilRestart = new VmSize(64, long.MaxValue) }, FactCodec.Encode),
+        Sample(
+            FactKind.Vm,
+            TestFacts.VmFact(1, "web-01") with { Description = new string('ü', 150), Labels = new string('k', 512), Cover = VmCover.Complete },
+            FactCodec.Encode),
         Sample(FactKind.Backup, new BackupFact("nightly", "web-01", "node-a") { Requested = DateTimeOffset.UnixEpoch.AddDays(1) }, FactCodec.Encode),
         Sample(
             FactKind.Backup,

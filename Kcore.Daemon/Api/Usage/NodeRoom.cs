@@ -1,0 +1,23 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+
+namespace Kcore.Daemon.Api.Usage;
+
+/// <summary>Computes how much memory a node has left for further VMs. Pure.</summary>
+internal static class NodeRoom
+{
+    /// <summary>
+    /// Adds the memory that is given to VMs. It comes from the catalog instead of the node, because an older node refuses a report with an unknown member.
+    /// </summary>
+    public static NodeUsage WithVms(NodeUsage node, CatalogSnapshot now) => node with
+    {
+        VmMemoryBytes = now.View.Vms
+            .Where(v => v.Fact.State is not (VmState.Stopped or VmState.Failed or VmState.Deleting) && now.NameOf(v.Node) == node.Node)
+            .Sum(v => v.Fact.UntilRestart?.MemoryBytes ?? v.Fact.MemoryBytes),
+    };
+
+    /// <summary>Returns the bytes that stay free if all VMs use their whole memory. A guest that has just started uses only a small part of it.</summary>
+    public static long Of(NodeUsage node) =>
+        node.MemoryBytes - node.UsedMemoryBytes - Math.Max(0, (node.VmMemoryBytes ?? 0) - node.Guests.Sum(g => g.MemoryBytes ?? 0));
+}

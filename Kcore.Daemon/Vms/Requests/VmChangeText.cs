@@ -1,0 +1,63 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Seed;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms.Requests;
+
+/// <summary>Describes a change of a VM for its event, with the old and the new values. Pure.</summary>
+internal static class VmChangeText
+{
+    /// <summary>Number of characters at its end by which a key without a comment is named.</summary>
+    private const int KeyEnd = 8;
+
+    /// <summary>Returns a text such as <c>CPUs 1 → 2; memory 192 MiB → 256 MiB</c>. Empty if none of the fields differs.</summary>
+    /// <param name="fields">As in <see cref="VmReceipt.Fields"/>. Other commands may have changed other fields meanwhile.</param>
+    public static string Of(VmRecord before, VmRecord after, ImmutableArray<string> fields, Func<NodeId, string> nameOf)
+    {
+        return string.Join("; ", fields.Select(TextOf).OfType<string>());
+
+        string? TextOf(string field) => field switch
+        {
+            "cpu" => Change("CPUs", v => $"{v.Cpus}"),
+            "memoryBytes" => Change("memory", v => ByteSize.Text(v.MemoryBytes)),
+            "storageSizeBytes" => Change("disk", v => ByteSize.Text(v.DiskBytes ?? 0)),
+            "restart" => Change("restart", v => VmRequest.NameOf(v.Restart)),
+            "desiredState" => Change("desired state", v => v.IsWanted ? "running" : "stopped"),
+            "machine" => Change("machine", v => v.Machine + (v.Identity is not null && before.Identity is null ? " with a UUID" : "")),
+            "isos" => Change("ISO files", v => string.Join(", ", v.Isos.Select(i => i.Asked)), isRenewed: !before.Isos.SequenceEqual(after.Isos)),
+            "boot" => Change("boot", v => v.BootsFromIso ? "iso" : "disk"),
+            "allowSpoofing" => Change("spoofing allowed on", v => string.Join(", ", v.Nics.Where(n => n.AllowSpoofing).Select(n => n.Network))),
+            "protect" or "copyOn" => Change("protection", ProtectionOf),
+            "description" => Change("description", v => v.Description is null ? null : $"\"{v.Description}\""),
+            "labels" => Change("labels", v => v.Labels),
+            "sshKeys" => Change("SSH keys", KeysOf, isRenewed: before.SshKeysRevision != after.SshKeysRevision),
+            "password" when before.PasswordHash != after.PasswordHash => after.PasswordHash == GuestPassword.Removed ? "password removed" : "new password",
+            _ => null,
+        };
+
+        string? Change(string name, Func<VmRecord, string?> value, bool isRenewed = false) =>
+            value(before) == value(after) && !isRenewed ? null : $"{name} {OrNone(value(before))} → {OrNone(value(after))}";
+
+        string ProtectionOf(VmRecord vm) => vm.Protection switch
+        {
+            null => "off",
+            { IsChosen: true, Peer: { } peer } => $"on, with the copy on {nameOf(peer)}",
+            _ => "on",
+        };
+    }
+
+    private static string OrNone(string? text) => string.IsNullOrEmpty(text) ? "none" : text;
+
+    private static string KeysOf(VmRecord vm) => vm is { SshKeys.IsEmpty: true, UserData: not null }
+        ? "those of the user data"
+        : FactText.Shortened(string.Join(", ", vm.SshKeys.Select(NameOf))) ?? "";
+
+    /// <summary>Returns the comment of a key, which usually names its owner.</summary>
+    private static string NameOf(string key) => key.Split(' ', '\t').SkipWhile(word => !word.StartsWith("AAAA", StringComparison.Ordinal)).ToArray() switch
+    {
+        [_, _, ..] words => string.Join(' ', words.Skip(1)),
+        _ => "…" + string.Concat(key.TakeLast(KeyEnd)),
+    };
+}
