@@ -55,7 +55,8 @@ internal static class UsageError
         }
 
         string original = names.ElementAtOrDefault(0) ?? "web-01";
-        string next = CommandText.Of(["create", "vm", names.ElementAtOrDefault(1) ?? $"{original.Split('/')[0]}-2", "--from", original]);
+        string copy = names.ElementAtOrDefault(1) ?? $"{original.Split('/')[0]}-2";
+        string next = $"kctl create vm {CommandText.Quoted(copy)} --from {CommandText.Quoted(original)}";
         return verb == "rename"
             ? CommandFailure.Invalid("a VM cannot be renamed", next, "a copy can have the new name, but it gets other addresses and SSH host keys")
             : CommandFailure.Suggest($"there is no command 'kctl {verb}'", next);

@@ -69,10 +69,8 @@ internal static class VmCommands
             "vm",
             "Change the size, description, labels, SSH keys, password, protection, CD drives or permitted addresses of a VM.",
             "kctl set vm web-01 --cpus 4 --memory 8G",
-            "kctl set vm db-01 --disk 80G --protect",
-            "kctl set vm web-01 --label env=prod --description \"Web shop\"",
-            "kctl set vm web-01 --ssh-key ~/.ssh/id_ed25519.pub",
-            "kctl set vm win --iso /srv/drivers.iso")
+            "kctl set vm db-01 --disk 80G --protect --label env=prod",
+            "kctl set vm web-01 --ssh-key ~/.ssh/id_ed25519.pub")
         {
             name,
         };

@@ -21,8 +21,7 @@ internal static class VmViews
             "vms",
             "List the VMs of all nodes.",
             "kctl get vms",
-            "kctl get vms --node node-a --state running --sort memory",
-            "kctl get vms -l env=prod -o wide",
+            "kctl get vms --node node-a --state running -l env=prod --sort memory",
             "kctl get vm web-01 -o json")
         {
             name,

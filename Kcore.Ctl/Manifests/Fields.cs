@@ -57,7 +57,7 @@ internal sealed class Fields
     {
         null => _given.ContainsKey(name) ? LabelText.None : null,
         YamlMappingNode mapping => PairsOf(name, mapping),
-        { } other => throw Failure(other, $"{At(name)} must hold keys with their values", $"{name}: {{env: prod}}"),
+        { } other => throw Failure(other, $"{At(name)} must hold keys with their values", null, $"for example: {name}: {{env: prod}}"),
     };
 
     public int? Number(string name) => Take(name) is { } node ? NumberOf(name, node) : null;
@@ -183,7 +183,7 @@ internal sealed class Fields
         {
             (var key, YamlMappingNode merged) when IsMergeKey(key) => pairs.SetItems(PairsOf(name, merged)),
             (YamlScalarNode { Value: { } key }, YamlScalarNode value) => pairs.SetItem(key, YamlReader.IsNull(value) ? "" : value.Value!),
-            _ => throw Failure(pair.Key, $"{At(name)} must have one value for each key", $"{name}: {{env: prod}}"),
+            _ => throw Failure(pair.Key, $"{At(name)} must have one value for each key", null, $"for example: {name}: {{env: prod}}"),
         });
 
     private static bool IsMergeKey(YamlNode key) => key is YamlScalarNode { Style: ScalarStyle.Plain, Value: "<<" };

@@ -35,8 +35,8 @@ internal static class VmManifest
             AnyNode = spec.Flag("anyNode"),
         };
         spec.Refuse("dc", "has no meaning: Kcore has nodes, but no data centres", "kctl get nodes", "targetNode chooses the node");
-        spec.Refuse("password", "would be readable for everybody who has the file", "openssl passwd -6", "passwordHash takes the output of this command");
-        spec.Refuse("labels", "belongs into metadata", "metadata: {name: web-01, labels: {env: prod}}");
+        spec.Refuse("password", "would be readable for everybody who has the file", "passwordHash:", "openssl passwd -6 prints the hash of a password");
+        spec.Refuse("labels", "belongs into metadata", "metadata:", "for example: metadata: {name: web-01, labels: {env: prod}}");
         spec.Instead("memory", "memoryBytes", size => WithUnit(size, 'M'));
         spec.Instead("disk", "storageSizeBytes", size => ByteSize.Read(size, ByteSize.GiB).Bytes is null ? null : WithUnit(size, 'G'));
         spec.Instead("disk", "disks", image => $"[{{image: {image}}}]");
@@ -54,7 +54,7 @@ internal static class VmManifest
     /// <summary>Reads the labels, which are the only field of a VM in <c>metadata</c> besides its name.</summary>
     public static ImmutableSortedDictionary<string, string>? Labels(Fields metadata)
     {
-        metadata.Refuse("description", "belongs into spec", "spec: {description: Web shop}");
+        metadata.Refuse("description", "belongs into spec", "spec:", "for example: spec: {description: Web shop}");
         return metadata.Labels("labels");
     }
 

@@ -126,7 +126,7 @@ internal sealed class VmService(
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
         MachineIdentity? identity = asksNewest ? NewIdentity() : null;
         ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
-        ImmutableArray<string>? keys = VmRequest.CheckNewKeys(name, request.SshKeys);
+        ImmutableArray<string>? keys = VmRequest.CheckNewKeys(request.SshKeys);
         string? passwordHash = request.Password is null ? null : GuestPassword.Hash(request.Password);
         VmComparison Compare() =>
             VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing)

@@ -231,10 +231,10 @@ internal sealed record VmRequest
 
     /// <summary>Checks the keys that replace those of a VM.</summary>
     /// <exception cref="RefusedException">InvalidArgument. An empty list is refused, because it would lock everybody out.</exception>
-    public static ImmutableArray<string>? CheckNewKeys(string vm, ImmutableArray<string>? asked) =>
+    public static ImmutableArray<string>? CheckNewKeys(ImmutableArray<string>? asked) =>
         asked is not { IsDefault: false } given ? null
         : Seed.SshKeys.Parse(string.Join('\n', given), "sshKeys") is { IsEmpty: false } keys ? keys
-        : throw Invalid("sshKeys has no key", $"kctl set vm {vm} --ssh-key ~/.ssh/id_ed25519.pub");
+        : throw Invalid("sshKeys has no key", "kctl set vm --help");
 
     public static int? CheckCpus(int? cpus) =>
         cpus is null or (>= 1 and <= MaxCpus) ? cpus : throw Invalid($"cpu must be 1 to {MaxCpus}, not {cpus}");

@@ -47,7 +47,7 @@ internal static partial class GuestPassword
         null or "" => null,
         var hash when hash == Removed || HashForm().IsMatch(hash) => hash,
         _ => throw new RefusedException(
-            ErrorCode.InvalidArgument, "passwordHash is not the hash of a password", ["a hash begins with its method, such as $6$"], "openssl passwd -6"),
+            ErrorCode.InvalidArgument, "passwordHash is not the hash of a password", ["openssl passwd -6 prints such a hash"]),
     };
 
     /// <param name="setting">Method and salt. A complete hash stands for its own.</param>

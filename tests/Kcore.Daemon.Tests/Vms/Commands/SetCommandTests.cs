@@ -27,7 +27,7 @@ public sealed class SetCommandTests
         Assert.StartsWith("unchanged", (await bench.RunAsync($"apply -f {file}")).Stdout, StringComparison.Ordinal);
 
         string folder = Directory.CreateDirectory(bench.PathOf("backups")).FullName;
-        await bench.RunAsync($"backup vm db --to {folder}");
+        await bench.RunAsync($"backup vm db --to {folder} --new");
         await bench.RunAsync("create vm copy --from db --stopped --label env=test");
         Assert.Equal(("Orders", "env=test,sql"), await NotesAsync(bench, "copy"));
 
@@ -70,7 +70,7 @@ public sealed class SetCommandTests
 
         // The guest has not started since the change, so its disk still has the old keys.
         string folder = Directory.CreateDirectory(bench.PathOf("backups")).FullName;
-        await bench.RunAsync($"backup vm web --to {folder}");
+        await bench.RunAsync($"backup vm web --to {folder} --new");
         await bench.RunAsync("delete vm web --force");
         await bench.RunAsync($"restore vm web --from {folder}");
         web = await bench.DescribeAsync("web");
