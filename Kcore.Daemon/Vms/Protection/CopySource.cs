@@ -21,6 +21,8 @@ internal sealed class CopySource(
     LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
     VmOwnership ownership, ICatalog catalog, ICopyHost copies, CopyLimit limit, TimeProvider time)
 {
+    private const string Differs = "its copy differs from its disks";
+
     private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(20);
 
@@ -93,6 +95,8 @@ internal sealed class CopySource(
             {
                 return null;
             }
+
+            local.Report(s => s with { StampsAtEnd = isOff ? null : s.StampsAtEnd });
 
             // If this is interrupted, the next step ends the mirrors.
             RunningProcess? process = isOff ? null : local.Status.Current.Process;
@@ -219,6 +223,13 @@ internal sealed class CopySource(
         // The history is read after the stamps. If the guest has gone on alone meanwhile, it names another epoch, which the other node refuses.
         bool isExact = known.Disk?.Guest.Ended is { IsCompletedSuccessfully: true } ended && await ended == GuestEnd.PoweredOff;
         SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm, isExact) : null;
+        if (stamps is not null && locals.Of(vm).Status.Current.StampsAtEnd is { } mirrored && !DiskStamp.AreSameFiles(stamps, mirrored))
+        {
+            // The other node may not have stored any stamps yet. It would take these for the state of its copy.
+            known.Loss = Differs;
+            return;
+        }
+
         CopyReport report = ReportOf(vm, CopyNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps);
         try
         {
@@ -227,7 +238,7 @@ internal sealed class CopySource(
         catch (RefusedException e) when (e.Problem.Code != ErrorCode.Unavailable)
         {
             // A later synchronization makes this answer void.
-            known.Loss = known.Confirmation.At > asked ? known.Loss : e.Problem.Code == ErrorCode.NotFound ? "its copy differs from its disks" : e.Message;
+            known.Loss = known.Confirmation.At > asked ? known.Loss : e.Problem.Code == ErrorCode.NotFound ? Differs : e.Message;
         }
         catch (Exception e) when (e is RefusedException or IOException)
         {

@@ -175,7 +175,7 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
     {
         DiskLabel label = SoundLabel(vm) ?? throw Missing(vm.Id);
         DiskHistory stored = label.History!, history = report.History ?? stored;
-        bool isChangedByHand = IsAtRest(label) && report.Stamps?.Any(s => !DiskStamp.IsSameFile(s.Value, label.Bases!.GetValueOrDefault(s.Key))) == true;
+        bool isChangedByHand = IsAtRest(label) && report.Stamps is { } present && !DiskStamp.AreSameFiles(present, label.Bases!);
         if (history.Last.Id != stored.Last.Id || !history.Contains(stored) || isChangedByHand)
         {
             throw Missing(vm.Id);

@@ -30,6 +30,10 @@ internal static class DiskStamp
     /// <summary>Whether two stamps name the same state of a file, exactly or not.</summary>
     public static bool IsSameFile(string? one, string? other) => one is not null && one.TrimEnd(Inexact) == other?.TrimEnd(Inexact);
 
+    /// <summary>Whether the stamps of all these disks name the same states as the known ones.</summary>
+    public static bool AreSameFiles(IReadOnlyDictionary<string, string> stamps, IReadOnlyDictionary<string, string> known) =>
+        stamps.All(s => IsSameFile(s.Value, known.GetValueOrDefault(s.Key)));
+
     /// <summary>Gives a file the stamp of another one that has the same content.</summary>
     /// <exception cref="InvalidDataException">The text is not an exact stamp.</exception>
     public static void Give(string path, string stamp) => SnapshotFiles.Date(

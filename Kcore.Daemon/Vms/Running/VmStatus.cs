@@ -46,6 +46,11 @@ internal sealed record VmStatus(VmState State, string? Reason = null)
     /// <summary>What the guest has of the data disks. Null until it was checked.</summary>
     public DiskReadings? Disks { get; init; }
 
+    /// <summary>
+    /// The <see cref="DiskStamp"/>s of a protected VM when its last hypervisor ended. Null if this daemon has not seen the end, or has copied the disks since.
+    /// </summary>
+    public SortedDictionary<string, string>? StampsAtEnd { get; init; }
+
     /// <summary>What the guest has of the NICs. Null until it was checked.</summary>
     public NicReadings? Nics { get; init; }
 

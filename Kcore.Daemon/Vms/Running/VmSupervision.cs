@@ -184,6 +184,13 @@ internal sealed partial class VmSupervision(
         }
 
         (_run, _lookAt) = (run, Now + FullLook);
+        if (run.Process is null && before?.Process is not null && vm.Protection is not null)
+        {
+            // Before the VM is reported as stopped, because a user may change its disks by hand from then on.
+            SortedDictionary<string, string> stamps = DiskStamp.Of(_store.Of(vm).Reachable.Where(d => d.Exists));
+            local.Report(s => s with { StampsAtEnd = stamps });
+        }
+
         if (run.Process is { } process && process != before?.Process)
         {
             _ = local.Ends.Watch(process);

@@ -59,6 +59,25 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
         async Task<long> SentAsync() => (await Task.WhenAll(c.Lan.Nodes.Select(node => node.SentBytesAsync()))).Sum();
     });
 
+    [SkippableFact]
+    public Task A_change_by_hand_is_kept_if_the_copy_learns_only_afterwards_that_the_VM_is_off() => RunAsync(output, async c =>
+    {
+        await c.CreateAsync(Vm);
+        await Until.SeenAsync(Patience, "the guest obeys its power button", async () =>
+            (await c.A.KctlAsync("console", "vm", Vm, "--log")).Stdout is var log && log.Contains("guest: ready", StringComparison.Ordinal) ? null : log);
+
+        // The node writes the label before it reports the stop, and cannot while a directory has the name of the temporary file.
+        DirectoryInfo obstacle = Directory.CreateDirectory(Path.Combine(c.A.VmDirectory, "vms", Vm, "disk0.json.new"));
+        await KctlAsync(c.A, "stop", "vm", Vm);
+        Write(c.A, Vm, "by hand");
+        obstacle.Delete();
+
+        await UntilAsync("the copy has the change", () => TextIn(DiskOf(c.B, Vm)) == "by hand");
+        await ProtectedAsync(c.A, Vm);
+        await KctlAsync(c.A, "move", "vm", Vm, "--to", c.B.Name);
+        Assert.Equal("by hand", TextIn(DiskOf(c.B, Vm)));
+    });
+
     private static async Task KctlAsync(LanNode node, params string[] words) => (await node.KctlAsync(words)).OrThrow();
 
     private static SafeFileHandle Open(LanNode node, FileAccess access) =>
