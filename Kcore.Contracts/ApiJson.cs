@@ -70,6 +70,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(CreateGroupRequest))]
 [JsonSerializable(typeof(ImmutableArray<GroupSummary>))]
 [JsonSerializable(typeof(GroupDetail))]
+[JsonSerializable(typeof(TaskReport))]
 [JsonSerializable(typeof(UsageReport))]
 [JsonSerializable(typeof(UsageSeries))]
 [JsonSerializable(typeof(PullImageRequest))]

@@ -5,6 +5,15 @@ public sealed record DrainRequest
 {
     /// <summary>If true, ends the drain: the node accepts new NICs and may vote again.</summary>
     public bool Undo { get; init; }
+
+    /// <summary>If true, a task moves the VMs of the node away, or with <see cref="Undo"/> brings them back. The receipt names it.</summary>
+    public bool? Move { get; init; }
+
+    /// <inheritdoc cref="MoveVmRequest.BytesPerSecond"/>
+    public long? BytesPerSecond { get; init; }
+
+    /// <inheritdoc cref="MoveVmRequest.TimeoutSeconds"/>
+    public int? TimeoutSeconds { get; init; }
 }
 
 /// <summary>Request of <c>kctl node leave</c>. It applies to the serving node.</summary>

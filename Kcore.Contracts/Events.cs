@@ -7,6 +7,10 @@ namespace Kcore.Contracts;
 /// <param name="Time">Wall-clock time of the reporting node, RFC 3339 with microseconds.</param>
 /// <param name="Node">The node that the event is about.</param>
 /// <param name="Reporter">The node that observed the event.</param>
+/// <param name="Details">
+/// If a request has caused the event: <c>user</c>, <c>userNode</c> (where the client ran), <c>via</c> (<c>kctl</c>, <c>page</c> or <c>api</c>), and after
+/// <c>sudo</c> also <c>login</c>. The message does not repeat them.
+/// </param>
 public sealed record EventInfo(
     long Sequence,
     DateTimeOffset Time,

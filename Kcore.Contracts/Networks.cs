@@ -145,6 +145,12 @@ public sealed record ChangeReceipt(string Verb, string Kind, string Name, string
     /// <summary>After a drain, the VMs that are still on the node. Null if there are none.</summary>
     public ImmutableArray<string>? Vms { get; init; }
 
+    /// <summary>The members of a group, or the guests of published ports, that match no guest at present. Null if there are none.</summary>
+    public ImmutableArray<string>? Unmatched { get; init; }
+
+    /// <summary>The <see cref="TaskInfo.Id"/> of the work that goes on after this answer. Null if there is none.</summary>
+    public string? Task { get; init; }
+
     /// <summary>What the user may not expect after this change. Null if there is nothing to say.</summary>
     public ImmutableArray<string>? Warnings { get; init; }
 }

@@ -77,6 +77,8 @@ namespace Kcore.Contracts;
 /// <item><c>GET /v1/groups</c> → array of <see cref="GroupSummary"/>; <c>GET /v1/groups/{name}</c> → <see cref="GroupDetail"/>, with <c>local=true</c> only the counts
 /// of the serving node; <c>POST /v1/groups[?dryRun=true][&amp;update=true]</c> <see cref="CreateGroupRequest"/> and <c>DELETE /v1/groups/{name}</c> →
 /// <see cref="ChangeReceipt"/></item>
+/// <item><c>GET /v1/tasks[?local=true]</c> → <see cref="TaskReport"/>; <c>GET /v1/tasks/{id}</c> → lines of <see cref="VmProgress"/> until the task ends;
+/// <c>DELETE /v1/tasks/{id}</c> cancels it and waits for its end → <see cref="TaskInfo"/></item>
 /// <item><c>GET /v1/usage[?all=true]</c> → <see cref="UsageReport"/> of the serving node, or of all nodes</item>
 /// <item><c>GET /v1/usage/history[?guest=NAME][&amp;targetNode=N]</c> → <see cref="UsageSeries"/> of the last hour</item>
 /// <item><c>GET /metrics</c> → metrics in the text format of Prometheus</item>
@@ -193,6 +195,9 @@ public static class Routes
 
     /// <summary>Groups of guests, and who may connect to them.</summary>
     public const string Groups = "/v1/groups";
+
+    /// <summary>Long work of the daemons.</summary>
+    public const string Tasks = "/v1/tasks";
 
     public const string Images = "/v1/images";
     public const string Ips = "/v1/ips";

@@ -61,7 +61,7 @@ internal static class BackupFolder
         string directory = Path.GetFullPath(path), mark = Path.Combine(directory, Mark);
         if (!Directory.Exists(directory))
         {
-            throw CommandFailure.Invalid($"{directory} does not exist", $"mkdir {directory}");
+            throw CommandFailure.Invalid($"{directory} does not exist. If it is on a share, check that the share is mounted", $"mkdir {directory}");
         }
 
         if (!File.Exists(mark))

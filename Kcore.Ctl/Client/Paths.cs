@@ -31,6 +31,8 @@ internal static class Paths
 
     public static string Group(string name) => $"{Routes.Groups}/{Segment(name)}";
 
+    public static string Task(string id) => $"{Routes.Tasks}/{Segment(id)}";
+
     public static string Image(string name) => $"{Routes.Images}/{Segment(name)}";
 
     public static string With(string path, string key, string? value) =>

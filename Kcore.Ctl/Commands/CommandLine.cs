@@ -80,7 +80,9 @@ internal static class CommandLine
             },
             Open));
         root.Add(ManifestCommands.BuildApply(Open));
-        root.Add(GetCommands.Build(Open));
+        Command get = GetCommands.Build(Open);
+        get.Add(TaskCommands.BuildGet(Open));
+        root.Add(get);
         root.Add(DescribeCommands.Build(Open));
         root.Add(ManifestCommands.Deleting(
             new Command("delete", "Delete a VM, kept disk, snapshot, network, image, group or backup schedule, or everything in a YAML file (-f).")
@@ -94,7 +96,10 @@ internal static class CommandLine
         root.Add(new Command("console", "Open the serial console or the screen of a VM.") { ConsoleCommand.Build(Open, parsed => globals.SocketPath(parsed, surroundings)) });
         root.Add(ConsoleCommand.BuildLogs(Open));
         root.Add(SshCommand.Build(Open, () => surroundings.Variable(RemoteHost.Variable)));
-        root.Add(new Command("set", "Change a VM, a disk, a network or a group.") { VmCommands.BuildSet(Open), DiskCommands.BuildSet(Open), SetNetwork.Build(Open), GroupCommands.BuildSet(Open) });
+        root.Add(new Command("set", "Change a VM, a disk, a network, a group or a backup schedule.")
+        {
+            VmCommands.BuildSet(Open), DiskCommands.BuildSet(Open), SetNetwork.Build(Open), GroupCommands.BuildSet(Open), ScheduleCommands.BuildSet(Open),
+        });
         root.Add(new Command("pull", "Download an image.") { ImageCommands.BuildPull(Open) });
         root.Add(new Command("attach", "Attach a NIC (network interface of a guest) to a network, or a disk to a VM.") { NicCommands.BuildAttach(Open), DiskCommands.BuildAttach(Open) });
         root.Add(new Command("detach", "Detach a NIC from a network, or a disk from a VM.") { NicCommands.BuildDetach(Open), DiskCommands.BuildDetach(Open) });
@@ -107,11 +112,12 @@ internal static class CommandLine
             BackupVm.Build(Open), BackupFiles.BuildList(Open), BackupFiles.BuildCheck(Open),
         });
         root.Add(new Command("restore", "Restore a VM or one of its disks from a backup.") { RestoreVm.Build(Open), RestoreVm.BuildDisk(Open) });
-        root.Add(new Command("snapshot", "Take a snapshot of the disk of a VM.") { SnapshotCommands.BuildCreate(Open) });
-        root.Add(new Command("rollback", "Restore the disk of a VM from a snapshot.") { SnapshotCommands.BuildRollback(Open) });
+        root.Add(new Command("snapshot", "Take a snapshot of all disks of a VM.") { SnapshotCommands.BuildCreate(Open) });
+        root.Add(new Command("rollback", "Restore the disks of a VM from a snapshot.") { SnapshotCommands.BuildRollback(Open) });
         root.Add(new Command("export", "Copy the disk of a VM to a file.") { ExportVm.Build(Open) });
         root.Add(new Command("move", "Move a VM or a NIC to another node.") { VmCommands.BuildMove(Open), NicCommands.BuildMove(Open) });
         root.Add(new Command("failover", "Continue a protected VM with its copy on another node.") { VmCommands.BuildFailover(Open) });
+        root.Add(new Command("cancel", "Cancel a drain, move, snapshot or download.") { TaskCommands.BuildCancel(Open) });
         root.Add(NodeCommands.BuildConfirm(Open));
         root.Add(NetworkCommands.Build(Open));
         root.Add(NodeCommands.Build(Open));

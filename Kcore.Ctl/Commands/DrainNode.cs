@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
@@ -7,7 +6,7 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>The command <c>kctl node drain</c>. With <c>--move</c>, it also moves the VMs of the node, one after the other.</summary>
+/// <summary>The command <c>kctl node drain</c>. With <c>--move</c>, it follows the task that moves the VMs of the node.</summary>
 internal static class DrainNode
 {
     public static Command Build(Func<ParseResult, Session> open)
@@ -25,7 +24,6 @@ internal static class DrainNode
             "kctl node drain node-b --undo --move") { node, undo, move, limits.Bandwidth, limits.Timeout };
         return command.Does(open, (parsed, session) =>
         {
-            bool isUndone = parsed.GetValue(undo);
             MoveVmRequest limited = limits.Read(parsed);
             if (!parsed.GetValue(move) && limited != new MoveVmRequest())
             {
@@ -33,11 +31,18 @@ internal static class DrainNode
                     new Problem(ErrorCode.InvalidArgument, "--bandwidth and --timeout limit the moves of VMs, so they need --move", [], null));
             }
 
-            byte[] body = session.Client.Post(Paths.With(Routes.Drain, "targetNode", parsed.GetValue(node)), new DrainRequest { Undo = isUndone }, Replies.Json.DrainRequest);
-            ChangeReceipt receipt = Replies.Read(body, Replies.Json.ChangeReceipt);
-            if (parsed.GetValue(move))
+            var request = new DrainRequest
             {
-                MoveVms(session, body, receipt.Name, isUndone, limited);
+                Undo = parsed.GetValue(undo),
+                Move = parsed.GetValue(move) ? true : null,
+                BytesPerSecond = limited.BytesPerSecond,
+                TimeoutSeconds = limited.TimeoutSeconds,
+            };
+            byte[] body = session.Client.Post(Paths.With(Routes.Drain, "targetNode", parsed.GetValue(node)), request, Replies.Json.DrainRequest);
+            ChangeReceipt receipt = Replies.Read(body, Replies.Json.ChangeReceipt);
+            if (receipt.Task is { } task)
+            {
+                Follow(session, body, receipt, task);
                 return ExitCode.Done;
             }
 
@@ -54,79 +59,73 @@ internal static class DrainNode
 
     /// <param name="drained">The receipt of the drain, in the JSON of the daemon.</param>
     /// <exception cref="CommandFailure">Some VMs did not move, or the user has interrupted the command.</exception>
-    private static void MoveVms(Session session, byte[] drained, string node, bool isUndone, MoveVmRequest limits)
+    private static void Follow(Session session, byte[] drained, ChangeReceipt receipt, string task)
     {
-        if (session.IsText)
+        Say(session, Receipts.TextOf(receipt));
+        List<JsonNode?> moved = [];
+        Problem? left = null;
+        try
         {
-            session.Out.WriteLine(Printable.Of(Receipts.TextOf(Replies.Read(drained, Replies.Json.ChangeReceipt))));
-            session.Out.Flush();
-        }
-
-        ImmutableArray<VmSummary> all = Replies.ReadList(session.Client.Get(Routes.Vms), Replies.Json.ImmutableArrayVmSummary);
-        VmSummary[] wanted = [.. all.Where(v => isUndone ? v.DrainedFrom == node && v.Node != node : v.Node == node).OrderBy(v => v.Name, StringComparer.Ordinal)];
-        MoveVmRequest request = limits with { To = isUndone ? node : null, Draining = isUndone ? null : true };
-        List<byte[]> moved = [];
-        List<(string Vm, Problem Problem)> left = [];
-        foreach (VmSummary vm in wanted)
-        {
-            if (LongRequest.ShowsProgress(session))
+            using var progress = new ProgressText(session.Surroundings);
+            session.Client.Stream(Paths.Task(task), endless: true, line =>
             {
-                session.Surroundings.Error.WriteLine(Printable.Of($"moving VM '{vm.Name}' ({moved.Count + left.Count + 1} of {wanted.Length})"));
-            }
-
-            try
-            {
-                byte[] receipt = VmCommands.Move(session, all.Count(v => v.Name == vm.Name) == 1 ? vm.Name : $"{vm.Name}@{vm.Node}", request);
-                moved.Add(receipt);
-                if (session.IsText)
+                VmProgress step = Replies.Read(line, Replies.Json.VmProgress);
+                left = step.Problem;
+                if (step.Vm is not null)
                 {
-                    session.Out.WriteLine(Printable.Of(VmText.TextOf(VmReceipts.Read(receipt))));
-                    session.Out.Flush();
-                    VmReceipts.Warn(session, VmReceipts.Read(receipt));
+                    byte[] one = LongRequest.Member(line, "vm");
+                    moved.Add(JsonNode.Parse(one));
+                    progress.Clear();
+                    Say(session, VmText.TextOf(VmReceipts.Read(one)));
+                    if (session.IsText)
+                    {
+                        VmReceipts.Warn(session, VmReceipts.Read(one));
+                    }
                 }
-            }
-            catch (CommandFailure failure) when (failure.ExitCode == ExitCode.Interrupted)
-            {
-                int others = wanted.Length - moved.Count - left.Count - 1;
-                throw new CommandFailure(
-                    failure.Problem with { Details = [$"{(others == 1 ? "1 other VM was" : $"{others} other VMs were")} not moved; the command can be repeated"], Next = Command(node, isUndone) }, ExitCode.Interrupted);
-            }
-            catch (CommandFailure failure) when (failure.ExitCode != ExitCode.NotReachable)
-            {
-                left.Add((vm.Name, failure.Problem));
-            }
+                else if (step.State is { } state && LongRequest.ShowsProgress(session))
+                {
+                    progress.Clear();
+                    session.Surroundings.Error.WriteLine(Printable.Of(state));
+                }
+                else if (step.Progress is { } transfer && LongRequest.ShowsProgress(session))
+                {
+                    progress.Show(transfer);
+                }
+            });
+        }
+        catch (OperationCanceledException)
+        {
+            throw new CommandFailure(
+                new Problem(ErrorCode.Unavailable, "interrupted; the moves go on", [$"kctl cancel task {task} ends them"], "kctl get tasks"),
+                ExitCode.Interrupted);
         }
 
         if (session.Format == OutputFormat.Name)
         {
-            session.Out.WriteLine(Printable.Of(node));
+            session.Out.WriteLine(Printable.Of(receipt.Name));
         }
         else if (!session.IsText)
         {
             JsonObject document = JsonNode.Parse(drained)!.AsObject();
             document.Remove("vms");
-            document["moved"] = new JsonArray([.. moved.Select(m => JsonNode.Parse(m))]);
+            document["moved"] = new JsonArray([.. moved]);
             session.PrintDocument(document);
         }
 
-        if (left.Count > 0)
+        if (left is not null)
         {
             session.Out.Flush();
-            throw new CommandFailure(
-                new Problem(
-                    ErrorCode.FailedPrecondition,
-                    isUndone ? $"node {node} did not get back {left.Count} of {wanted.Length} VMs" : $"node {node} still has {left.Count} of {wanted.Length} VMs",
-                    [.. left.Select(l => TextOf(l.Vm, l.Problem))],
-                    left[0].Problem.Next ?? Command(node, isUndone)),
-                ExitCode.Partial);
+            Problem problem = left with { Details = left.Details.OrEmpty() };
+            throw left.Code == ErrorCode.FailedPrecondition ? new CommandFailure(problem, ExitCode.Partial) : new CommandFailure(problem);
         }
     }
 
-    private static string TextOf(string vm, Problem problem)
+    private static void Say(Session session, string text)
     {
-        string subject = $"VM '{vm}'";
-        return $"{(problem.Message.Contains(subject, StringComparison.Ordinal) ? "" : $"{subject}: ")}{problem.Message}{(problem.Next is { } next ? $" ({next})" : "")}";
+        if (session.IsText)
+        {
+            session.Out.WriteLine(Printable.Of(text));
+            session.Out.Flush();
+        }
     }
-
-    private static string Command(string node, bool isUndone) => isUndone ? $"kctl node drain {node} --undo --move" : $"kctl node drain {node} --move";
 }

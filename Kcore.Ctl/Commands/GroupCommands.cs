@@ -15,8 +15,7 @@ internal static class GroupCommands
     private const string Nobody = "none";
 
     private const string List = "kctl get groups";
-    private const string AllowHelp = "SOURCE:PORTS, SOURCE:PORTS/udp or SOURCE, where SOURCE is a group, an address, a range of addresses or any";
-    private const string OutgoingHelp = "TARGET:PORTS, TARGET:PORTS/udp or TARGET, where TARGET is a group, an address, a range of addresses or any";
+    private const string RuleHelp = "A RULE is PEER:PORTS, PEER:PORTS/udp or PEER, where PEER is a group, an address, a range of addresses or any.";
 
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {
@@ -24,17 +23,17 @@ internal static class GroupCommands
         var members = new Option<string[]>("--member") { Description = "a VM, or a NIC (network interface of a guest); db-* stands for all names that begin with db-, also later ones; repeatable", HelpName = "NIC" };
         var allow = new Option<string[]>("--allow")
         {
-            Description = $"who may connect to the members: {AllowHelp}; none: nobody; repeatable. Without this option, everybody may",
+            Description = "who may connect to the members; none: nobody; repeatable. Without this option, everybody may",
             HelpName = "RULE",
         };
         var outgoing = new Option<string[]>("--outgoing")
         {
-            Description = $"what the members may connect to: {OutgoingHelp}; none: nothing; repeatable. Without this option, everything",
+            Description = "what the members may connect to; none: nothing; repeatable. Without this option, everything",
             HelpName = "RULE",
         };
         var command = new CommandWithExamples(
             "group",
-            "Create a group of guests with firewall rules, which say who may connect to them, and what they may connect to.",
+            $"Create a group of guests with firewall rules, which say who may connect to them, and what they may connect to. {RuleHelp}",
             "kctl create group web --member 'web-*'",
             "kctl create group db --member 'db-*' --allow web:5432 --allow 192.0.2.0/24:22",
             "kctl create group web --member 'web-*' --outgoing db:5432 --outgoing any:443")
@@ -60,12 +59,15 @@ internal static class GroupCommands
         Argument<string?> name = NameArgument.Create("the group");
         var members = new Option<string[]>("--member") { Description = "add a NIC or VM, or all names that begin with db-: db-*; repeatable", HelpName = "NIC" };
         var gone = new Option<string[]>("--remove-member") { Description = "remove a member, as kctl describe group shows it; repeatable", HelpName = "NIC" };
-        var allow = new Option<string[]>("--allow") { Description = $"add a rule: {AllowHelp}; none: remove all rules, so that nobody may connect; repeatable", HelpName = "RULE" };
+        var allow = new Option<string[]>("--allow") { Description = "add a rule; none: remove all rules, so that nobody may connect; repeatable", HelpName = "RULE" };
         var disallow = new Option<string[]>("--disallow") { Description = "remove a rule, as kctl describe group shows it; repeatable", HelpName = "RULE" };
-        var outgoing = new Option<string[]>("--outgoing") { Description = $"let the members connect to: {OutgoingHelp}; none: remove all these rules, so that they may connect to nothing; repeatable", HelpName = "RULE" };
+        var outgoing = new Option<string[]>("--outgoing") { Description = "add an outgoing rule; none: allow no connection; repeatable", HelpName = "RULE" };
         var noOutgoing = new Option<string[]>("--remove-outgoing") { Description = "remove an outgoing rule, as kctl describe group shows it; repeatable", HelpName = "RULE" };
         var command = new CommandWithExamples(
-            "group", "Change the members or the firewall rules of a group of guests. Open connections stay.", "kctl set group db --allow web:5432,8008", "kctl set group db --disallow 192.0.2.0/24:22 --member backup-01")
+            "group",
+            $"Change the members or the firewall rules of a group of guests. Open connections stay. {RuleHelp}",
+            "kctl set group db --allow web:5432,8008",
+            "kctl set group db --disallow 192.0.2.0/24:22 --member backup-01")
         {
             name, members, gone, allow, disallow, outgoing, noOutgoing,
         };

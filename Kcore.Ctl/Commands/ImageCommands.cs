@@ -33,7 +33,7 @@ internal static class ImageCommands
             string wanted = UserFiles.Image(session, parsed.Required(image))!;
             var request = new PullImageRequest { Image = wanted, Sha256 = parsed.GetValue(sha256), TargetNode = parsed.GetValue(target) };
             byte[] body = LongRequest.Run(
-                session, Routes.Images, request, Replies.Json.PullImageRequest, $"image {wanted}", ("what was downloaded is kept", Next: $"kctl pull image {wanted}"));
+                session, Routes.Images, request, Replies.Json.PullImageRequest, $"image {wanted}", ("the download goes on", Next: "kctl get tasks"));
             session.Print(body, Replies.Json.ImageInfo, ImageText.WritePulled, i => i.Name);
         });
     }

@@ -20,16 +20,20 @@ internal sealed class KeepOptions
 
     private Option<int?>[] All => [_daily, _weekly, _monthly];
 
+    /// <param name="present">Has the numbers that the user has left out.</param>
     /// <returns>Null if all backups are kept.</returns>
     /// <exception cref="CommandFailure">A number is negative.</exception>
-    public Retention? Read(ParseResult parsed)
+    public Retention? Read(ParseResult parsed, Retention? present = null)
     {
         if (All.FirstOrDefault(o => parsed.GetValue(o) < 0) is { } wrong)
         {
             throw CommandFailure.Invalid($"{wrong.Name} must not be negative: {parsed.GetValue(wrong)}");
         }
 
-        var keep = new Retention(parsed.GetValue(_daily) ?? 0, parsed.GetValue(_weekly) ?? 0, parsed.GetValue(_monthly) ?? 0);
+        var keep = new Retention(
+            parsed.GetValue(_daily) ?? present?.Daily ?? 0,
+            parsed.GetValue(_weekly) ?? present?.Weekly ?? 0,
+            parsed.GetValue(_monthly) ?? present?.Monthly ?? 0);
         return keep == new Retention(0, 0, 0) ? null : keep;
     }
 }

@@ -63,7 +63,7 @@ internal static class LongRequest
         }
     }
 
-    private static byte[] Member(byte[] line, string name)
+    public static byte[] Member(byte[] line, string name)
     {
         using JsonDocument document = JsonText.Parse(line);
         return Encoding.UTF8.GetBytes(document.RootElement.GetProperty(name).GetRawText());

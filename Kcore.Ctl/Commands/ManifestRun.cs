@@ -13,6 +13,9 @@ namespace Kcore.Ctl.Commands;
 /// </summary>
 internal sealed class ManifestRun(Session session)
 {
+    /// <summary>The names of the VMs that are being created.</summary>
+    private ImmutableArray<string> _vms = [];
+
     /// <param name="Text">Description of the change for the user.</param>
     /// <param name="Body">The receipt in the JSON of the daemon.</param>
     /// <param name="Failure">An error that ends the command although the change was made.</param>
@@ -31,6 +34,7 @@ internal sealed class ManifestRun(Session session)
     public ImmutableArray<Outcome> Create(ImmutableArray<Manifest> manifests)
     {
         ImmutableArray<Manifest> ordered = [.. InOrder(manifests)];
+        _vms = [.. manifests.OfType<Manifest.Vm>().Select(vm => vm.Name)];
         if (!IsDry && ordered.Length == 1)
         {
             return InTurn(ordered, Create);
@@ -143,6 +147,11 @@ internal sealed class ManifestRun(Session session)
             foreach (string warning in session.IsText ? change.Warnings ?? [] : [])
             {
                 session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {manifest.Kind} '{manifest.Name}': {warning}"));
+            }
+
+            if (session.IsText)
+            {
+                Receipts.WarnUnmatched(session, change, _vms);
             }
 
             return new Outcome(manifest, Receipts.TextOf(change), body);

@@ -34,7 +34,8 @@ internal static class NicCommands
         var spoofing = new Option<bool>("--allow-spoofing") { Description = "allow the guest to use other MAC and IP addresses" };
         var command = new CommandWithExamples(
             "nic",
-            "Connect a guest that Kcore did not create, such as a VM of another hypervisor or a network namespace, to a network. The command creates its network device and assigns an address. With --vm, it gives another NIC to a VM of Kcore.",
+            "Connect a VM (--vm) or another guest to a network. For a guest that Kcore did not create, such as a VM of another hypervisor or a network "
+                + "namespace, the command creates its network device and assigns an address.",
             "kctl attach nic web --network private",
             "kctl attach nic web --network private --netns web --ip 10.250.0.7",
             "kctl attach nic --vm db-01 --network private") { name, network, vm, netns, ifname, ip, mac, target, spoofing };
@@ -77,7 +78,7 @@ internal static class NicCommands
         var keep = new Option<bool>("--keep") { Description = "keep address and MAC reserved for a NIC with the same name" };
         var command = new CommandWithExamples(
             "nic",
-            "Remove the network device that kctl attach nic has created, and release its address (see kctl network reclaim).",
+            "Remove a NIC of a VM (--vm), or the network device of another guest, and release its address (see kctl network reclaim).",
             "kctl detach nic web --network private",
             "kctl detach nic web --network private --keep",
             "kctl detach nic --vm db-01 private") { name, network, vm, keep };

@@ -10,7 +10,7 @@ internal static class Overview
 
     public static readonly ImmutableArray<(string Title, ImmutableArray<string> Commands)> Groups =
     [
-        ("Virtual machines and networks", ["create", "apply", "get", "describe", "set", "delete", "wait"]),
+        ("Virtual machines and networks", ["create", "apply", "get", "describe", "set", "delete", "wait", "cancel"]),
         ("Virtual machines",
             ["start", "stop", "restart", "console", "logs", "ssh", "move", "failover", "snapshot", "rollback", "backup", "restore", "export", "pull"]),
         ("Disks, addresses and network interfaces of guests (NICs)", ["attach", "detach", "publish", "unpublish", "reserve", "unreserve", "network"]),

@@ -25,5 +25,16 @@ internal static class Receipts
         }
     }
 
+    /// <summary>Warns of names that match no guest.</summary>
+    /// <param name="coming">The guests that the same command creates.</param>
+    public static void WarnUnmatched(Session session, ChangeReceipt receipt, IEnumerable<string> coming)
+    {
+        session.Out.Flush();
+        foreach (string name in GuestPattern.Unmatched(receipt.Unmatched ?? [], coming) ?? [])
+        {
+            session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {receipt.Kind} '{receipt.Name}': '{name}' matches no guest yet"));
+        }
+    }
+
     public static string TextOf(ChangeReceipt receipt) => $"{receipt.Verb} {receipt.Kind} '{receipt.Name}'{(receipt.Kind == "Node" && receipt.Name == receipt.Node ? "" : $" on node {receipt.Node}")}{(receipt.Changes is { } changes ? $" (changed: {string.Join(", ", changes)})" : "")}";
 }

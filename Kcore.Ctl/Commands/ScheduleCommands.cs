@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
-using Kcore.Ctl.Backups;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
@@ -17,45 +16,33 @@ internal static class ScheduleCommands
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("name of the schedule");
-        var to = new Option<string?>("--to") { Description = "directory on each of the nodes, for example a share that is mounted there (required)", HelpName = "DIRECTORY" };
-        var at = new Option<string?>("--at") { Description = "time of day on the node that makes the backups (default 01:00)", HelpName = "TIME" };
-        var nodes = new Option<string[]>("--node") { Description = "a node that can write to the directory; the first one that is up makes the backups (default: this one); repeatable", HelpName = "NODE" };
-        var vms = new Option<string[]>("--vm") { Description = "back up this VM (default: all, also later ones); repeatable", HelpName = "VM" };
-        var isNew = new Option<bool>("--new") { Description = "allow a directory that is on the system disk of this node and has no backups yet" };
-        var limit = new RateOption();
-        var check = new Option<bool>("--check") { Description = "after each backup, read all backups of the VM, as kctl backup check does" };
-        var boot = new Option<bool>("--boot") { Description = "like --check, and start each new backup as a temporary copy" };
         var command = new CommandWithExamples(
             "backup",
             "Back up VMs every day, as kctl backup vm does.",
             "kctl create backup nightly --to /mnt/backup --keep-daily 7 --keep-weekly 4",
-            "kctl create backup nightly --to /mnt/backup --at 01:00 --node node-a --node node-b") { name, to, at, nodes, vms, isNew, limit, check, boot };
-        var keep = new KeepOptions(command);
+            "kctl create backup nightly --to /mnt/backup --at 01:00 --node node-a --node node-b") { name };
+        var options = new ScheduleOptions(command, isNew: true);
         return command.Does(open, (parsed, session) =>
         {
-            Retention? kept = keep.Read(parsed);
-            var request = new CreateBackupRequest
-            {
-                Name = parsed.Required(name),
-                To = Path.GetFullPath(parsed.Required(to)),
-                At = parsed.GetValue(at),
-                Nodes = parsed.GetValue(nodes) is { Length: > 0 } some ? [.. some] : null,
-                Vms = parsed.GetValue(vms) is { Length: > 0 } chosen ? [.. chosen] : null,
-                KeepDaily = kept?.Daily,
-                KeepWeekly = kept?.Weekly,
-                KeepMonthly = kept?.Monthly,
-                Limit = parsed.GetValue(limit),
-                Check = parsed.GetValue(check) ? true : null,
-                Boot = parsed.GetValue(boot) ? true : null,
-            };
-            string here = Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport).Node;
-            if (request.Nodes?.Contains(here) != false && string.IsNullOrEmpty(session.Surroundings.Variable(RemoteHost.Variable)))
-            {
-                // The daemon writes there at night. Find a missing directory now.
-                BackupFolder.Open(request.To, parsed.GetValue(isNew));
-            }
-
+            CreateBackupRequest request = options.Read(parsed, session, new CreateBackupRequest { Name = parsed.Required(name) });
             session.PrintReceipt(session.Client.Post(Routes.Backups, request, Replies.Json.CreateBackupRequest));
+        });
+    }
+
+    public static Command BuildSet(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create("the schedule");
+        var command = new CommandWithExamples(
+            "backup",
+            "Change a backup schedule. Settings that you leave out stay as they are.",
+            "kctl set backup nightly --at 02:30",
+            "kctl set backup nightly --keep-daily 14 --check") { name };
+        var options = new ScheduleOptions(command, isNew: false);
+        return command.Does(open, (parsed, session) =>
+        {
+            CreateBackupRequest present = Replies.Read(Find(session, parsed.Required(name)), Replies.Json.BackupSummary).Spec;
+            string path = Paths.With(Routes.Backups, "update", "true");
+            session.PrintReceipt(session.Client.Post(path, options.Read(parsed, session, present), Replies.Json.CreateBackupRequest));
         });
     }
 

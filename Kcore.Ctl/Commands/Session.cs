@@ -46,7 +46,15 @@ internal sealed record Session(Surroundings Surroundings, OutputFormat Format, D
     }
 
     /// <summary>Prints what a command has changed.</summary>
-    public void PrintReceipt(byte[] body) => Print(body, Replies.Json.ChangeReceipt, Receipts.Write, r => r.Name);
+    public void PrintReceipt(byte[] body) => Print(
+        body,
+        Replies.Json.ChangeReceipt,
+        (output, receipt) =>
+        {
+            Receipts.Write(output, receipt);
+            Receipts.WarnUnmatched(this, receipt, coming: []);
+        },
+        r => r.Name);
 
     public void PrintList<T>(byte[] body, JsonTypeInfo<ImmutableArray<T>> type, Action<TextWriter, ImmutableArray<T>> text, Func<T, string> name)
         where T : class
@@ -138,6 +146,7 @@ internal static class NameArgument
             "image" => "kctl get images",
             "disk" => "kctl get disks",
             "backup" => "kctl get backups",
+            _ when parsed.CommandResult.Command.Name == "task" => "kctl get tasks",
             _ => "kctl get vms",
         };
 

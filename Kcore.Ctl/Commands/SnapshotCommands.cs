@@ -14,7 +14,7 @@ internal static class SnapshotCommands
         var snapshot = new Option<string?>("--name") { Description = "name of the snapshot (default: made from the time)", HelpName = "SNAPSHOT" };
         var command = new CommandWithExamples(
             "vm",
-            "Take a snapshot of the disk of a VM, which keeps running.",
+            "Take a snapshot of all disks of a VM, which keeps running.",
             "kctl snapshot vm web-01",
             "kctl snapshot vm web-01 --name before-upgrade") { name, snapshot };
         return command.Does(open, (parsed, session) =>
@@ -26,7 +26,7 @@ internal static class SnapshotCommands
                 new SnapshotRequest { Name = parsed.GetValue(snapshot) },
                 Replies.Json.SnapshotRequest,
                 $"snapshot of VM '{vm}'",
-                ("an unfinished snapshot is deleted", Next: $"kctl get snapshots {vm}"));
+                ("the snapshot goes on", Next: "kctl get tasks"));
             session.Print(body, Replies.Json.SnapshotInfo, SnapshotText.WriteCreated, SnapshotText.NameOf);
         });
     }
@@ -48,7 +48,7 @@ internal static class SnapshotCommands
         var force = new Option<bool>("--force") { Description = "also while the VM runs: shut it down first, and start it again afterwards" };
         var command = new CommandWithExamples(
             "vm",
-            "Restore the disk of a VM from a snapshot. The present disk becomes another snapshot.",
+            "Restore the disks of a VM from a snapshot. The present disks become another snapshot.",
             "kctl rollback vm web-01/before-upgrade",
             "kctl rollback vm web-01/before-upgrade --force") { name, force };
         return command.Does(open, (parsed, session) =>

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Contracts;
 
@@ -7,7 +8,13 @@ internal static class EventText
 {
     /// <summary>Formats an event as one line. The message names the network, so only the wide format has a column for it.</summary>
     public static string Line(EventInfo e, TimeText times, bool wide) => Printable.Of(
-        $"{times.Of(e.Time),-4}  {e.Type,-16}  {e.Node ?? "-",-8}  {(wide ? $"{e.Network ?? "-",-12}  " : "")}{e.Message}");
+        $"{times.Of(e.Time),-4}  {e.Type,-16}  {e.Node ?? "-",-8}  {(wide ? $"{e.Network ?? "-",-12}  " : "")}{e.Message}{Actor(e.Details)}");
+
+    private static string Actor(ImmutableSortedDictionary<string, string>? details) => details?.GetValueOrDefault("user") is not { } user ? "" : string.Concat(
+        " (by ",
+        details.GetValueOrDefault("login") is { } login ? $"{login} as {user}" : user,
+        $" on {details.GetValueOrDefault("userNode")}",
+        details.GetValueOrDefault("via") == "page" ? ", web page)" : ")");
 
     /// <summary>Formats a time as UTC with microseconds, so that event lines of several hosts can be sorted as text.</summary>
     public static string Time(DateTimeOffset time) =>

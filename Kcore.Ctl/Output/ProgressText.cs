@@ -56,8 +56,10 @@ internal sealed class ProgressText(Surroundings surroundings) : IDisposable
         Write(text, isDue: false);
     }
 
+    public void Dispose() => Clear();
+
     /// <summary>Keeps the last line of a long transfer and removes any other progress.</summary>
-    public void Dispose()
+    public void Clear()
     {
         EndTransfer();
         if (_isOpen)

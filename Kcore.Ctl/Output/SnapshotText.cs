@@ -21,7 +21,7 @@ internal static class SnapshotText
 
         Table.Write(
             output,
-            [new("VM"), new("SNAPSHOT"), new("AGE"), new("DISK"), new("USED"), new("NODE")],
+            [new("VM"), new("SNAPSHOT"), new(times.IsExact ? "CREATED" : "AGE"), new("DISK"), new("USED"), new("NODE")],
             snapshots.Select(s => ImmutableArray.Create(s.Vm, s.Name, times.Of(s.CreatedAt), ByteSize.Text(s.DiskBytes), ByteSize.Text(s.UsedBytes), s.Node)));
     }
 }

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
@@ -17,6 +18,9 @@ internal sealed record ApiCaller(uint UserId, uint GroupId)
 
     /// <summary>Name of the node that forwarded the request; null for a process of this host.</summary>
     public string? ForwardedBy { get; init; }
+
+    /// <summary>The user as the node that forwarded the request knows it. Null for requests of daemons themselves, and from older nodes.</summary>
+    public EventActor? Actor { get; init; }
 
     /// <summary>
     /// The user whose permissions apply when a file of this host is read. Null for a forwarded request of any user but root, because the same user id may

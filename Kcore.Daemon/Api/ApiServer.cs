@@ -42,6 +42,7 @@ internal static partial class ApiServer
         app.Use((context, next) => EndAsync(context, next, app.Lifetime.ApplicationStopping));
         app.Use((context, next) => AnswerAsync(context, next, logger));
         app.Use(SocketConnections.AnswerAsync);
+        app.Use(app.Services.GetRequiredService<RequestActors>().ServeAsync);
         foreach (IApiEndpoints endpoints in app.Services.GetServices<IApiEndpoints>())
         {
             endpoints.Map(app);
@@ -126,10 +127,12 @@ internal static partial class ApiServer
         catch (OperationCanceledException) when (ended.IsCancellationRequested && !gone.IsCancellationRequested)
         {
             context.RequestAborted = gone;
-            await WriteAsync(context, new Problem(
-                ErrorCode.Unavailable, "kcored stops before the request is complete", ["the command can be repeated when kcored runs again: nothing is done twice"], null));
+            await WriteAsync(context, Stopped().Problem);
         }
     }
+
+    internal static RefusedException Stopped() => new(
+        ErrorCode.Unavailable, "kcored stops before the request is complete", ["the command can be repeated when kcored runs again: nothing is done twice"]);
 
     private static async Task WriteAsync(HttpContext context, Problem problem)
     {

@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Images;
@@ -7,12 +8,13 @@ using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using Microsoft.Extensions.Hosting;
 
 namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of images. Forwards a request that names another node.</summary>
-internal sealed class ImageEndpoints(ImageStore images, VmTable vms, VmDisks disks, TargetNode target, NodeProxy proxy, NodeSurvey survey, CatalogHub catalog, LocalNode self, IHostApplicationLifetime daemon) : IApiEndpoints
+internal sealed class ImageEndpoints(
+    ImageStore images, VmTable vms, VmDisks disks, TargetNode target, NodeProxy proxy, NodeSurvey survey, CatalogHub catalog, LocalNode self, TaskBoard tasks)
+    : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -45,9 +47,7 @@ internal sealed class ImageEndpoints(ImageStore images, VmTable vms, VmDisks dis
     /// <summary>
     /// Sends one line for each progress report, then a line with the image or the problem. A refusal before the first line is sent as an HTTP error instead.
     /// </summary>
-    private Task PullAsync(HttpContext context) => ProgressLines.ServeAsync(context, lines => PullAsync(context, lines));
-
-    private async Task PullAsync(HttpContext context, ProgressLines lines)
+    private async Task PullAsync(HttpContext context)
     {
         PullImageRequest body = await ApiMessage.Body(context, ApiJson.Default.PullImageRequest);
         if (target.Other(body.TargetNode) is { } node)
@@ -59,17 +59,12 @@ internal sealed class ImageEndpoints(ImageStore images, VmTable vms, VmDisks dis
         disks.CheckMounted(vms.Current.Current);
         var request = new ImageRequest(body.Image, body.Sha256, body.Format, ApiCaller.Of(context)?.ForPaths) { IsRefresh = true };
 
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
-        try
+        // The query of a URL may be a secret, and every user sees the task.
+        string name = body.Image?.Split('?')[0].Split('/')[^1] ?? "";
+        await ProgressLines.FollowAsync(context, tasks.Start(new TaskPlan("pull", name, $"download image {name}", async (task, token) =>
         {
-            CachedImage image = await lines.FollowAsync(report => images.EnsureAsync(request, report, ended.Token));
-            var info = new ImageInfo(image.Name, image.Sha256, "Ready", image.SizeBytes, image.Source, self.Name, image.PulledAt);
-            await lines.WriteAsync(new VmProgress { Image = info });
-        }
-        catch (OperationCanceledException) when (ended.IsCancellationRequested)
-        {
-            // The client has disconnected, or the daemon stops. A response without a final line tells the client that the result is unknown.
-            context.Abort();
-        }
+            CachedImage image = await images.EnsureAsync(request, task.Report, token);
+            task.Keep(new VmProgress { Image = new ImageInfo(image.Name, image.Sha256, "Ready", image.SizeBytes, image.Source, self.Name, image.PulledAt) });
+        })));
     }
 }

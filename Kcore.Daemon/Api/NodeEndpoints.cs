@@ -1,17 +1,18 @@
-using System.Text.Json.Serialization.Metadata;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Dataplane.HostBridges;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using static Kcore.Daemon.Api.ApiMessage;
 
 namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of nodes.</summary>
-internal sealed class NodeEndpoints(NodeReports nodeReports, NodeRemovals removals, NodeDepartures departures, MeshReports mesh, HostBridgeLoop bridges, TargetNode target) : IApiEndpoints
+internal sealed class NodeEndpoints(
+    NodeReports nodeReports, NodeRemovals removals, NodeDepartures departures, DrainTasks drains, MeshReports mesh, HostBridgeLoop bridges, TargetNode target)
+    : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -20,14 +21,11 @@ internal sealed class NodeEndpoints(NodeReports nodeReports, NodeRemovals remova
         routes.MapDelete(Routes.Nodes + "/{name}", Serve(
             ApiJson.Default.ChangeReceipt,
             (context, token) => removals.RemoveAsync(Value(context, "name"), context.Request.Query["force"] == "true", token)));
-        routes.MapPost(Routes.Drain, OnTarget(ApiJson.Default.DrainRequest, departures.DrainAsync));
-        routes.MapPost(Routes.Leave, OnTarget(ApiJson.Default.LeaveRequest, departures.LeaveAsync));
+        routes.MapPost(Routes.Drain, drains.ServeAsync);
+        routes.MapPost(Routes.Leave, target.Serve(
+            "this command", Serve(ApiJson.Default.LeaveRequest, ApiJson.Default.ChangeReceipt, (_, request, token) => departures.LeaveAsync(request, token))));
         routes.MapPost(Routes.Reset, Serve(ApiJson.Default.ResetRequest, ApiJson.Default.ChangeReceipt, (_, request, token) => departures.ResetAsync(request, token)));
         routes.MapPost(Routes.Confirm, Serve(ApiJson.Default.ChangeReceipt, (_, token) => bridges.ConfirmAsync(token)));
         routes.MapPost(Routes.WireguardKey, context => Reply(context, mesh.Rotate(), ApiJson.Default.ChangeReceipt));
     }
-
-    /// <summary>The node that the query names executes the request.</summary>
-    private RequestDelegate OnTarget<T>(JsonTypeInfo<T> type, Func<T, CancellationToken, Task<ChangeReceipt>> run)
-        where T : class => target.Serve("this command", Serve(type, ApiJson.Default.ChangeReceipt, (_, request, token) => run(request, token)));
 }

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Threading.Channels;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
 using Microsoft.AspNetCore.Http;
 
@@ -26,6 +27,10 @@ internal sealed class ProgressLines
             await lines.WriteAsync(new VmProgress { Problem = e.Problem });
         }
     }
+
+    /// <summary>Writes the lines of a task until it ends. It goes on if the client disconnects.</summary>
+    public static Task FollowAsync(HttpContext context, DaemonTask task) =>
+        ServeAsync(context, lines => task.FollowAsync(lines.WriteAsync, context.RequestAborted));
 
     /// <summary>Performs work and writes its progress. Keeps only the latest report, so that a slow client does not delay the work.</summary>
     public async Task<T> FollowAsync<T>(Func<Action<TransferProgress>, Task<T>> work)

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
@@ -14,7 +15,9 @@ using Microsoft.AspNetCore.Routing;
 namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of snapshots.</summary>
-internal sealed class SnapshotEndpoints(VmRoutes vmRoutes, VmSnapshots snapshots, LocalVms locals, VmReports reports, DiskReader reader, CatalogHub catalog, NodeSurvey survey, LocalNode self) : IApiEndpoints
+internal sealed class SnapshotEndpoints(
+    VmRoutes vmRoutes, VmSnapshots snapshots, LocalVms locals, VmReports reports, DiskReader reader, CatalogHub catalog, NodeSurvey survey, LocalNode self,
+    TaskBoard tasks) : IApiEndpoints
 {
     private const string One = Routes.VmSnapshots + "/{snapshot}";
 
@@ -24,10 +27,8 @@ internal sealed class SnapshotEndpoints(VmRoutes vmRoutes, VmSnapshots snapshots
         vmRoutes.Map(routes.MapPost, Routes.VmSnapshots, async (context, vm) =>
         {
             SnapshotRequest request = await ApiMessage.Body(context, ApiJson.Default.SnapshotRequest);
-            await ProgressLines.ServeAsync(context, async lines => await lines.WriteAsync(new VmProgress
-            {
-                Snapshot = await lines.FollowAsync(report => snapshots.CreateAsync(vm, request, report, context.RequestAborted)),
-            }));
+            await ProgressLines.FollowAsync(context, tasks.Start(new TaskPlan("snapshot", vm, $"take a snapshot of VM {vm}", async (task, token) =>
+                task.Keep(new VmProgress { Snapshot = await snapshots.CreateAsync(vm, request, task.Report, token) }))));
         });
         vmRoutes.Map(routes.MapPost, One + Routes.Rollback, async (context, vm) =>
         {

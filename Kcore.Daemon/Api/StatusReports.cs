@@ -37,7 +37,7 @@ internal sealed class StatusReports(
         CatalogSnapshot now = catalog.Current.Current;
         ClusterState state = cluster.Current;
         ReconcileStatus pass = kernel.Status.Current;
-        ImmutableArray<Finding> found = findings.Current;
+        ImmutableArray<Finding> found = [.. findings.Current, .. FailedElsewhere(now), .. Undrained(now)];
         return new StatusReport
         {
             Node = self.Name,
@@ -58,16 +58,25 @@ internal sealed class StatusReports(
                 kernel.Repairs,
                 pass.HeldBack > 0,
                 [.. found.Where(f => f.Check == "networks").Select(f => f.Text)]),
-            Degraded = [.. found.Where(f => f.Severity == Severity.Failure).Select(f => f.Text), .. FailedElsewhere(now)],
+            Degraded = [.. found.Where(f => f.Severity == Severity.Failure).Select(f => f.Text)],
             Findings = [.. found.Select(f => new FindingInfo(f.Check, f.Severity.ToString().ToLowerInvariant(), f.Text, Checks.NextOf(f)))],
         };
     }
 
     /// <summary>Names the VMs of other nodes that do not run as wanted. For this node, the findings do.</summary>
-    private IEnumerable<string> FailedElsewhere(CatalogSnapshot now) =>
+    private IEnumerable<Finding> FailedElsewhere(CatalogSnapshot now) =>
         from vm in now.View.Vms
         where vm.Node != self.Id && vm.Fact is { State: VmState.Failed or VmState.Paused, Reason: not null }
-        select $"VM {vm.Fact.Name} on node {now.NameOf(vm.Node)} is {vm.Fact.State}: {vm.Fact.Reason}";
+        let text = $"VM {vm.Fact.Name} on node {now.NameOf(vm.Node)} is {vm.Fact.State}: {vm.Fact.Reason}"
+        select new Finding("vms", Severity.Failure, text, $"kctl describe vm {vm.Fact.Name}");
+
+    /// <summary>Names the drained nodes whose reboot would still interrupt VMs.</summary>
+    private static IEnumerable<Finding> Undrained(CatalogSnapshot now) =>
+        from vm in now.View.Vms
+        where vm.Fact.State is not (VmState.Stopped or VmState.Failed) && now.View.Nodes.GetValueOrDefault(vm.Node) is { Drained: true }
+        group vm.Fact.Name by now.NameOf(vm.Node) into node
+        let text = $"node {node.Key} is drained, but VMs still run on it: {string.Join(", ", node.Order(StringComparer.Ordinal))}"
+        select new Finding("vms", Severity.Warning, text, $"kctl node drain {node.Key} --move");
 
     private ConsensusStatus Consensus(CatalogSnapshot now)
     {

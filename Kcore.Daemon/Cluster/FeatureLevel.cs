@@ -19,7 +19,7 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>10</term><description>Rows of protected VMs that outlast the protection and the VM; copies with labels.</description></item>
 /// <item><term>11</term><description>VMs with a UUID, a generation id and a balloon device; routers in VLANs.</description></item>
 /// <item><term>12</term><description>
-/// Disks that are compared by checksums; moves onto a copy; NICs of VMs that may spoof; read-only disks; schedules that check their backups.
+/// Disks that are compared by checksums; moves onto a copy; NICs of VMs that may spoof; read-only disks; schedules that check their backups; tasks.
 /// </description></item>
 /// </list>
 /// </summary>

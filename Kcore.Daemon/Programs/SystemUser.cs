@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Runtime.InteropServices;
 using Kcore.Netlink.Files;
 
@@ -6,6 +7,9 @@ namespace Kcore.Daemon.Programs;
 /// <summary>A user of the host. The daemon runs programs as this user and gives files to it.</summary>
 internal sealed record SystemUser(uint UserId, uint GroupId)
 {
+    /// <summary>The limit of useradd(8).</summary>
+    public const int NameLengthMax = 32;
+
     /// <summary>For chown(2): leave the id as it is.</summary>
     private const uint Unchanged = uint.MaxValue;
 
@@ -38,6 +42,14 @@ internal sealed record SystemUser(uint UserId, uint GroupId)
         }
 
         return null;
+    }
+
+    /// <summary>Returns the name of a user in /etc/passwd, or <c>uid N</c>.</summary>
+    public static string NameOf(uint userId)
+    {
+        string id = userId.ToString(CultureInfo.InvariantCulture);
+        IEnumerable<string[]> accounts = (File.Exists("/etc/passwd") ? File.ReadLines("/etc/passwd") : []).Select(line => line.Split(':'));
+        return accounts.FirstOrDefault(f => f is [{ Length: <= NameLengthMax }, _, var user, ..] && user == id)?[0] ?? $"uid {id}";
     }
 
     /// <summary>Returns the owner and the group of a file. Follows no symbolic link.</summary>

@@ -3,6 +3,7 @@ using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Metrics;
+using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Streams;
@@ -10,6 +11,7 @@ using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -56,6 +58,12 @@ internal static class ApiRoom
             .AddUpkeep<UsageHistory>()
             .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))
             .AddSingleton<TargetChoice>()
+            .AddSingleton<RequestActors>()
+            .AddSingleton(Tasks)
+            .AddLoop<TaskBoard>((tasks, token) => tasks.RunAsync(token))
+            .AddSingleton<IVmMover, MoveTasks>()
+            .AddSingleton<DrainTasks>()
+            .AddSingleton<IApiEndpoints, TaskEndpoints>()
             .AddSingleton<ArrivalEndpoints>()
             .AddSingleton<ConsoleEndpoints>()
             .AddSingleton<IApiEndpoints, StatusEndpoints>()
@@ -94,6 +102,13 @@ internal static class ApiRoom
         var streams = new NodeStreams(node => RemoteNode.Find(catalog.Current.Current, node), p.GetRequiredService<PeerConnector>(), p.GetRequiredService<TimeProvider>());
         return new NodeProxy(p.GetRequiredService<LocalNode>().Name, streams, p.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
     }
+
+    private static TaskBoard Tasks(IServiceProvider p) => new(
+        p.GetRequiredService<LocalNode>().Name,
+        p.GetRequiredService<EventLog>().Actors,
+        p.GetRequiredService<TimeProvider>(),
+        p.GetRequiredService<ILogger>(),
+        p.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
 
     private static MetricsServer Collectors(IServiceProvider p, IPEndPoint listen) =>
         new(listen, () => p.GetRequiredService<NodeMetrics>().Page(), p.GetRequiredService<TimeProvider>(), p.GetRequiredService<ILogger>());

@@ -115,6 +115,11 @@ internal sealed class DiskService(
 
         using RunningJob job = await jobs.BeginAsync(name, Job.Resize, token);
         string? cause = await GrowAsync(vm, found, bytes, token);
+        if (bytes != found.Bytes)
+        {
+            locals.Of(vm).Event("VmDiskResized", $" has a larger disk {disk}: {ByteSize.Text(found.Bytes)} -> {ByteSize.Text(bytes)}");
+        }
+
         DiskInfo changed = Describe(vm, disk);
         return cause is null ? changed : changed with { Reason = $"the running guest sees the new size after its next start ({cause})" };
     }

@@ -1,13 +1,15 @@
+using System.Text.Json.Nodes;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
 
-/// <summary><c>kctl node drain --move</c> against a daemon with three nodes.</summary>
+/// <summary><c>kctl node drain --move</c> against a daemon that runs the task.</summary>
 public sealed class DrainNodeTests
 {
     private const string Drained = """{"verb":"drained","kind":"Node","name":"node-a","node":"node-a","vms":["db","web"]}""";
 
-    private static readonly string _vms = $"[{Vm("web", "node-a")},{Vm("db", "node-a")},{Vm("other", "node-b", "node-a")},{Vm("web", "node-c", "node-b")}]";
+    private const string WithTask = """{"verb":"drained","kind":"Node","name":"node-a","node":"node-a","task":"node-a-3fa2c1"}""";
+    private const string Follow = "GET /v1/tasks/node-a-3fa2c1";
 
     [Fact]
     public void Without_move_the_released_output_stays_and_a_hint_names_the_flag()
@@ -21,72 +23,60 @@ public sealed class DrainNodeTests
     }
 
     [Fact]
-    public void All_VMs_of_the_node_move_and_those_that_stay_are_named()
+    public void The_command_follows_the_task_and_names_the_VMs_that_stay()
     {
-        List<string> bodies = [];
+        const string Left = """{"problem":{"code":"FailedPrecondition","message":"node node-a still has 1 of 2 VMs","details":["VM 'db': nat"]}}""";
+        string? request = null;
         FakeDaemon? daemon = null;
-        using (daemon = new FakeDaemon(request =>
+        using (daemon = new FakeDaemon(line =>
         {
-            bodies.Add(daemon!.LastBody);
-            return request switch
-            {
-                "GET /v1/vms" => Reply(_vms),
-                "POST /v1/vms/db/move" => Reply("""{"code":"FailedPrecondition","message":"its network is of type nat","details":[],"next":"kctl get networks"}""", 412),
-                "POST /v1/vms/web%40node-a/move" => Chunked("""{"state":"Moving"}""" + "\n", Moved(Vm("web", "node-b", "node-a"))),
-                _ => Reply(Drained),
-            };
+            request ??= daemon!.LastBody;
+            return line == Follow ? Chunked(Step("db", 1), Step("web", 2), Moved(Vm("web", "node-b", "node-a")) + "\n", Left) : Reply(WithTask);
         }))
         {
-            (ExitCode code, string output, string error) = Kctl.Run(daemon.Path, "node", "drain", "--move");
+            (ExitCode code, string output, string error) = Kctl.Run(daemon.Path, "node", "drain", "--move", "--timeout", "1m");
             Assert.Equal((ExitCode.Partial, "drained Node 'node-a'\nmoved VM 'web' on node node-b\n"), (code, output));
             Assert.Equal(
                 """
                 moving VM 'db' (1 of 2)
                 moving VM 'web' (2 of 2)
                 Error: FailedPrecondition: node node-a still has 1 of 2 VMs
-                  VM 'db': its network is of type nat (kctl get networks)
-                Next: kctl get networks
+                  VM 'db': nat
 
                 """,
                 error);
-            Assert.Equal(["""{"undo":false}""", "", """{"draining":true}""", """{"draining":true}"""], bodies);
+            Assert.Equal("""{"undo":false,"move":true,"timeoutSeconds":60}""", request);
         }
     }
 
     [Fact]
-    public void Undo_brings_back_the_VMs_that_the_drain_has_moved()
+    public void JSON_has_the_receipts_of_all_moves()
     {
-        using var daemon = new FakeDaemon(request => request switch
-        {
-            "GET /v1/vms" => Reply(_vms),
-            "POST /v1/vms/other/move" => Chunked(Moved(Vm("other", "node-a"))),
-            _ => Reply("""{"verb":"undrained","kind":"Node","name":"node-a","node":"node-a"}"""),
-        });
-        (ExitCode code, string output, _) = Kctl.Run(daemon.Path, "node", "drain", "node-a", "--undo", "--move", "-o", "json");
-        Assert.Equal(ExitCode.Done, code);
-        Assert.Contains("\"moved\": [", output, StringComparison.Ordinal);
-        Assert.Equal(["POST /v1/node/drain?targetNode=node-a", "GET /v1/vms", "POST /v1/vms/other/move"], daemon.Requests);
-        Assert.Equal("""{"to":"node-a"}""", daemon.LastBody);
+        using var daemon = new FakeDaemon(line => line == Follow ? Chunked(Step("other", 1), Moved(Vm("other", "node-a"))) : Reply(WithTask));
+        (ExitCode code, string output, string error) = Kctl.Run(daemon.Path, "node", "drain", "node-a", "--undo", "--move", "-o", "json");
+        Assert.Equal((ExitCode.Done, ""), (code, error));
+        Assert.Equal("other", (string?)JsonNode.Parse(output)!["moved"]![0]!["vm"]!["name"]);
+        Assert.Equal(["POST /v1/node/drain?targetNode=node-a", Follow], daemon.Requests);
     }
 
     [Fact]
-    public void An_interrupted_command_begins_no_further_move()
+    public void An_interrupted_command_says_that_the_moves_go_on()
     {
         using var kctl = new Kctl();
-        using var daemon = new FakeDaemon(request =>
+        using var daemon = new FakeDaemon(line =>
         {
-            if (request.EndsWith("/move", StringComparison.Ordinal))
+            if (line == Follow)
             {
                 kctl.Interrupt.Cancel();
             }
 
-            return request == "GET /v1/vms" ? Reply(_vms) : Reply(Drained);
+            return Reply(WithTask);
         });
         Assert.Equal(ExitCode.Interrupted, kctl.Invoke(daemon.Path, "node", "drain", "--move"));
-        Assert.EndsWith(
-            "Error: Unavailable: interrupted; the move of VM 'db' may go on\n  1 other VM was not moved; the command can be repeated\nNext: kctl node drain node-a --move\n", kctl.Error, StringComparison.Ordinal);
-        Assert.Equal(3, daemon.Requests.Count);
+        Assert.Equal("Error: Unavailable: interrupted; the moves go on\n  kctl cancel task node-a-3fa2c1 ends them\nNext: kctl get tasks\n", kctl.Error);
     }
+
+    private static string Step(string vm, int number) => $$"""{"state":"moving VM '{{vm}}' ({{number}} of 2)"}""" + "\n";
 
     private static string Moved(string vm) => "{\"vm\":{\"verb\":\"moved\",\"vm\":" + vm + "}}";
 

@@ -60,8 +60,8 @@ internal sealed class NodeDepartures(
             events.Add(
                 request.Undo ? "NodeUndrained" : "NodeDrained",
                 request.Undo
-                    ? $"the maintenance of node {self.Name} has ended: it accepts new NICs again"
-                    : $"node {self.Name} is prepared for maintenance: it accepts no new NICs",
+                    ? $"the drain of node {self.Name} has ended: it accepts new NICs again"
+                    : $"node {self.Name} is drained: it accepts no new NICs",
                 self.Id.ToString());
         }
 

@@ -1,17 +1,26 @@
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Programs;
 using Kcore.Gossip.Wire;
 
 namespace Kcore.Daemon.Api.Forwarding;
 
 /// <summary>First frame of a <c>StreamKind.Api</c> stream. It names the user on whose behalf the sending node makes the request.</summary>
-internal sealed record ForwardRequest(uint UserId, uint GroupId)
+/// <param name="User">As in <see cref="Storage.Events.EventActor"/>, like the other texts. They are only for events, and grant nothing.</param>
+internal sealed record ForwardRequest(uint UserId, uint GroupId, string? User = null, string? Login = null, string? Via = null)
 {
+    private const int NameBytes = 4 * SystemUser.NameLengthMax;
+
     public ReadOnlyMemory<byte> Encode() => MapFields.Write(this, Fields);
 
     /// <exception cref="WireFormatException">The bytes are not a valid request, or the request does not name the user.</exception>
     public static ForwardRequest Decode(ReadOnlyMemory<byte> bytes) => MapFields.ReadMessage<ForwardRequest>(bytes, Fields);
 
-    private static ForwardRequest Fields(ref MapFields f, ForwardRequest? v) => new(Id(f.NumberOrNull(1, v?.UserId, uint.MaxValue)), Id(f.NumberOrNull(2, v?.GroupId, uint.MaxValue)));
+    private static ForwardRequest Fields(ref MapFields f, ForwardRequest? v) => new(
+        Id(f.NumberOrNull(1, v?.UserId, uint.MaxValue)),
+        Id(f.NumberOrNull(2, v?.GroupId, uint.MaxValue)),
+        f.OptionalText(3, v?.User, NameBytes),
+        f.OptionalText(4, v?.Login, NameBytes),
+        f.OptionalText(5, v?.Via, NameBytes));
 
     // User id 0 is root, so a missing field must not be read as 0.
     private static uint Id(ulong? number) => (uint?)number ?? throw new WireFormatException("a forwarded request names no user");

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Threading.Channels;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -40,7 +41,9 @@ internal sealed class ForwardedRequests(Func<NodeId, string> nameOf) : IConnecti
         try
         {
             stream.LimitSilence(SilenceLimit);
-            var connection = new ForwardedConnection(stream, new ApiCaller(request.UserId, request.GroupId) { ForwardedBy = nameOf(peer) });
+            string node = nameOf(peer);
+            EventActor? actor = request is { User: { } user, Via: { } via } ? new EventActor(user, request.Login, node, via) : null;
+            var connection = new ForwardedConnection(stream, new ApiCaller(request.UserId, request.GroupId) { ForwardedBy = node, Actor = actor });
             if (!_arrived.Writer.TryWrite(connection))
             {
                 await RefuseAsync(stream, "its daemon is stopping", token);

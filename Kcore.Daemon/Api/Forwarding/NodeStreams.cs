@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 
@@ -99,7 +100,8 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
     private async Task EnterAsync(PeerStream stream, RemoteNode node, ApiCaller? caller, CancellationToken token)
     {
         const uint Nobody = uint.MaxValue;
-        var request = new ForwardRequest(caller?.UserId ?? Nobody, caller?.GroupId ?? Nobody);
+        EventActor? actor = caller is null ? null : EventActors.Current;
+        var request = new ForwardRequest(caller?.UserId ?? Nobody, caller?.GroupId ?? Nobody, actor?.User, actor?.Login, actor?.Via);
         using var limit = new TimeLimit(AcceptLimit, time, token);
         StreamFrame? answer;
         try

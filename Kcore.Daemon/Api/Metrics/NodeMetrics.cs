@@ -32,7 +32,7 @@ internal sealed class NodeMetrics(
         text.Gauge("kcore_degraded_findings", "What kctl status finds wrong with this node and what it sees.", new Sample(now.Degraded.Length));
         text.Gauge(
             "kcore_findings",
-            "Findings of kctl doctor, by check and severity; no value for a check without findings.",
+            "Findings of kctl status, by check and severity; no value for a check without findings.",
             (now.Findings ?? []).CountBy(f => (f.Check, f.Severity)).Select(f => new Sample(f.Value, ("check", f.Key.Check), ("severity", f.Key.Severity))));
         text.Gauge(
             "kcore_vm_state",

@@ -13,9 +13,6 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
     /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes apply the rules of groups.</summary>
     public const int Level = 5;
 
-    /// <summary>A member name that ends with this character stands for all names that begin with the rest.</summary>
-    private const char Wildcard = '*';
-
     private const string Prefix = "group/";
 
     /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes limit what members may connect to.</summary>
@@ -43,7 +40,7 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         // This runs for each guest of the cluster, so it allocates nothing.
         foreach (string member in Spec.Members ?? [])
         {
-            if (member[^1] == Wildcard ? nic.AsSpan().StartsWith(member.AsSpan(..^1), StringComparison.Ordinal) : nic == member)
+            if (GuestPattern.Matches(member, nic))
             {
                 return true;
             }
@@ -103,8 +100,8 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
     private static string Member(string? text)
     {
         string member = (text ?? "").Trim();
-        string start = member.TrimEnd(Wildcard);
-        return member == Wildcard.ToString() ? member
+        string start = member.TrimEnd(GuestPattern.Wildcard);
+        return member == GuestPattern.Wildcard.ToString() ? member
             : member.Length - start.Length <= 1 && ObjectName.IsValid(start) ? member
             : throw new RefusedException(
                 ErrorCode.InvalidArgument, $"'{(member.Length <= 64 ? member : member[..64] + "…")}' is not the name of a NIC", ["a name can end with *, which stands for any text"], "kctl get nics");

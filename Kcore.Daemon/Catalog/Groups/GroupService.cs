@@ -54,11 +54,9 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         if (!isDry)
         {
             await ClusterSetting.SetAsync(self, cluster, catalog, Group.SettingOf(wanted.Name), wanted.Text, token);
-            events.Add(
-                present is null ? "GroupCreated" : "GroupChanged",
-                $"group '{wanted.Name}': {string.Join(", ", wanted.Spec.Members ?? [])}; {(wanted.IsFiltered ? $"allowed: {(wanted.Rules.IsEmpty ? "nobody" : string.Join(", ", wanted.Rules.Select(r => r.Text)))}" : "no rules")}{(wanted.IsLimited ? $"; outgoing: {(wanted.Outgoing.IsEmpty ? "none" : string.Join(", ", wanted.Outgoing.Select(r => r.Text)))}" : "")}",
-                self.Id.ToString(),
-                wanted.Name);
+            CreateGroupRequest before = present?.Spec ?? new CreateGroupRequest { Name = wanted.Name };
+            string changes = ChangeText.Between(before, wanted.Spec, ApiJson.Default.CreateGroupRequest);
+            events.Add(present is null ? "GroupCreated" : "GroupChanged", $"group '{wanted.Name}': {changes}", self.Id.ToString(), wanted.Name);
         }
 
         return Receipt((isDry, present) switch { (true, null) => "would create", (true, _) => "would update", (_, null) => "created", _ => "updated" }, wanted, now);
@@ -81,7 +79,11 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
             .. group.Rules.Where(IsMissing).Select(r => $"group '{r.Group}' does not exist yet, so the rule {r.Text} admits nobody"),
             .. group.Outgoing.Where(IsMissing).Select(r => $"group '{r.Group}' does not exist yet, so the outgoing rule {r.Text} allows nothing"),
         ];
-        return new ChangeReceipt(verb, "Group", group.Name, self.Name) { Warnings = missing.IsEmpty ? null : missing };
+        return new ChangeReceipt(verb, "Group", group.Name, self.Name)
+        {
+            Warnings = missing.IsEmpty ? null : missing,
+            Unmatched = GuestPattern.Unmatched(group.Spec.Members ?? [], now.View.Nics.Select(n => n.Fact.Name)),
+        };
 
         bool IsMissing(GroupRule rule) => rule.Group is { } named && named != group.Name && now.View.Groups.All(g => g.Name != named);
     }

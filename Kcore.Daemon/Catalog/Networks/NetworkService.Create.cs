@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Networks;
@@ -53,15 +54,24 @@ internal sealed partial class NetworkService
             await ClaimAsync(decision.Name, decision.Home, decision.Existing?.Uid ?? new NetworkUid(Uid.NewRandom()), spec, decision.Existing?.Created, now.View, token);
             events.Add(
                 decision.Existing is null ? "NetworkCreated" : "NetworkChanged",
-                decision.Existing is null ? $"network '{decision.Name}' created" : $"network '{decision.Name}' changed: {string.Join(", ", decision.Changes)}",
+                decision.Existing is not { } before ? $"network '{decision.Name}' created" : $"network '{decision.Name}' changed: " + ChangeText.Between(
+                    NetworkRequest.Of(decision.Name, before.Spec, null), NetworkRequest.Of(decision.Name, spec, null), ApiJson.Default.CreateNetworkRequest),
                 (decision.Home ?? self.Id).ToString(),
                 decision.Name,
                 ("type", spec.TypeName),
                 ("cidr", spec.Subnet.ToString()));
         }
 
-        return decision.Receipt(isDry: false) with { Warnings = WarningsOf(decision, now) };
+        return ReceiptOf(decision, isDry: false, now);
     }
+
+    private static ChangeReceipt ReceiptOf(Decision decision, bool isDry, CatalogSnapshot now) => decision.Receipt(isDry) with
+    {
+        Warnings = WarningsOf(decision, now),
+        Unmatched = GuestPattern.Unmatched(
+            (decision.Spec?.Ports.Rules ?? []).Except(decision.Existing?.Spec.Ports.Rules ?? []).Select(r => r.Nic).OfType<string>(),
+            (decision.Existing is { } network ? now.View.NicsOf(network.Uid) : []).Select(n => n.Fact.Name)),
+    };
 
     /// <summary>Makes the same checks as <see cref="CreateAsync"/> and changes nothing. Each request is checked as if those before it had been executed.</summary>
     public async Task<ImmutableArray<ChangeReceipt>> TryAsync(ImmutableArray<CreateNetworkRequest> requests, bool updates, CancellationToken token)
@@ -87,7 +97,7 @@ internal sealed partial class NetworkService
                 throw new NoClusterException();
             }
 
-            receipts.Add(decision.Receipt(isDry: true) with { Warnings = WarningsOf(decision, now) });
+            receipts.Add(ReceiptOf(decision, isDry: true, now));
             now = decision.Spec is { } spec ? now with { View = After(decision, spec, now.View) } : now;
         }
 

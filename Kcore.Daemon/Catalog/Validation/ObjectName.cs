@@ -34,7 +34,7 @@ internal static class ObjectName
                 throw new RefusedException(
                     ErrorCode.InvalidArgument,
                     $"{what} name may hold only letters, digits, '_' and '-'",
-                    [$"found: U+{(int)c:X4}"]);
+                    [c switch { ' ' => "found: a space", > ' ' and <= '~' => $"found: '{c}'", _ => $"found: U+{(int)c:X4}" }]);
             }
         }
 

@@ -193,6 +193,16 @@ internal sealed record CatalogView
         return $"kctl create network {name}-all --type vxlan --gateway-ip {gateway}";
     }
 
+    /// <summary>Returns the next command that takes a VM from a network of one node to an overlay, which may have to be created first.</summary>
+    /// <param name="networks">The networks of the VM.</param>
+    public string OverlayInstead(string name, string vm, IEnumerable<string> networks)
+    {
+        string[] overlays = [.. Networks.Values.Where(n => n.Spec.Type == NetworkType.Vxlan).Select(n => n.Name).Order(StringComparer.Ordinal)];
+        return overlays.Any(networks.Contains) ? $"kctl detach nic --vm {vm} {name}"
+            : overlays is [var first, ..] ? $"kctl attach nic --vm {vm} --network {first}"
+            : OverlayInstead(name);
+    }
+
     /// <exception cref="RefusedException">NotFound.</exception>
     public Group FindGroup(string name) =>
         Groups.FirstOrDefault(g => g.Name == name) ?? throw new RefusedException(ErrorCode.NotFound, $"group '{name}' does not exist", next: "kctl get groups");

@@ -105,7 +105,7 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
             if (state == HostState.Silent && last != HostState.Silent)
             {
                 Log.Silent(logger, name);
-                events.Add("HostSilent", $"neither the daemon nor the host of node {name} answers; other nodes send no more packets to its guests", node.ToString());
+                events.Add("HostSilent", $"node {name} does not answer at all; other nodes send no more packets to its guests", node.ToString());
             }
             else if (last == HostState.Silent)
             {

@@ -32,12 +32,23 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     /// <summary>Type of the latest stored event. It is replaced after each batch, which wakes readers that follow the events.</summary>
     public Published<string> Latest { get; } = new("");
 
+    public EventActors Actors { get; } = new(time);
+
     public void Add(string type, string message, string? node = null, string? network = null, params ReadOnlySpan<(string Key, string Value)> details)
     {
         ImmutableSortedDictionary<string, string>.Builder more = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
         foreach ((string key, string value) in details)
         {
             more[key] = value;
+        }
+
+        if (Actors.Of(type, more.GetValueOrDefault("vm")) is { } actor)
+        {
+            (more["user"], more["userNode"], more["via"]) = (actor.User, actor.Node, actor.Via);
+            if (actor.Login is { } login)
+            {
+                more["login"] = login;
+            }
         }
 
         // The API shows times in RFC 3339 with microseconds, so cut off smaller units.

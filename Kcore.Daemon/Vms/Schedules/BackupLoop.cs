@@ -8,6 +8,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
@@ -19,7 +20,8 @@ namespace Kcore.Daemon.Vms.Schedules;
 /// that another node takes over. If the daemon ends during a backup, kctl loses its connection and ends too. The next one waits for it, because kctl locks the directory
 /// of the VM.
 /// </summary>
-internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop cluster, CatalogHub catalog, BackupSchedules schedules, TimeProvider time, ILogger logger)
+internal sealed class BackupLoop(
+    OwnKctl kctl, LocalNode self, ClusterLoop cluster, CatalogHub catalog, BackupSchedules schedules, EventLog events, TimeProvider time, ILogger logger)
     : Upkeep<BackupStep>("backups", time, logger)
 {
     /// <summary>The time of day and the end of another node send no notification.</summary>
@@ -60,6 +62,8 @@ internal sealed class BackupLoop(OwnKctl kctl, LocalNode self, ClusterLoop clust
                 // The result is published after the check. If the daemon ends meanwhile, the next one repeats both, and so removes the temporary VM.
                 KctlEnd? check = end.Code == 0 && CheckOf(schedule, state) is { } words ? await kctl.RunAsync(words, token) : null;
                 await schedules.UpdateAsync(schedule.Name, [state.Vm], ResultOf(end, begun, Time.GetUtcNow(), check), token);
+                string result = end.Code == 0 ? $"was backed up to {schedule.Spec.To}" : $"was not backed up: {end.Problem.Message}";
+                events.Add(end.Code == 0 ? "VmBackedUp" : "VmBackupFailed", $"VM {state.Vm} {result}", self.Id.ToString(), null, ("vm", state.Vm));
                 break;
             case BackupStep.Forget(var key):
                 await cluster.PutAsync([LocalWrite.Remove(key, (ushort)FactKind.Backup)], token);

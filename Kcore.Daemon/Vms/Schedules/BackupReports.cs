@@ -26,7 +26,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             string others = node.Count() == 1 ? "" : $" and {node.Count() - 1} more";
             yield return new Finding(
                 "backups",
-                Severity.Warning,
+                state.Vms.Any(v => v.Missing is not null && node.Any(f => f.Vm == v.Vm)) ? Severity.Failure : Severity.Warning,
                 $"backup '{name}' of VM '{first.Vm}'{others} failed on node {node.Key}: {first.Failure}",
                 node.Key == self && first is { Remedy: { } next } ? next : $"kctl describe backup {name}");
         }

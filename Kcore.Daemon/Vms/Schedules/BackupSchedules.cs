@@ -57,7 +57,10 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         if (!isDry)
         {
             await ClusterSetting.SetAsync(self, cluster, catalog, BackupSchedule.SettingOf(wanted.Name), wanted.Text, token);
-            events.Add(present is null ? "BackupCreated" : "BackupChanged", $"backup '{wanted.Name}': daily at {wanted.Spec.At} to {wanted.Spec.To}", self.Id.ToString(), wanted.Name);
+            string text = present is null
+                ? $"daily at {wanted.Spec.At} to {wanted.Spec.To}"
+                : ChangeText.Between(present.Spec, wanted.Spec, ApiJson.Default.CreateBackupRequest);
+            events.Add(present is null ? "BackupCreated" : "BackupChanged", $"backup '{wanted.Name}': {text}", self.Id.ToString(), wanted.Name);
         }
 
         ImmutableArray<string> missing = isDry ? [] : [.. (wanted.Spec.Vms ?? []).Except(now.View.Vms.Select(v => v.Fact.Name)).Select(vm => $"backup '{wanted.Name}' names VM '{vm}', which does not exist")];

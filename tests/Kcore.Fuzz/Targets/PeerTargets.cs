@@ -105,7 +105,7 @@ internal static class PeerTargets
 
     private static FuzzTarget Forward() => Message(
         "forward-request",
-        [new ForwardRequest(0, 0).Encode(), new ForwardRequest(1000, uint.MaxValue).Encode()],
+        [new ForwardRequest(0, 0).Encode(), new ForwardRequest(1000, uint.MaxValue, "root", "admin", "kctl").Encode()],
         bytes => ForwardRequest.Decode(bytes),
         value => ((ForwardRequest)value).Encode());
 

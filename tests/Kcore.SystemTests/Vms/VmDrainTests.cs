@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
@@ -30,6 +31,14 @@ public sealed class VmDrainTests(VmNodes nodes, ITestOutputHelper output) : VmTe
             Assert.Equal(8, drained.ExitCode);
             Assert.Contains("VM 'local' cannot move: its network 'lone' is of type nat", drained.Stderr, StringComparison.Ordinal);
             Assert.DoesNotContain(Nodes.B.Name, (await PlacesAsync(["drained-1", "drained-2", "chosen"])).Values);
+
+            // Every node lists the tasks of the others. The node that has moved a VM knows who has asked for it.
+            ImmutableArray<TaskInfo> tasks = (await Nodes.C.KctlAsync("get", "tasks", "-o", "json")).OrThrow().Read(ApiJson.Default.TaskReport).Tasks;
+            Assert.Contains(tasks, t => (t.Kind, t.Subject, t.Node, t.State) == ("drain", Nodes.B.Name, Nodes.A.Name, "failed"));
+            Assert.Contains(tasks, t => (t.Kind, t.Subject, t.Node, t.State) == ("move", "drained-1", Nodes.B.Name, "done"));
+            await Until.SeenAsync("the event of the move names the user", async () =>
+                (await Nodes.B.EventsAsync()).LastOrDefault(e => e.Type == "VmMoved" && e.Details["vm"] == "drained-1") is var moved
+                && moved?.Details.GetValueOrDefault("userNode") == Nodes.A.Name && moved.Details["user"] == "root" ? null : $"{moved}");
 
             (await Nodes.A.KctlAsync("move", "vm", "chosen", "--to", (await PlacesAsync(["chosen"]))["chosen"] == Nodes.A.Name ? Nodes.C.Name : Nodes.A.Name)).OrThrow();
             Output.WriteLine((await Nodes.C.KctlAsync("node", "drain", Nodes.B.Name, "--undo", "--move")).OrThrow().Stdout);

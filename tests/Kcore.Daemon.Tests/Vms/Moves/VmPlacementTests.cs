@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -53,6 +54,14 @@ public sealed class VmPlacementTests
 
         Assert.Equal("VM 'web-01' cannot move: its network 'private' is of type nat and belongs to node node-a alone", refusal.Message);
         Assert.StartsWith("kctl create network private-all --type vxlan", refusal.Next, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_VM_on_a_network_of_one_node_is_led_to_an_overlay_that_exists()
+    {
+        CatalogView view = Now([]).View;
+        Assert.Equal("kctl attach nic --vm web-01 --network private", view.OverlayInstead("default", "web-01", ["default"]));
+        Assert.Equal("kctl detach nic --vm web-01 default", view.OverlayInstead("default", "web-01", ["default", "private"]));
     }
 
     [Fact]

@@ -162,6 +162,7 @@ public sealed class ScheduleStateTests
         BackupFact made = new("nightly", "web-01", "node-b") { Made = due.AddMinutes(2), Count = 1 };
         Finding elsewhere = Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(3), failed, made), "node-b", due.AddMinutes(3)));
         Assert.Equal("kctl describe backup nightly", elsewhere.Next);
+        Assert.Equal((Severity.Failure, Severity.Warning), (there.Severity, elsewhere.Severity));
         Assert.Empty(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(3), made), "node-b", due.AddMinutes(3)));
 
         Assert.Contains("is late for 1 of 1 VMs", Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, due.AddHours(13)), "node-a", due.AddHours(13))).Text, StringComparison.Ordinal);

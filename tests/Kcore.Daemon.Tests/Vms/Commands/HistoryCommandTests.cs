@@ -1,0 +1,80 @@
+using Kcore.Contracts;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+
+namespace Kcore.Daemon.Tests.Vms.Commands;
+
+/// <summary>What events, tasks and the status say about the commands of a user.</summary>
+public sealed class HistoryCommandTests
+{
+    [SkippableFact]
+    public async Task Events_name_the_user_and_the_old_and_new_values()
+    {
+        await using VmBench bench = await VmBench.StartAsync("node-a");
+        await bench.CreateAsync("db");
+        await bench.RunAsync("stop vm db --force");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.RunAsync("set disk db data --size 16M");
+        await bench.RunAsync("snapshot vm db --name one");
+        await bench.RunAsync("create group closed --member db --allow any:22");
+        await bench.RunAsync("set group closed --allow any:80");
+        await bench.RunAsync($"create backup nightly --to {Directory.CreateDirectory(bench.PathOf("share")).FullName} --new --keep-daily 7 --check");
+        await bench.RunAsync("set backup nightly --at 02:30 --keep-weekly 4");
+        await bench.RunAsync($"set network {VmBench.Network} --publish 8080:db:80");
+        await bench.RunAsync("delete vm db");
+
+        string[] lines = [];
+        await Until.SeenAsync("the last event is stored", async () =>
+            (lines = (await bench.RunAsync("events")).Stdout.Split('\n')).Any(l => l.Contains("VmDeleted", StringComparison.Ordinal)) ? null : "not yet");
+        string[] expected =
+        [
+            "VM db was (shut down|killed) on request",
+            @"VM db has a larger disk data: 8(\.0)? MiB -> 16(\.0)? MiB",
+            "VM db has a new snapshot one",
+            @"group 'closed': allow: \[any:22\] -> \[.*any:80\]",
+            "backup 'nightly': at: 01:00 -> 02:30; keepWeekly: none -> 4",
+            "network 'private' changed: publish: .* -> .*8080.*",
+            "VM db was deleted",
+        ];
+        Assert.All(expected, text => Assert.Matches($@"(?m){text} \(by (\S+ as )?root on node-a\)$", string.Join('\n', lines)));
+    }
+
+    [SkippableFact]
+    public async Task Tasks_are_listed_and_a_drain_names_the_VMs_that_stay()
+    {
+        await using VmBench bench = await VmBench.StartAsync("node-a");
+        await bench.CreateAsync("db");
+        await bench.RunAsync("snapshot vm db --name one");
+        Assert.Equal(4, (await bench.TryAsync("snapshot vm db --name one")).ExitCode);
+
+        KctlResult drained = await bench.TryAsync("node drain --move");
+
+        Assert.True(drained.ExitCode == 8, drained.ToString());
+        TaskInfo[] tasks = [.. (await bench.RunAsync("get tasks -o json")).Read(ApiJson.Default.TaskReport).Tasks];
+        Assert.Equal(["take a snapshot of VM db: done", "move the VMs off node node-a: failed"], tasks.Select(t => $"{t.Text}: {t.State}"));
+        Assert.Contains("node node-a still has 1 of 1 VMs", (await bench.RunAsync("get tasks")).Stdout, StringComparison.Ordinal);
+        Assert.Contains("has ended already (done)", (await bench.RunAsync($"cancel task {tasks[0].Id}")).Stdout, StringComparison.Ordinal);
+        Assert.Equal(3, (await bench.TryAsync("cancel task node-a-000000x")).ExitCode);
+        await Until.SeenAsync("the status names the VM", async () => (await bench.TryAsync("status")).Stdout is var status
+            && status.Contains("warning: node node-a is drained, but VMs still run on it: db", StringComparison.Ordinal) ? null : status);
+    }
+
+    [SkippableFact]
+    public async Task A_name_that_matches_no_guest_gets_a_warning_unless_the_same_file_creates_the_guest()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("mail-01", "--stopped");
+
+        KctlResult group = await bench.RunAsync("create group closed --member mial-01 --member mail-*");
+        KctlResult port = await bench.RunAsync($"set network {VmBench.Network} --publish 8080:mail-1:80 --publish 8081:mail-01:80");
+
+        Assert.Equal("Warning: Group 'closed': 'mial-01' matches no guest yet\n", group.Stderr);
+        Assert.Equal("Warning: Network 'private': 'mail-1' matches no guest yet\n", port.Stderr);
+        string file = bench.PathOf("all.yaml");
+        await File.WriteAllTextAsync(file, (await bench.RunAsync("get all -o yaml")).Stdout);
+        await bench.RunAsync("delete vm mail-01");
+        string warnings = (await bench.RunAsync($"apply -f {file} --dry-run")).Stderr;
+        Assert.Contains("'mial-01' matches no guest", warnings, StringComparison.Ordinal);
+        Assert.DoesNotContain("'mail-*' matches no guest", warnings, StringComparison.Ordinal);
+    }
+}
