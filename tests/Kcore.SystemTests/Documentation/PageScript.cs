@@ -45,6 +45,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
                 ("sudo kctl node install", Life),
                 ("ssh ", Interactive),
                 ("kctl create vm", Life),
+                ("kctl set vm", "docs/protect.md runs it"),
                 ("kctl backup", Life),
                 ("kctl delete vm", Life),
                 ("kctl restore", Life),
@@ -136,18 +137,23 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             After = "kctl node drain h3 --undo",
         },
         new("docs/monitoring.md", Private, Lead, "kctl attach nic web-01 --network private"),
-        new("docs/networks.md", "ip link add eth1 type veth peer name lan1", "ip link set eth1 up", "ip link add br0 type bridge", "ip link set br0 up")
+        new("docs/lan.md", "ip link add eth1 type veth peer name lan1", "ip link set eth1 up", "ip link add br0 type bridge", "ip link set br0 up")
+        {
+            Between = [("kctl create network office", 2, "kctl delete network office"), ("kctl create network lan", 1, "kctl delete network office")],
+            Skipped = [("kctl create network cameras", "needs VLANs")],
+            After = "kctl delete vm web-01 --force; kctl delete network lan; ip link delete eth1; ip link delete br0",
+        },
+        new("docs/move.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192"),
+        new("docs/networks.md")
         {
             Between =
             [
-                ("kctl create network office", 2, "kctl delete network office"),
-                ("kctl create network lan", 1, "kctl delete network office"),
-                ("kctl get networks", 1, "kctl delete vm shop-01 shop-02 web-01 --force; for network in lab lan; do kctl delete network $network; done"),
+                ("kctl get networks", 1, "kctl delete network lab"),
                 ("kctl delete network private", 2, Private),
                 ("kctl apply -f networks.yaml", 4, "sed -i s/8080:web:80/8081:web:80/ networks.yaml"),
             ],
-            Skipped = [("kctl create network vlan-net", "needs VLANs"), ("kctl create network cameras", "needs VLANs"), ("ip route add", "belongs on another machine")],
-            After = "ip link delete eth1; ip link delete br0; kctl cluster set transit-range 198.19.192.0/18",
+            Skipped = [("kctl create network vlan-net", "needs VLANs"), ("ip route add", "belongs on another machine")],
+            After = "kctl cluster set transit-range 198.19.192.0/18",
         },
         new("docs/nics.md", Private)
         {
@@ -159,11 +165,13 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         {
             Between = [("kctl failover vm", 1, "until kctl describe vm db-01 | grep -q 'Protected: *yes'; do sleep 0.5; done")],
         },
+        new("docs/publish.md", Private),
         new("docs/troubleshooting.md") { Skipped = [("iptables", "needs Docker")], After = "rm /etc/sysctl.d/50-forward.conf" },
+        new("docs/vm-networks.md", Private, "kctl attach nic web-01 --network private", "kctl create vm db-01 --image tiny-12 --memory 192 --stopped"),
         new("docs/vms.md")
         {
             NeedsLinux = true,
-            Between = [("kctl apply -f web.yaml", 1, Clean), ("kctl attach nic --vm db-01", 1, "kctl create vm db-01 --image tiny-12 --memory 192 --stopped")],
+            Between = [("kctl apply -f web.yaml", 1, Clean)],
             Skipped = [("ssh ", Interactive), ("kctl ssh", Interactive), ("kctl console vm", Interactive)],
         },
         new("docs/api.md", Private, Lead)
