@@ -195,7 +195,7 @@ internal sealed record CatalogView
 
     /// <summary>Returns the next command that takes a VM from a network of one node to an overlay, which may have to be created first.</summary>
     /// <param name="networks">The networks of the VM.</param>
-    public string OverlayInstead(string name, string vm, IEnumerable<string> networks)
+    public string OverlayFor(string name, string vm, IEnumerable<string> networks)
     {
         string[] overlays = [.. Networks.Values.Where(n => n.Spec.Type == NetworkType.Vxlan).Select(n => n.Name).Order(StringComparer.Ordinal)];
         return overlays.Any(networks.Contains) ? $"kctl detach nic --vm {vm} {name}"

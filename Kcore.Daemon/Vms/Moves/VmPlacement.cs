@@ -110,7 +110,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                     ErrorCode.FailedPrecondition,
                     $"VM '{vm.Name}' cannot move: its network '{network.Name}' is of type nat and belongs to node {now.NameOf(self)} alone",
                     ["VMs on vxlan and bridge networks can move"],
-                    now.View.OverlayInstead(network.Name, vm.Name, vm.Nics.Select(n => n.Network)));
+                    now.View.OverlayFor(network.Name, vm.Name, vm.Nics.Select(n => n.Network)));
             }
 
             MoveCheck.Check(attached, to, leadsIntoNamespace: false, force: false, now);

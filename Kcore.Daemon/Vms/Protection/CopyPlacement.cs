@@ -41,7 +41,7 @@ internal static class CopyPlacement
                     ErrorCode.FailedPrecondition,
                     $"VM '{vm}' cannot be protected: its network '{network.Name}' exists on node {now.NameOf(self)} only",
                     ["networks of type vxlan are on all nodes"],
-                    now.View.OverlayInstead(network.Name, vm, networks));
+                    now.View.OverlayFor(network.Name, vm, networks));
             }
         }
     }
