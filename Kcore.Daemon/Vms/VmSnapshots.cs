@@ -108,6 +108,7 @@ internal sealed class VmSnapshots(
             VmRecord present = locals.Edit(vm, _files.WithUnknown);
             ImmutableArray<VmDisk> dataDisks = SnapshotDisks.Of(wanted);
             var disks = RollbackDisks.Of(present, dataDisks, d => _files.Kept.NameFor(name, d.Name));
+            ImmutableArray<string> boot = RollbackDisks.Shrinking(VmDisk.Boot, Host.Files.LengthOf(files.Disk), Host.Files.LengthOf(wanted.Disk));
             await copy.PrepareRollbackAsync(wanted, report, ended);
             SnapshotFiles kept = SnapshotFiles.New(files, "before-rollback-", time.GetUtcNow());
             if (!dataDisks.IsEmpty)
@@ -121,7 +122,7 @@ internal sealed class VmSnapshots(
                 ? v with { Phase = VmPhase.RollingBack, RollbackSnapshot = kept.Name }
                 : throw new RefusedException(
                     ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile", ["the command can be repeated"], $"kctl describe vm {name}"));
-            return (kept.Name, disks.Warnings);
+            return (kept.Name, boot.AddRange(disks.Warnings));
         }, token);
         VmReceipt receipt = await vms.RolledBackAsync(vm, token);
         return receipt with { Verb = "rolled back", Snapshot = before, Warnings = [.. receipt.Warnings, .. warnings] };

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Disks;
@@ -27,6 +28,7 @@ internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableA
             {
                 replaced.Add(present);
                 next.Add(disk with { Port = present.Port });
+                warnings.AddRange(Shrinking(disk.Name, present.Bytes, disk.Bytes));
             }
             else if (present is null && VmDisk.IsPossible(vm) && ports.TryDequeue(out int port))
             {
@@ -44,6 +46,10 @@ internal sealed record RollbackDisks(ImmutableArray<VmDisk> Replaced, ImmutableA
         warnings.AddRange(vm.Disks.Except(replaced).Where(d => !d.IsLeaving).Select(d => $"disk '{d.Name}' was attached after the snapshot and stays as it is"));
         return new RollbackDisks(replaced.ToImmutable(), next.ToImmutable(), warnings.ToImmutable());
     }
+
+    /// <summary>Returns a warning if a disk was enlarged after the snapshot.</summary>
+    public static ImmutableArray<string> Shrinking(string disk, long present, long earlier) =>
+        earlier < present ? [$"disk '{disk}' has {ByteSize.Text(earlier)} again instead of {ByteSize.Text(present)}"] : [];
 
     /// <summary>Returns the data disks of the VM after the roll back. Idempotent.</summary>
     public static ImmutableArray<VmDisk> After(ImmutableArray<VmDisk> present, IReadOnlyCollection<VmDisk> next)

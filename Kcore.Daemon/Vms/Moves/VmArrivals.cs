@@ -44,6 +44,8 @@ internal sealed class VmArrivals(
     /// <summary>When the other node last sent something.</summary>
     private readonly ConcurrentDictionary<UInt128, long> _heardAt = [];
 
+    private ArrivalFiles Files => new(self, table, directories, disks, disposal, held, _reused);
+
     /// <summary>Checks whether this node can run the VM.</summary>
     /// <returns>The hypervisor for the VM on this node.</returns>
     /// <exception cref="RefusedException">This node cannot take the VM.</exception>
@@ -93,7 +95,7 @@ internal sealed class VmArrivals(
         }
 
         ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_store.Place)];
-        CheckSpace(vm, placed, dataBytes);
+        Files.CheckSpace(vm, placed, dataBytes);
         _heardAt[vm.Id] = time.GetTimestamp();
         VmRecord? arriving = table.Change(now =>
         {
@@ -129,7 +131,7 @@ internal sealed class VmArrivals(
     /// <param name="copy">As for <see cref="IVmDestination.SendDiskAsync"/>.</param>
     /// <exception cref="RefusedException">NotFound, or the disk could not be stored.</exception>
     public Task ReceiveAsync(UInt128 id, Stream body, CancellationToken token, CopyBases? copy = null) =>
-        ReceiveAsync(id, (vm, ended) => StoreAsync(vm, copy, body, ended), token);
+        ReceiveAsync(id, (vm, ended) => Files.StoreAsync(vm, copy, body, ended), token);
 
     /// <summary>Stores a snapshot of a VM whose disk was received.</summary>
     /// <inheritdoc cref="ReceiveAsync(UInt128, Stream, CancellationToken, CopyBases?)"/>
@@ -297,7 +299,7 @@ internal sealed class VmArrivals(
             }
 
             ImmutableArray<MoveId> prepared = PreparedFor(vm);
-            DiscardReceived(vm);
+            Files.DiscardReceived(vm);
             if (held.Exists(vm))
             {
                 var protection = new VmProtection(vm.Move?.Peer, vm.Protection?.Copy ?? 0);
@@ -347,22 +349,6 @@ internal sealed class VmArrivals(
 
     public void Dispose() => _taking.Dispose();
 
-    /// <summary>Checks whether each file system has space for the disks that it will get.</summary>
-    /// <param name="placed">The data disks with their storages on this node.</param>
-    /// <exception cref="RefusedException">A file system has too little space, or a storage is not there.</exception>
-    private void CheckSpace(VmRecord vm, ImmutableArray<VmDisk> placed, ImmutableArray<long> dataBytes)
-    {
-        string?[] storages = [null, .. placed.Select(d => d.Storage)];
-        Array.ForEach(storages, s => _store.CheckStorage(s, table.Current.Current));
-        bool hasCopy = table.Current.Current.Find(vm.Id) is { Phase: VmPhase.Standby or VmPhase.Arriving };
-        VmRecord copy = (held.Exists(vm) ? HeldCopy.Aside(vm) : vm) with { Disks = placed };
-        IEnumerable<long> needed = hasCopy ? dataBytes.Zip(_reused.DataBytesOf(copy), (bytes, present) => Math.Max(0, bytes - present)) : dataBytes;
-        DiskSpace.Check(
-            storages.Zip(needed, (storage, bytes) => (_store.RootOf(storage), bytes)),
-            $"VM '{vm.Name}' with its snapshots on node {self.Name}",
-            isForGuests: false);
-    }
-
     /// <summary>
     /// Whether this node has all disks of a VM. The one from which it boots arrives last. If the guest ran during the move, the log has given it to this node, which keeps it also while
     /// the file system of a data disk is not mounted. Otherwise the guest would continue on the other node, too.
@@ -404,84 +390,6 @@ internal sealed class VmArrivals(
     private VmProtection? ProtectionAfter(VmRecord vm) => vm.Protection is { } protection && protection.Peer == self.Id
         ? new VmProtection(vm.Move?.Peer, vm.Move is { IsBegun: true } move ? move.Attempt : Uid.NewRandom()) { IsAlone = true }
         : vm.Protection;
-
-    private void DiscardReceived(VmRecord vm)
-    {
-        if (!disks.Permit(vm, DiskWarrant.Unused))
-        {
-            held.Unshare(vm);
-        }
-
-        disposal.Discard(vm, DiskWarrant.Unused, "its label does not say that it is left from a move that failed");
-    }
-
-    private async Task StoreAsync(VmRecord vm, CopyBases? copy, Stream body, CancellationToken token)
-    {
-        VmFiles files = directories.Of(vm.Name);
-        DiskSet set = _store.AttachedOf(vm);
-        string variables = Disk.PendingOf(files.FirmwareVariables);
-
-        await (vm.Move?.IsLive == true ? Task.CompletedTask : _reused.CloseAsync(vm.Id));
-
-        // Delete what an earlier transfer of this VM has left.
-        DiscardReceived(vm);
-        VmDisks.MakeDirectory(files);
-        _labels.Write(vm, DiskLabel.Of(vm) with { Role = DiskRole.Arriving, History = vm.Move?.History ?? DiskHistory.New() });
-
-        bool hasVariables;
-        SparseFile[] others = [.. files.Others.Select(f => new SparseFile(f))];
-        try
-        {
-            using var fresh = new NewDisks();
-            if (copy is null)
-            {
-                fresh.AddRange(set);
-            }
-            else
-            {
-                _reused.Link(vm, copy.Bases, fresh);
-            }
-
-
-            using var variablesFile = new SparseFile(variables);
-            await DiskStream.ReceiveAsync(body, fresh.Files, variablesFile, others, token);
-            hasVariables = variablesFile.Length > 0;
-        }
-        finally
-        {
-            Array.ForEach(others, f => f.Dispose());
-        }
-
-        if (hasVariables)
-        {
-            Host.Files.Move(variables, files.FirmwareVariables);
-        }
-        else
-        {
-            OwnFiles.Delete(variables);
-        }
-
-        foreach (string file in files.Others.Append(files.FirmwareVariables).Where(Host.Files.Exists))
-        {
-            if (Host.Files.LengthOf(file) == 0)
-            {
-                // The other node does not have this file.
-                OwnFiles.Delete(file);
-            }
-            else
-            {
-                HypervisorUser.Give(file);
-            }
-        }
-
-        // The disks on the other node become the copy. With equal stamps, nobody needs to compare them.
-        foreach (Disk disk in set.Where(d => copy?.Bases.ContainsKey(d.Name) == true))
-        {
-            DiskStamp.Give(disk.Pending, copy!.Bases[disk.Name]);
-        }
-
-        NewDisks.Commit(set.BootLast);
-    }
 
     private VmRecord Arriving(UInt128 id) => Find(id) is { Phase: VmPhase.Arriving } vm ? vm : throw Missing(id);
 

@@ -18,7 +18,7 @@ public sealed class RollbackDisksTests
         RollbackDisks disks = Of([_data, larger], _data, _log);
         Assert.Equal([_data, larger], disks.Replaced.ToArray());
         Assert.Equal([_data, _log with { Port = 1 }], disks.Next.ToArray());
-        Assert.Empty(disks.Warnings);
+        Assert.Matches("^disk 'log' has 2 .* again instead of 9 ", Assert.Single(disks.Warnings));
         Assert.Equal(disks.Next.ToArray(), RollbackDisks.After(RollbackDisks.After([_data, larger], disks.Next), disks.Next).ToArray());
     }
 
