@@ -183,7 +183,22 @@ internal static class BackupFolder
 
     /// <summary>Returns a member of the manifest of a backup, such as <see cref="Instance"/>. Null if it has none.</summary>
     public static string? Member(string disk, string name) =>
-        File.ReadLines(ManifestOf(disk)).Select(l => l.Split(':')).FirstOrDefault(l => l[0].Trim() == name)?[^1].Trim() is { } value and not "null"
+        WithoutLabels(File.ReadLines(ManifestOf(disk))).Select(l => l.Split(':')).FirstOrDefault(l => l[0].Trim() == name)?[^1].Trim() is { } value and not "null"
             ? value.Trim('"')
             : null;
+
+    /// <summary>Leaves out the lines below <c>labels:</c>, because users choose these keys, and one can be the name of a member.</summary>
+    private static IEnumerable<string> WithoutLabels(IEnumerable<string> lines)
+    {
+        int? labels = null;
+        foreach (string line in lines)
+        {
+            int indent = line.Length - line.TrimStart().Length;
+            if (labels is null || indent <= labels)
+            {
+                labels = line.Trim() == "labels:" ? indent : null;
+                yield return line;
+            }
+        }
+    }
 }

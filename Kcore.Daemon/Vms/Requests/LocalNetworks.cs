@@ -14,17 +14,9 @@ internal static class LocalNetworks
     {
         Network? local = vm.Nics.Select(nic => now.View.LocalNetworks.FirstOrDefault(n => n.Name == nic.Network && n.Home == self))
             .FirstOrDefault(n => n is not null && (n.Spec.Type == NetworkType.Nat || !IsElsewhere(n)));
-        if (local is null)
-        {
-            return null;
-        }
-
-        string[] overlays = [.. now.View.Networks.Values.Where(n => n.Spec.Type == NetworkType.Vxlan).Select(n => n.Name)];
-        string detach = $"kctl detach nic --vm {vm.Name} --network {local.Name}";
-        string way = overlays.Length == 0 ? $"VMs on a vxlan network can: {now.View.OverlayInstead(local.Name)}"
-            : vm.Nics.Any(nic => overlays.Contains(nic.Network)) ? $"it can without this NIC: {detach}"
-            : $"it can on network '{overlays[0]}': kctl attach nic --vm {vm.Name} --network {overlays[0]} && {detach}";
-        return $"VM '{vm.Name}' can neither move nor be protected, because its network '{local.Name}' exists only on node {now.NameOf(self)}; {way}";
+        return local is null ? null
+            : $"VM '{vm.Name}' can neither move nor be protected while it is on network '{local.Name}', which exists only on node {now.NameOf(self)}; "
+                + $"to use a vxlan network instead: {now.View.OverlayFor(local.Name, vm.Name, vm.Nics.Select(n => n.Network))}";
 
         bool IsElsewhere(Network bridge) => now.View.LocalNetworks.Any(n => n.Name == bridge.Name && n.Home != self && n.Spec.Type == NetworkType.Bridge);
     }

@@ -51,10 +51,11 @@ internal static class GuestLogin
 
         # cloud-init has also given the old keys to root, usually with a command that refuses the login. Without this command, root gets the new keys too.
         keys() {
-          old=$(grep AAAA "$(folder_of "$user")/authorized_keys" 2> /dev/null)
+          key='AAAA[0-9A-Za-z+/]\{40,\}'
+          old=$(grep "^[^#]*$key" "$(folder_of "$user")/authorized_keys" 2> /dev/null)
           root=$(folder_of root)/authorized_keys
           if [ "$user" != root ] && [ -n "$old" ] && [ -f "$root" ]; then
-            write_keys root "$(grep -vF "$(echo "$old" | grep -o 'AAAA[0-9A-Za-z+/]\{40,\}')" "$root"; grep -qxF "$old" "$root" && printf %s "$1")" || return 1
+            write_keys root "$(grep -vF "$(echo "$old" | grep -o "$key")" "$root"; grep -qxF "$old" "$root" && printf %s "$1")" || return 1
           fi
           write_keys "$user" "$1"
         }

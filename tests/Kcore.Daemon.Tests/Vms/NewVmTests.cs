@@ -46,10 +46,10 @@ public sealed class NewVmTests
 
     [Theory]
     [InlineData("local", "", "kctl create network local-all --type vxlan")]
-    [InlineData("local", "private", "kctl attach nic --vm web-01 --network private && kctl detach nic --vm web-01 --network local")]
-    [InlineData("private local", "private", "without this NIC: kctl detach nic --vm web-01 --network local")]
+    [InlineData("local", "private", "kctl attach nic --vm web-01 --network private")]
+    [InlineData("private local", "private", "kctl detach nic --vm web-01 ")]
     [InlineData("private", "private", null)]
-    [InlineData("lan", "", "its network 'lan' exists only on node node-a")]
+    [InlineData("lan", "", "network 'lan', which exists only on node node-a")]
     [InlineData("lan", "lan", null)]
     public void A_network_of_one_node_gets_a_warning_with_the_way_out(string networks, string shared, string? way)
     {

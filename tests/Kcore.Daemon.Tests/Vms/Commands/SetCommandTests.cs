@@ -48,7 +48,9 @@ public sealed class SetCommandTests
         string key = bench.PathOf("alice.pub"), userData = bench.PathOf("user-data"), file = bench.PathOf("web.yaml");
         await File.WriteAllTextAsync(key, $"{Key} alice@laptop\n");
         await File.WriteAllTextAsync(userData, "#cloud-config\nruncmd: [date]\n");
-        VmDetail created = await bench.CreateAsync("web", $"--user-data {userData}");
+
+        // The description of a backup has members with the names of these labels.
+        VmDetail created = await bench.CreateAsync("web", $"--user-data {userData} --label instanceId=1,uuid=2,checksums=3,uefiVariables=4");
 
         KctlResult changed = await bench.RunAsync($"set vm web --ssh-key {key} --password first-secret");
 
@@ -107,7 +109,7 @@ public sealed class SetCommandTests
 
         await bench.RunAsync("create network lab --type nat --gateway-ip 10.213.78.1 --wait");
         KctlResult tied = await bench.RunAsync($"create vm tied --network lab --image {bench.Image} --firmware bios --stopped");
-        Assert.Matches("Warning: VM 'tied' can neither move nor be protected, .*kctl attach nic --vm tied --network private", tied.Stderr);
+        Assert.Matches("Warning: VM 'tied' can neither move nor be protected .*kctl attach nic --vm tied --network private", tied.Stderr);
         await Until.SeenAsync("only the running VM counts", async () =>
             (await bench.RunAsync("top nodes -o json")).Read(ApiJson.Default.UsageReport).Nodes[0].VmMemoryBytes is var bytes && bytes == 160 << 20 ? null : $"{bytes}");
     }

@@ -56,6 +56,17 @@ public sealed class GuestLoginTests : IDisposable
         Assert.Equal(after, Read(RootKeys));
     }
 
+    [Theory]
+    [InlineData("# AAAA")]
+    [InlineData($"# {Other}")]
+    public void A_comment_of_the_user_takes_no_key_from_root(string comment)
+    {
+        Write(UserKeys, $"{comment}\n");
+        Write(RootKeys, $"{Other}\n");
+        Boot(Vm);
+        Assert.Equal(($"{Other}\n", $"{New}\n"), (Read(RootKeys), Read(UserKeys)));
+    }
+
     [Fact]
     public void Without_the_default_user_the_first_ordinary_one_gets_the_keys()
     {
