@@ -183,7 +183,8 @@ internal static class BackupFolder
 
     /// <summary>Returns a member of the manifest of a backup, such as <see cref="Instance"/>. Null if it has none.</summary>
     public static string? Member(string disk, string name) =>
-        WithoutLabels(File.ReadLines(ManifestOf(disk))).Select(l => l.Split(':')).FirstOrDefault(l => l[0].Trim() == name)?[^1].Trim() is { } value and not "null"
+        WithoutLabels(File.ReadLines(ManifestOf(disk))).Select(l => l.Split(':')).FirstOrDefault(l => l[0].Trim() == name)?[^1].Trim()
+            is { } value and not "null"
             ? value.Trim('"')
             : null;
 

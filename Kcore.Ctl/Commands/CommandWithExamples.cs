@@ -3,6 +3,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
+using System.Globalization;
 
 namespace Kcore.Ctl.Commands;
 
@@ -109,7 +110,7 @@ internal sealed class HelpWithExamples(HelpAction inner) : SynchronousCommandLin
     {
         InvocationConfiguration configuration = parseResult.InvocationConfiguration;
         TextWriter output = configuration.Output;
-        using var standard = new StringWriter();
+        using var standard = new StringWriter(CultureInfo.InvariantCulture);
         configuration.Output = standard;
         int code = inner.Invoke(parseResult);
         configuration.Output = output;

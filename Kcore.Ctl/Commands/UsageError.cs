@@ -49,7 +49,8 @@ internal static class UsageError
     private static CommandFailure? CopyInstead(IReadOnlyList<string> args)
     {
         string[] words = [.. args.TakeWhile(word => !UnknownWords.IsOption(word)).Where((word, i) => i > 1 || ForeignWords.Kind(word) != "vm")];
-        if (words is not [("clone" or "copy" or "cp" or "duplicate" or "rename") and var verb, .. var names] || names.Take(1).Any(n => ForeignWords.Kind(n) is not null))
+        if (words is not [("clone" or "copy" or "cp" or "duplicate" or "rename") and var verb, .. var names]
+            || names.Take(1).Any(n => ForeignWords.Kind(n) is not null))
         {
             return null;
         }

@@ -35,7 +35,8 @@ internal static class VmReceipts
         }).OfType<string>().Distinct(StringComparer.Ordinal);
         foreach (string what in session.IsText && receipt.Vm.State == "Running" ? pending : [])
         {
-            session.Surroundings.Error.WriteLine(Printable.Of($"VM '{receipt.Vm.Name}' gets its new {what} at the next start: kctl restart vm {receipt.Vm.Name}"));
+            session.Surroundings.Error.WriteLine(
+                Printable.Of($"VM '{receipt.Vm.Name}' gets its new {what} at the next start: kctl restart vm {receipt.Vm.Name}"));
         }
     }
 

@@ -36,7 +36,8 @@ internal static class VmViews
     public static Command BuildDescribe(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("the VM. If two nodes have a VM with this name: NAME@NODE");
-        var command = new CommandWithExamples("vm", "Show a VM: its NICs, disks, who can reach it, and why it does not run.", "kctl describe vm web-01") { name };
+        var command = new CommandWithExamples(
+            "vm", "Show a VM: its NICs, disks, who can reach it, and why it does not run.", "kctl describe vm web-01") { name };
         return command.Does(open, (parsed, session) =>
         {
             session.Print(session.Client.Get(Paths.Vm(parsed.Required(name))), Replies.Json.VmDetail, VmText.WriteDetail, v => v.Summary.Name);

@@ -52,7 +52,7 @@ internal sealed class Fields
     /// <summary>Reads a text that can be removed. A field without a value is an empty text here.</summary>
     public string? RemovableText(string name) => Text(name) ?? (_given.ContainsKey(name) ? "" : null);
 
-    /// <summary>Reads a mapping whose keys the user chooses. A field without a value is an empty mapping, and a key without a value has an empty text.</summary>
+    /// <summary>Reads a mapping whose keys the user chooses. A field without a value is an empty mapping, and a missing value is empty.</summary>
     public ImmutableSortedDictionary<string, string>? Labels(string name) => Take(name, form: null) switch
     {
         null => _given.ContainsKey(name) ? LabelText.None : null,

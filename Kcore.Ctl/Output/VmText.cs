@@ -31,7 +31,10 @@ internal static class VmText
         (Column Column, Func<VmSummary, string?> Cell)[] further = [.. _optionalColumns.Where(c => times.IsExact && vms.Any(v => c.Cell(v) is not null))];
         Table.Write(
             output,
-            [.. _columns, .. times.IsExact ? (Column[])[new("CREATED"), new("ID"), new("NETWORKS"), new("REASON")] : [new("AGE")], .. further.Select(c => c.Column)],
+            [
+                .. _columns, .. times.IsExact ? (Column[])[new("CREATED"), new("ID"), new("NETWORKS"), new("REASON")] : [new("AGE")],
+                .. further.Select(c => c.Column),
+            ],
             vms.Select(v => Row(v, times).AddRange(further.Select(c => c.Cell(v) ?? ""))));
     }
 
@@ -179,7 +182,7 @@ internal static class VmText
         {
             string count = groups.IsEmpty ? "(none)" : $"{groups.Length}";
             labels.Add("Groups", groups.Any(g => g.Allow is not null) ? count : $"{count}, so no rule limits who may connect")
-                .Indent(groups.Select(g => $"{g.Name}  {g.Allow switch { null => "no rules", [] => "allows nobody", { } rules => $"allows {string.Join(' ', rules)}" }}"));
+                .Indent(groups.Select(g => $"{g.Name}  {RulesOf(g)}"));
         }
 
         if (vm.Published is { IsDefault: false } ports)
@@ -187,6 +190,13 @@ internal static class VmText
             labels.Add("Published", ports.IsEmpty ? "(none)" : $"{ports.Length}").Indent(ports.Select(p => $"{p.Network}  {p.Rule}"));
         }
     }
+
+    private static string RulesOf(VmGroupInfo group) => group.Allow switch
+    {
+        null => "no rules",
+        [] => "allows nobody",
+        { } rules => $"allows {string.Join(' ', rules)}",
+    };
 
     /// <param name="present">Empty if it does not change with the restart.</param>
     private static string AfterRestart(string present, string later) => present.Length == 0 || present == later ? later : $"{present} ({later} after restart)";

@@ -175,7 +175,8 @@ internal sealed class VmEndpoints(
         string dryRun = Routes.Vms + (IsSet(context, "dryRun") ? context.Request.QueryString.Value : "?dryRun=true");
         Task CheckAsync(NodeId node) => node == self.Id
             ? CreateHereAsync(context, plain, request, dryRun: true, _ => Task.CompletedTask)
-            : proxy.SendAsync(node, HttpMethod.Post, dryRun, plain, ApiJson.Default.CreateVmRequest, ApiJson.Default.VmProgress, caller, context.RequestAborted);
+            : proxy.SendAsync(
+                node, HttpMethod.Post, dryRun, plain, ApiJson.Default.CreateVmRequest, ApiJson.Default.VmProgress, caller, context.RequestAborted);
         return plain with { TargetNode = (await choice.ChooseForNewAsync(request.Name, CheckAsync, caller, context.RequestAborted)).ToString() };
     }
 

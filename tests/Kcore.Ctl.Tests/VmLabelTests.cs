@@ -69,7 +69,8 @@ public sealed class VmLabelTests
         {
             var random = new Random(seed);
             string Word() => new(random.GetItems(Letters.AsSpan(), random.Next(5)));
-            ImmutableSortedDictionary<string, string> labels = Enumerable.Range(0, random.Next(1, 3)).Aggregate(LabelText.None, (all, _) => all.SetItem(Word(), Word()));
+            ImmutableSortedDictionary<string, string> labels =
+                Enumerable.Range(0, random.Next(1, 3)).Aggregate(LabelText.None, (all, _) => all.SetItem(Word(), Word()));
             if (LabelText.FaultOf(labels) is null)
             {
                 accepted++;

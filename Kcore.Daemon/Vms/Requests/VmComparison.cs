@@ -51,6 +51,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
     /// <param name="request">The same request after validation.</param>
     public static VmComparison Of(VmRecord vm, CreateVmRequest asked, VmRequest request)
     {
+        bool hasOtherKeys = request.SshKeys is { IsEmpty: false } keys && !keys.SequenceEqual(vm.SshKeys, StringComparer.Ordinal);
         VmComparison changes = Of(
             vm,
             asked.Cpu is null ? null : request.Cpus,
@@ -64,7 +65,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
                 .ToImmutableDictionary(n => n.Second.Network, n => n.Second.AllowSpoofing, StringComparer.Ordinal))
             .And(vm, "description", v => asked.Description is null ? v : v with { Description = request.Description })
             .And(vm, "labels", v => asked.Labels is null ? v : v with { Labels = request.Labels })
-            .AndLogin(vm, request.SshKeys is { IsEmpty: false } keys && !keys.SequenceEqual(vm.SshKeys, StringComparer.Ordinal) ? keys : null, request.PasswordHash);
+            .AndLogin(vm, hasOtherKeys ? request.SshKeys : null, request.PasswordHash);
         ImmutableArray<string> different = Differing(
 
             // The list itself can change (Networking.VmNicService).

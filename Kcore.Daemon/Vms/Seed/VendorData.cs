@@ -77,7 +77,7 @@ internal static class VendorData
         """;
 
     /// <param name="login">
-    /// The result of <see cref="GuestLogin.ScriptFor"/>. As a boot hook it runs at every boot before sshd starts, and as a script at the end of the first boot.
+    /// The result of <see cref="GuestLogin.ScriptFor"/>. As a boot hook it runs at every boot before sshd starts, and as a script after the first boot.
     /// </param>
     public static string For(ImmutableArray<SeedNic> nics, string? login = null)
     {

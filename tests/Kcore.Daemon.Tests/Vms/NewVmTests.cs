@@ -17,7 +17,8 @@ public sealed class NewVmTests
 
     private static readonly CatalogSnapshot Now = Snapshot(
         [
-            Node(A), Node(B), Node(C), Vm(B, VmFact(1, "young") with { MemoryBytes = 8 * GiB }), Vm(C, VmFact(2, "off", VmState.Stopped) with { MemoryBytes = 8 * GiB }),
+            Node(A), Node(B), Node(C), Vm(B, VmFact(1, "young") with { MemoryBytes = 8 * GiB }),
+            Vm(C, VmFact(2, "off", VmState.Stopped) with { MemoryBytes = 8 * GiB }),
         ],
         Member(A),
         Member(B),

@@ -48,7 +48,8 @@ public sealed class DebianGuestTests(RealCluster cluster, ITestOutputHelper outp
         string before = await H1.RunAsync(InGuest(Identity));
         await ChangeAsync(H1, "ssh-keygen -q -t ed25519 -N '' -f new-key", "rm new-key new-key.pub");
         await H1.RunAsync("kctl set vm debian --ssh-key new-key.pub --password secret; kctl restart vm debian");
-        string WithKey(string key, string user, string command) => $"timeout 120 ssh -o BatchMode=yes -o IdentitiesOnly=yes -i {key} {user}@{address} '{command}'";
+        string WithKey(string key, string user, string command) =>
+            $"timeout 120 ssh -o BatchMode=yes -o IdentitiesOnly=yes -i {key} {user}@{address} '{command}'";
         await H1.UntilAsync(WithKey("new-key", "debian", "cloud-init status --wait"), TimeSpan.FromMinutes(7));
         Assert.Equal(before, await H1.RunAsync(WithKey("new-key", "root", Identity)));
         Assert.StartsWith("debian P ", await H1.RunAsync(WithKey("new-key", "root", "passwd --status debian")), StringComparison.Ordinal);

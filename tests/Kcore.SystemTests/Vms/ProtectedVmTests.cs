@@ -37,7 +37,8 @@ public sealed class ProtectedVmTests(ITestOutputHelper output)
             {
                 KctlResult list = await observer.KctlAsync("get", "vms", "-l", "env=prod", "-o", "json"), top = await observer.KctlAsync("top", "-o", "json");
                 return list.Read(ApiJson.Default.ImmutableArrayVmSummary) is [{ Protected: true }]
-                    && top.Read(ApiJson.Default.UsageReport) is { Missing.IsEmpty: true } usage && usage.Nodes.Count(n => n.Guests.Any(g => g.Name == "protected")) == 1
+                    && top.Read(ApiJson.Default.UsageReport) is { Missing.IsEmpty: true } usage
+                    && usage.Nodes.Count(n => n.Guests.Any(g => g.Name == "protected")) == 1
                     ? null
                     : list.Stdout + top.Stdout;
             });

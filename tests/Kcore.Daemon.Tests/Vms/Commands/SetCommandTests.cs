@@ -31,7 +31,8 @@ public sealed class SetCommandTests
         await bench.RunAsync("create vm copy --from db --stopped --label env=test");
         Assert.Equal(("Orders", "env=test,sql"), await NotesAsync(bench, "copy"));
 
-        await File.WriteAllTextAsync(file, $"kind: VM\nmetadata: {{name: db, labels: {{old: x}}}}\nspec: {{description: '', disks: [{{image: {bench.Image}}}]}}");
+        await File.WriteAllTextAsync(
+            file, $"kind: VM\nmetadata: {{name: db, labels: {{old: x}}}}\nspec: {{description: '', disks: [{{image: {bench.Image}}}]}}");
         await bench.RunAsync($"apply -f {file}");
         Assert.Equal((null, "old=x"), await NotesAsync(bench, "db"));
 
@@ -111,7 +112,8 @@ public sealed class SetCommandTests
         KctlResult tied = await bench.RunAsync($"create vm tied --network lab --image {bench.Image} --firmware bios --stopped");
         Assert.Matches("Warning: VM 'tied' can neither move nor be protected .*kctl attach nic --vm tied --network private", tied.Stderr);
         await Until.SeenAsync("only the running VM counts", async () =>
-            (await bench.RunAsync("top nodes -o json")).Read(ApiJson.Default.UsageReport).Nodes[0].VmMemoryBytes is var bytes && bytes == 160 << 20 ? null : $"{bytes}");
+            (await bench.RunAsync("top nodes -o json")).Read(ApiJson.Default.UsageReport).Nodes[0].VmMemoryBytes is var bytes
+                && bytes == 160 << 20 ? null : $"{bytes}");
     }
 
     private static async Task<(string?, string?)> NotesAsync(VmBench bench, string vm) =>

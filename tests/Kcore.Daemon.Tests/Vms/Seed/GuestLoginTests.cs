@@ -12,7 +12,8 @@ public sealed class GuestLoginTests : IDisposable
     private const string Old = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMMs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u colleague";
     private const string New = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAINNs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u it's $(exit) `me`: ü";
     private const string Other = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOOs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u backup";
-    private const string UserKeys = "home/debian/.ssh/authorized_keys", RootKeys = "root/.ssh/authorized_keys", Booted = "var/lib/cloud/instance/sem/config_ssh";
+    private const string UserKeys = "home/debian/.ssh/authorized_keys", RootKeys = "root/.ssh/authorized_keys";
+    private const string Booted = "var/lib/cloud/instance/sem/config_ssh";
 
     private static readonly VmRecord Vm = VmSample.Record with { SshKeys = [New], SshKeysRevision = 1 };
 
@@ -101,7 +102,10 @@ public sealed class GuestLoginTests : IDisposable
 
     [Fact]
     public void A_refusal_does_not_repeat_a_password() => Assert.All(
-        (Func<object?>[])[() => GuestPassword.CheckHash("secret"), () => GuestPassword.Hash("secret\nroot:x"), () => GuestPassword.Hash("secret".PadRight(257))],
+        (Func<object?>[])
+        [
+            () => GuestPassword.CheckHash("secret"), () => GuestPassword.Hash("secret\nroot:x"), () => GuestPassword.Hash("secret".PadRight(257)),
+        ],
         check => Assert.DoesNotContain("secret", Assert.Throws<RefusedException>(check).Message, StringComparison.Ordinal));
 
     [Fact]
