@@ -28,6 +28,9 @@ internal sealed class UiServer : IDisposable
         {
             Timeout = Timeout.InfiniteTimeSpan,
         };
+
+        // The daemon records in its events that a change came from the page.
+        _daemon.DefaultRequestHeaders.UserAgent.ParseAdd("kctl-ui");
     }
 
     public UiAccess Access { get; }

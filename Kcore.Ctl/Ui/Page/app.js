@@ -2,6 +2,8 @@
 
 import { h, age, phone, update } from "./dom.js";
 import { get } from "./api.js";
+import { MILLISECONDS_PER_NODE } from "./parts.js";
+import { runningTasks } from "./tasks.js";
 import { views } from "./views.js";
 
 const INTERVAL = 3000, PAUSE = 300;
@@ -9,10 +11,7 @@ const INTERVAL = 3000, PAUSE = 300;
 /** Together at most 5 s. After that, the page shows that the daemon does not answer. */
 const PULSE = 2000, PULSE_LIMIT = 3000;
 
-/** Every host answers for its own figures, so ask less often in large clusters. */
-const MILLISECONDS_PER_HOST = 50;
-
-const [view, menu, connection, warning] = ["view", "menu", "connection", "lost"].map(id => document.getElementById(id));
+const [view, menu, opener, connection, warning, running] = ["view", "menu", "opener", "connection", "lost", "running"].map(id => document.getElementById(id));
 
 /** What the daemon has answered last, at the time `at`. As long as `lost` has an error, all of it is old. */
 const data = { at: null, lost: null, status: null, nodes: [], networks: [], vms: [], nics: [], usage: { nodes: [], missing: [] }, events: [] };
@@ -20,7 +19,8 @@ let live = null, seen = 0, isBusy = false, isDue = false, timer = 0, detailsAt =
 
 const route = () => {
   const [page, ...rest] = location.hash.replace(/^#\/?|\?.*/g, "").split("/").map(decodeURIComponent);
-  return { page: page || "overview", name: rest.join("/") };
+  // Bookmarks of older versions have "#/hosts".
+  return { page: page === "hosts" ? "nodes" : page || "overview", name: rest.join("/") };
 };
 
 /** Draws the current view. Views with a connection of their own, such as a console, are drawn once. */
@@ -30,10 +30,14 @@ export function draw(isNew = false) {
   if (isNew) {
     live?.close();
     live = null;
+    opener.ariaExpanded = "false";
   }
   update(menu, Object.entries(views).filter(([, v]) => v.title).map(([id, v]) => h("a", { href: `#/${id}`, id: `menu-${id}`, "aria-current": id === page ? "page" : null }, v.title)));
   update(warning, data.lost && explain(data.lost));
   warning.hidden = !data.lost;
+  const tasks = data.status ? runningTasks(data, () => draw()) : [];
+  update(running, tasks);
+  running.hidden = tasks.length === 0;
   view.className = data.lost ? "old" : "";
   if (live) return;
   const made = data.status || make.isLive
@@ -70,7 +74,7 @@ function lose(error) {
   draw();
 }
 
-/** Asks whether the daemon answers at all. To read all data can take longer, because some of it comes from other hosts. */
+/** Asks whether the daemon answers at all. To read all data can take longer, because some of it comes from other nodes. */
 async function pulse() {
   if (document.hidden) return;
   try {
@@ -91,9 +95,10 @@ async function refresh() {
     connection.textContent = `on ${status.node}`;
     draw();
     if (!performance.getEntriesByName("first-view").length) performance.mark("first-view");
-    if (["overview", "hosts", "events"].includes(page) && begun - detailsAt >= nodes.length * MILLISECONDS_PER_HOST) {
+    if (["overview", "nodes", "vms", "events"].includes(page) && begun - detailsAt >= nodes.length * MILLISECONDS_PER_NODE) {
       detailsAt = begun;
-      const [usage, { events }] = await Promise.all([get("/v1/usage?all=true"), get("/v1/events/recent?all=true&limit=500")]);
+      const hasEvents = page === "overview" || page === "events";
+      const [usage, { events }] = await Promise.all([get("/v1/usage?all=true"), hasEvents ? get("/v1/events/recent?all=true&limit=500") : data]);
       Object.assign(data, { usage, events });
       draw();
     }
@@ -107,7 +112,7 @@ function soon(pause = 0) {
   timer ||= setTimeout(() => { timer = 0; refresh(); }, Math.max(PAUSE, pause));
 }
 
-/** Follows the events of the host, so that changes appear at once. */
+/** Follows the events of the node, so that changes appear at once. */
 async function follow() {
   seen ||= (await get("/v1/events/recent?limit=1").catch(() => null))?.events[0]?.sequence ?? 0;
   const socket = new WebSocket(`ws://${location.host}${location.pathname}v1/events?follow=true&since=${seen}`);
@@ -117,6 +122,7 @@ async function follow() {
 
 // The address names the page, so the link must not change it.
 document.querySelector(".skip").addEventListener("click", event => { event.preventDefault(); view.focus(); });
+opener.addEventListener("click", () => { opener.ariaExpanded = String(opener.ariaExpanded !== "true"); });
 addEventListener("hashchange", () => { detailsAt = -Infinity; draw(true); refresh(); });
 addEventListener("changed", refresh);
 phone.addEventListener("change", () => draw());

@@ -1,43 +1,72 @@
+// The backups that schedules have made.
+
 import { h, age, size, state } from "./dom.js";
 import { send, name as escape } from "./api.js";
-import { ago, button, head, link, read } from "./parts.js";
+import { count } from "./data.js";
+import { card, list } from "./list.js";
+import { ago, button, details, head, link, read } from "./parts.js";
 import { restore } from "./restore.js";
+import { deleteSchedule, editSchedule, keepRule } from "./schedules.js";
 
-/** How many backups there are, and their size. */
-const amount = vm => vm.latest && `, ${vm.backups === 1 ? "1 backup" : `${vm.backups} backups`}, ${size(vm.totalBytes)}`;
+/** @import { Data } from "./data.js" */
 
-const failure = found => found && h("div", { class: "bad" }, `${found.reason} (${age(found.time)} ago, on ${found.node})`, found.next && [" → ", h("code", null, found.next)]);
+const TITLES = ["State", "Last success", "Backups"];
 
-const run = (schedule, vms) => send("POST", `/v1/backups/${escape(schedule)}/run`, vms ? { vms } : {});
+/** @param {Kcore.BackupFailure | undefined} found */
+const failure = found => found
+  && h("div", { class: "bad" }, `${found.reason} (${age(found.time)} ago, on ${found.node})`, found.next && [" → ", h("code", null, found.next)]);
 
-/** One backup of a VM, with what can be done with it. */
-const actions = (schedule, vm) => [
-  vm.state !== "Deleted" && button("Back up now", () => run(schedule, [vm.vm]), { id: `run-${schedule}-${vm.vm}` }),
-  vm.latest && button("Restore", () => restore(schedule, vm), { id: `restore-${schedule}-${vm.vm}` }),
-];
+/** @type {(schedule: string, vms?: string[]) => Promise<unknown>} */
+const run = (schedule, vms) => send("POST", `/v1/backups/${escape(schedule)}/run`, { vms });
 
-const hint = text => h("p", null, text, " To create one: ", h("code", null, "kctl create backup nightly --to /mnt/backup --at 01:00"));
+/**
+ * The backups of one VM by one schedule.
+ * @param {unknown} title The first cell.
+ * @param {string} schedule
+ * @param {Kcore.VmBackups} vm
+ */
+const row = (title, schedule, vm) => ({
+  cells: [title, [state(vm.state), failure(vm.failure)], ago(vm.latest), vm.latest && `${count(vm.backups, "backup")}, ${size(vm.totalBytes)}`],
+  actions: [
+    vm.state !== "Deleted" && button("Back up now", () => run(schedule, [vm.vm]), { id: `run-${schedule}-${vm.vm}` }),
+    vm.latest && button("Restore", () => restore(schedule, vm), { id: `restore-${schedule}-${vm.vm}` }),
+  ],
+});
 
-/** The backups of a VM, for its page. */
-export function backupsOf(name, redraw) {
-  const schedules = read("/v1/backups", redraw).value, found = schedules?.flatMap(s => s.vms.filter(v => v.vm === name).map(v => [s.name, v]));
-  return schedules && h("section", { class: "card", id: "backups" }, h("h2", null, "Backups"),
-    found.length === 0 && hint("No schedule backs up this VM."),
-    found.map(([schedule, vm]) => h("div", { class: "entry" },
-      h("div", null, h("b", null, ago(vm.latest)), ` ${schedule}, `, state(vm.state), amount(vm), failure(vm.failure)), actions(schedule, vm))));
+/** @type {(redraw: () => void) => { value?: Kcore.BackupSummary[], error?: Error }} */
+const schedulesOf = redraw => read("/v1/backups", redraw);
+
+/**
+ * The backups of a VM, for its page.
+ * @param {Data} data
+ * @param {string} name
+ * @param {() => void} redraw
+ */
+export function backupsOf(data, name, redraw) {
+  const rows = schedulesOf(redraw).value?.flatMap(s => s.vms.filter(vm => vm.vm === name).map(vm => row(s.name, s.name, vm)));
+  return rows && card("backups", "Backups", rows.length === 0 && button("Create a schedule", () => editSchedule(data)),
+    list(["Schedule", ...TITLES], rows, "No schedule backs up this VM."));
 }
 
-/** The page with all schedules. */
-export function backups(redraw) {
-  const answer = read("/v1/backups", redraw), schedules = answer.value;
+/**
+ * The page with all schedules.
+ * @param {Data} data
+ * @param {() => void} redraw
+ */
+export function backups(data, redraw) {
+  const { value: schedules, error } = schedulesOf(redraw);
   return [
-    head("Backups"),
-    schedules ? schedules.length === 0 && h("section", { class: "card" }, hint("There is no schedule for backups.")) : h("p", null, answer.error?.message ?? "Loading …"),
-    schedules?.map(s => h("section", { class: "card", id: `schedule-${s.name}` },
-      h("div", { class: "head" }, h("h2", null, s.name), button("Back up all now", () => run(s.name), { id: `run-${s.name}` })),
-      h("p", null, state(s.state), `, every day at ${s.spec.at} to ${s.spec.to} on ${s.spec.nodes.join(", ")}. Last success: `, ago(s.lastSuccess), "."),
-      s.vms.map(vm => h("div", { class: "entry" },
-        h("div", null, h("b", null, vm.state === "Deleted" ? vm.vm : link("vms", vm.vm)), " ", state(vm.state), ", ", ago(vm.latest), amount(vm), failure(vm.failure)),
-        actions(s.name, vm))))),
+    head("Backups", button("Create a schedule", () => editSchedule(data), { class: "button primary", id: "create" })),
+    schedules ? schedules.length === 0 && h("section", { class: "card" }, "There is no schedule for backups.") : h("p", null, error?.message ?? "Loading …"),
+    schedules?.map(s => card(`schedule-${s.name}`, s.name,
+      [
+        button("Back up all now", () => run(s.name), { id: `run-${s.name}` }),
+        button("Change", () => editSchedule(data, s.spec), { id: `change-${s.name}` }),
+        button("Delete", () => deleteSchedule(s), { id: `delete-${s.name}`, class: "button danger" }),
+      ],
+      details([
+        ["State", state(s.state)], ["Runs", `every day at ${s.spec.at}, to ${s.spec.to} on ${s.spec.nodes?.join(", ")}`], ["Keeps", keepRule(s.spec)],
+      ]),
+      list(["VM", ...TITLES], s.vms.map(vm => row(vm.state === "Deleted" ? vm.vm : link("vms", vm.vm), s.name, vm))))),
   ];
 }

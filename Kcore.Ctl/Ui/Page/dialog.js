@@ -1,22 +1,25 @@
-import { h, plain } from "./dom.js";
+import { h, update } from "./dom.js";
 
 /**
  * Opens a dialog with a form. Shows errors and progress in it, and closes it when the action has succeeded.
- * @param label of the button that starts the action. Without it, the dialog only informs.
- * @param act gets the values of the form and a function that shows progress. Returns the address of the page to show, if any
+ * @param title
+ * @param fields
+ * @param [label] of the button that starts the action. Without it, the dialog only informs.
+ * @param {(form: import("./data.js").Form, report: (text: string) => void) => unknown} [act] returns the address of the page to show, if any
+ * @param [danger]
  */
 export function open(title, fields, label, act, danger) {
   const message = h("div", { role: "alert", class: "bad" }), progress = h("p", { role: "status", class: "quiet" });
   const submit = label && h("button", { type: "submit", class: danger ? "danger" : "primary" }, label);
   const leave = () => dialog.close(), close = h("button", { type: "button", onclick: leave }, label ? "Cancel" : "Close");
   const form = h("form", {
-    method: "dialog", onchange: () => choose(form), onsubmit: async event => {
+    method: "dialog", onchange: () => choose(form), oninput: () => choose(form), onsubmit: async event => {
       event.preventDefault();
       submit.disabled = true;
       close.textContent = "Continue in the background";
       message.replaceChildren();
       try {
-        const page = await act(Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, value.trim()])), text => progress.replaceChildren(text));
+        const page = await act(valuesOf(form), text => progress.replaceChildren(text));
         if (dialog.open && typeof page === "string") location.hash = page;
         dialog.close();
       } catch (error) {
@@ -37,7 +40,10 @@ export function open(title, fields, label, act, danger) {
   dialog.showModal();
 }
 
-const explain = error => [h("div", null, plain(error.message)), ...(error.details ?? []).map(d => h("div", null, plain(d))), ...error.next ? [h("div", null, "Next: ", h("code", null, error.next))] : []];
+/** Spaces belong to a password. */
+const valuesOf = form => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, name === "password" ? value : value.trim()]));
+
+const explain = error => [h("div", null, error.message), ...(error.details ?? []).map(d => h("div", null, d)), ...error.next ? [h("div", null, "Next: ", h("code", null, error.next))] : []];
 
 export const showError = error => open("That did not work", explain(error));
 
@@ -53,26 +59,35 @@ export const choice = (label, name, options, selected) =>
  */
 export const only = (name, values, ...fields) => h("fieldset", { "data-choice": name, "data-values": values }, fields);
 
-/** Shows the fields that belong to the present choices. */
+/**
+ * A warning that follows the values of the form.
+ * @param {(form: import("./data.js").Form) => string | false} textOf
+ */
+export const hint = textOf => Object.assign(h("p", { class: "warn hint", role: "status" }), { textOf });
+
+/** Shows the fields and the warnings that belong to the present values. */
 function choose(form) {
   for (const part of form.querySelectorAll("fieldset[data-choice]")) part.hidden = part.disabled = !part.dataset.values.split(" ").includes(form.elements[part.dataset.choice].value);
+  for (const warning of form.querySelectorAll(".hint")) update(warning, document.createTextNode(warning.textOf(valuesOf(form)) || ""));
 }
 
-const GIB = 2 ** 30;
+const MIB = 2 ** 20, GIB = 2 ** 30;
 
-/** A field for a size in GiB. */
-export const sizeField = (label, name, bytes, { minBytes = 0, ...properties } = {}) =>
-  field(label, name, { type: "number", min: minBytes / GIB, step: "any", required: true, value: bytes && bytes / GIB, ...properties });
+/** A size as a user would type it. */
+export const sizeText = bytes => bytes % GIB === 0 || bytes % MIB !== 0 ? String(bytes / GIB) : `${bytes / MIB}M`;
 
-/** The size in such a field. Undefined if the field is empty. */
-export const bytesOf = text => text ? Math.round(text * GIB) : undefined;
+/** A field for a size in GiB, or with a unit. */
+export const sizeField = (label, name, bytes, properties) => field(label, name, { required: true, placeholder: "4, or 512M", value: bytes && sizeText(bytes), ...properties });
+
+/** The size in such a field. Undefined if the field is empty. The daemon reads sizes with a unit, and rejects other text. */
+export const bytesOf = text => !text ? undefined : /^\d*[.,]?\d+$/.test(text) ? Math.round(text.replace(",", ".") * GIB) : text;
 
 /** Shows what a change has not achieved. */
-export const showWarnings = (name, warnings) => { if (warnings?.length) open(`${name} was changed, but`, warnings.map(text => h("p", null, plain(text)))); };
+export const showWarnings = (name, warnings) => { if (warnings?.length) open(`${name} was changed, but`, warnings.map(text => h("p", null, text))); };
 
 /** Asks before something is deleted, and names what will be lost. */
 export const confirmLoss = (title, losses, label, act) =>
   open(title, [h("p", null, "This will be lost:"), h("ul", null, losses.filter(Boolean).map(loss => h("li", null, loss)))], label, act, true);
 
-/** The hosts that can do something now. */
+/** The nodes that can do something now. */
 export const alive = nodes => nodes.filter(n => n.status === "alive").map(n => n.name);

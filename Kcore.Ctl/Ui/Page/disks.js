@@ -1,6 +1,7 @@
-import { h, plain, size, state } from "./dom.js";
+import { h, size, state } from "./dom.js";
 import { Refused, get, send, name as escape } from "./api.js";
-import { button, copied, head, link, read } from "./parts.js";
+import { button, head, incomplete, link, read } from "./parts.js";
+import { card, list } from "./list.js";
 import { bytesOf, choice, field, only, open, showWarnings, sizeField } from "./dialog.js";
 import { table } from "./table.js";
 
@@ -35,7 +36,7 @@ async function attachTo(vm, path) {
 }
 
 const enlarge = (disk, path) => open(`Enlarge ${disk.name}`, [
-  sizeField("Size in GiB", "size", disk.sizeBytes, { minBytes: disk.sizeBytes }), h("p", { class: "quiet" }, "A disk can only grow. Then enlarge the file system in the guest."),
+  sizeField("Size in GiB", "size", disk.sizeBytes), h("p", { class: "quiet" }, "A disk can only grow. Then enlarge the file system in the guest."),
 ], "Enlarge", async form => {
   const { reason } = await send("PATCH", path, { sizeBytes: bytesOf(form.size) });
   showWarnings(disk.name, reason && [reason]);
@@ -52,21 +53,21 @@ const remarks = { Waiting: "The VM gets it at its next start", Detaching: "The g
 
 const used = disk => `${size(disk.usedBytes)} of ${size(disk.sizeBytes)} used${disk.storageName ? `, storage ${disk.storageName}` : ""}`;
 
-const incomplete = missing => missing.map(text => h("p", { class: "warn" }, `The list is incomplete: ${plain(text)}`));
-
 /** The disks of a VM besides the one from which it boots, for its page. @param path the route of the VM */
 export function disksOf(vm, name, path, redraw) {
   const report = read(`/v1/disks?vm=${escape(name)}`, redraw).value, found = report?.disks.filter(d => d.name !== "disk0");
-  return report && h("section", { class: "card", id: "disks" },
-    h("div", { class: "head" }, h("h2", null, "Data disks"), button("Attach a disk", () => attachTo(vm, path))),
+  return report && card("disks", "Data disks", button("Attach a disk", () => attachTo(vm, path)),
     incomplete(report.missing),
-    found.length === 0 && report.missing.length === 0 && h("p", null, "There are no data disks."),
-    found.map(d => {
+    list(["Disk", "Size", "State"], found.map(d => {
       const own = `${path}/disks/${escape(d.name)}`, remark = remarks[d.state];
-      return h("div", { class: "entry" },
-        h("div", null, h("b", null, d.name), ` ${used(d)}, `, state(d.state), remark ? h("div", { class: "quiet" }, remark, d.reason && `: ${plain(d.reason)}`) : copied(`/dev/disk/by-id/virtio-${d.name}`)),
-        d.state !== "Detaching" && [button("Enlarge", () => enlarge(d, own), { id: `enlarge-${d.name}` }), button("Detach", () => detach(d, own), { id: `detach-${d.name}` })]);
-    }));
+      return {
+        cells: [
+          [d.name, !remark && h("div", { class: "quiet" }, `/dev/disk/by-id/virtio-${d.name}`)], used(d),
+          [state(d.state), remark && h("div", { class: "warn" }, remark, d.reason && `: ${d.reason}`)],
+        ],
+        actions: d.state !== "Detaching" && [button("Enlarge", () => enlarge(d, own), { id: `enlarge-${d.name}` }), button("Detach", () => detach(d, own), { id: `detach-${d.name}` })],
+      };
+    }), report.missing.length === 0 && "There are no data disks."));
 }
 
 function attachKept(data, disk) {
@@ -83,23 +84,25 @@ const deleteKept = disk => open(`Delete the disk ${disk.name}?`, [
   await send("DELETE", `/v1/kept-disks/${escape(disk.name)}?targetNode=${escape(disk.node)}`);
 }, true);
 
-/** The page with the disks of all hosts. */
+/** The page with the disks of all nodes. */
 export function disks(data, redraw) {
   const answer = read("/v1/disks", redraw), found = answer.value?.disks ?? [], kept = found.filter(d => !d.vm);
   return [
     head("Disks"),
     incomplete(answer.value?.missing ?? []),
-    kept.length > 0 && h("section", { class: "card", id: "kept" }, h("h2", null, "Kept disks"), h("p", null, "They belong to no virtual machine, because they were detached, or their VM was deleted."),
-      kept.map(d => h("div", { class: "entry" }, h("div", null, h("b", null, d.name), ` ${used(d)}, on `, link("hosts", d.node)),
-        button("Attach", () => attachKept(data, d), { id: `attach-${d.name}-${d.node}` }), button("Delete", () => deleteKept(d), { id: `delete-${d.name}-${d.node}`, class: "button danger" })))),
+    kept.length > 0 && h("section", { class: "card", id: "kept" }, h("h2", null, "Kept disks"), h("p", null, "They belong to no virtual machine, because they were detached, or their VM was deleted or has failed over to another node."),
+      list(["Disk", "Size", "Node"], kept.map(d => ({
+        cells: [[d.name, d.reason && h("div", { class: "quiet" }, d.reason)], used(d), link("nodes", d.node)],
+        actions: [button("Attach", () => attachKept(data, d), { id: `attach-${d.name}-${d.node}` }), button("Delete", () => deleteKept(d), { id: `delete-${d.name}-${d.node}`, class: "button danger" })],
+      })))),
     table("disks", [
       { title: "VM", value: r => r.vm, cell: r => link("vms", r.vm) },
       { title: "Disk", value: r => r.name },
       { title: "Size", value: r => r.sizeBytes, cell: r => size(r.sizeBytes), number: true },
       { title: "Used", value: r => r.usedBytes, cell: r => size(r.usedBytes), number: true },
-      { title: "State", value: r => r.state, cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, plain(r.reason))], isGroup: true },
+      { title: "State", value: r => r.state, cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, r.reason)], isGroup: true },
       { title: "Storage", value: r => r.storageName ?? "", cell: r => r.storageName },
-      { title: "Host", value: r => r.node, cell: r => link("hosts", r.node) },
+      { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },
     ], found.filter(d => d.vm), redraw, answer.error?.message ?? (answer.value ? "No virtual machine has a disk." : "Loading …")),
   ];
 }

@@ -77,12 +77,9 @@ export const percent = (part, whole) => whole > 0 ? Math.round(100 * part / whol
 
 /** The colour class of a state. */
 export const tone = state =>
-  ["Ready", "Running", "alive", "held"].includes(state) ? "good"
-    : ["Failed", "Invalid", "dead", "suspect", "Unknown", "Paused", "orphaned", "left"].includes(state) ? "bad"
+  ["Ready", "Running", "alive", "held", "done"].includes(state) ? "good"
+    : ["Failed", "failed", "Invalid", "dead", "suspect", "Unknown", "Paused", "orphaned", "left"].includes(state) ? "bad"
       : "quiet";
-
-/** The daemon calls a host "node", as kctl does. Names and commands stay as they are. */
-export const plain = text => text.replace(/kctl [^;)]*|\b(?:VM|NIC|network|image) \S+|\bnode(s?)\b(?!['-]|\.\w)/g, (found, many) => many === undefined ? found : `host${many}`);
 
 export const state = text => h("span", { class: tone(text) }, text);
 

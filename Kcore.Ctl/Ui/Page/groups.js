@@ -1,7 +1,10 @@
-import { h, plain } from "./dom.js";
+import { h } from "./dom.js";
 import { get, send, name as escape } from "./api.js";
 import { ago, button, head, link, read } from "./parts.js";
 import { confirmLoss, field, open } from "./dialog.js";
+import { guestNames, matches } from "./data.js";
+import { list } from "./list.js";
+import { exposedBy, marked, unmatched } from "./reach.js";
 import { nicTable } from "./networks.js";
 import { table } from "./table.js";
 
@@ -19,10 +22,23 @@ async function change(name, edit) {
   await send("POST", "/v1/groups?update=true", { ...spec, ...edit(spec) });
 }
 
-/** Adds rules. The list is `allow` (who may connect to the members) or `outgoing` (what the members may connect to). */
-const add = (name, list, rules) => change(name, spec => ({ [list]: [...rules.includes(NOBODY) ? [] : spec[list] ?? [], ...withoutNobody(rules)] }));
+/** Adds rules. The kind is `allow` (who may connect to the members) or `outgoing` (what the members may connect to). */
+const add = (name, kind, rules) => change(name, spec => ({ [kind]: [...rules.includes(NOBODY) ? [] : spec[kind] ?? [], ...withoutNobody(rules)] }));
 
-const memberField = properties => field("Members, separated by spaces", "members", { required: true, placeholder: "db-* backup-01", ...properties });
+const memberField = (data, properties) => [
+  field("Members, separated by spaces", "members", { required: true, placeholder: "db-* backup-01", ...properties }), unmatched(guestNames(data), "members"),
+];
+
+/** Asks first if a guest would lose its last group. */
+async function removeMember(data, name, member) {
+  const groups = await get("/v1/groups"), exposed = exposedBy(data, groups, name, member);
+  const remove = () => change(name, now => ({ members: now.members.filter(m => m !== member) }));
+  if (exposed.length === 0) return remove();
+  open(`Remove ${member} from ${name}?`, [
+    h("p", null, groups.some(g => g.name === name && g.spec.allow) ? "Everybody may then connect to these guests, because no other group limits that:" : "These guests are then in no group:"),
+    h("ul", null, exposed.map(guest => h("li", null, guest))),
+  ], "Remove", remove, true);
+}
 
 const ruleFields = (hint, properties) => [
   field("Allowed connections, separated by spaces", "rules", { placeholder: "web:5432 192.0.2.0/24:22", ...properties }),
@@ -34,8 +50,8 @@ const outgoingFields = (hint, properties) => [
   h("p", { class: "quiet" }, hint),
 ];
 
-const createGroup = () => open("Create a group", [
-  field("Name", "name", { required: true, maxlength: 63, autofocus: true }), memberField(), ruleFields("If the field is empty, everybody may connect."),
+const createGroup = data => open("Create a group", [
+  field("Name", "name", { required: true, maxlength: 63, autofocus: true }), memberField(data), ruleFields("If the field is empty, everybody may connect."),
   outgoingFields("If the field is empty, they may connect to everything."),
 ], "Create", async form => {
   await send("POST", "/v1/groups", { name: form.name, members: words(form.members), ...form.rules ? { allow: withoutNobody(words(form.rules)) } : {}, ...form.outgoing ? { outgoing: withoutNobody(words(form.outgoing)) } : {} });
@@ -43,11 +59,11 @@ const createGroup = () => open("Create a group", [
 });
 
 /** The list of all groups. */
-export function groups(redraw) {
-  const answer = read("/v1/groups", redraw);
-  return [head("Groups", button("Create", createGroup, { class: "button primary", id: "create" })), table("groups", [
+export function groups(data, redraw) {
+  const answer = read("/v1/groups", redraw), guests = guestNames(data);
+  return [head("Firewall groups", button("Create", () => createGroup(data), { class: "button primary", id: "create" })), table("groups", [
     { title: "Name", value: r => r.name, cell: r => link("groups", r.name) },
-    { title: "Members", value: r => r.spec.members.join(" "), text: true },
+    { title: "Members", value: r => r.spec.members.join(" "), cell: r => r.spec.members.map((member, i) => [i > 0 && ", ", marked(guests, member)]), text: true },
     { title: "NICs", value: r => r.nics, number: true },
     { title: "Who may connect", value: r => r.spec.allow ? r.spec.allow.join(" ") || "nobody" : "everybody", text: true },
     { title: "May connect to", value: r => r.spec.outgoing ? r.spec.outgoing.join(" ") || "nothing" : "everything", text: true },
@@ -75,7 +91,7 @@ function refusals(name, refused, all, redraw) {
 export function group(data, name, redraw) {
   const answer = read(`/v1/groups/${escape(name)}`, redraw), all = read("/v1/groups", redraw).value, found = answer.value;
   if (!found) return [head(name), h("p", null, answer.error?.message ?? "Loading …")];
-  const { spec, rules } = found, key = nic => `${nic.name} ${nic.network} ${nic.node}`, members = new Set(found.members.map(key));
+  const { spec, rules } = found, guests = guestNames(data), key = nic => `${nic.name} ${nic.network} ${nic.node}`, members = new Set(found.members.map(key));
   const users = all?.filter(g => g.name !== name && g.spec.allow?.some(rule => sourceOf(rule) === name)) ?? [];
   return [
     head(name, button("Delete", () => confirmLoss(`Delete the group ${name}?`, [
@@ -83,26 +99,26 @@ export function group(data, name, redraw) {
       ...users.map(g => `the connections that the group ${g.name} allows from ${name}`),
     ], "Delete", async () => { await send("DELETE", `/v1/groups/${escape(name)}`); return "#/groups"; }), { class: "button danger" })),
     h("section", { class: "card", id: "members" },
-      h("div", { class: "head" }, h("h2", null, "Members"), button("Add members", () => open(`Add members to ${name}`, memberField({ autofocus: true }), "Add",
+      h("div", { class: "head" }, h("h2", null, "Members"), button("Add members", () => open(`Add members to ${name}`, memberField(data, { autofocus: true }), "Add",
         form => change(name, now => ({ members: [...now.members, ...words(form.members)] }))))),
-      spec.members.length === 0 && h("p", null, "The group has no members."),
-      spec.members.map(member => h("div", { class: "entry" }, h("div", null, member),
-        button("Remove", () => change(name, now => ({ members: now.members.filter(m => m !== member) })), { id: `leave-${member}` })))),
+      list(["Member", "Guests"], spec.members.map(member => ({
+        cells: [marked(guests, member), guests.filter(guest => matches(member, guest)).length],
+        actions: button("Remove", () => removeMember(data, name, member), { id: `leave-${member}` }),
+      })), "The group has no members.")),
     h("section", { class: "card", id: "rules" },
       h("div", { class: "head" }, h("h2", null, "Who may connect"), button("Allow connections", () => open(`Allow connections to ${name}`, ruleFields("Everything that no rule allows is refused.", { required: true, autofocus: true }), "Allow",
         form => add(name, "allow", words(form.rules))))),
-      rules.length === 0 && h("p", null, spec.allow ? "Nobody may connect to the members." : "Everybody may connect to the members."),
-      rules.map(({ rule, admitted }) => h("div", { class: "entry" },
-        h("div", null, h("b", null, rule), ` Admitted connections: ${admitted}`,
-          all && sourceOf(rule) && !all.some(g => g.name === sourceOf(rule)) && h("div", { class: "warn" }, `There is no group ${sourceOf(rule)}, so this rule admits nobody.`)),
-        button("Remove", () => change(name, now => ({ allow: now.allow?.filter(r => r !== rule) })), { id: `disallow-${rule}` }))),
-      found.unanswered.map(text => h("p", { class: "warn" }, `Counts are missing: ${plain(text)}`))),
+      list(["Rule", "Admitted connections"], rules.map(({ rule, admitted }) => ({
+        cells: [[rule, all && sourceOf(rule) && !all.some(g => g.name === sourceOf(rule)) && h("div", { class: "warn" }, `There is no group ${sourceOf(rule)}, so this rule admits nobody.`)], admitted],
+        actions: button("Remove", () => change(name, now => ({ allow: now.allow?.filter(r => r !== rule) })), { id: `disallow-${rule}` }),
+      })), spec.allow ? "Nobody may connect to the members." : "Everybody may connect to the members."),
+      found.unanswered.map(text => h("p", { class: "warn" }, `Counts are missing: ${text}`))),
     h("section", { class: "card", id: "outgoing" },
       h("div", { class: "head" }, h("h2", null, "What members may connect to"), button("Allow a target", () => open(`Allow connections from ${name}`, outgoingFields("Everything that no rule allows is refused.", { required: true, autofocus: true }), "Allow",
         form => add(name, "outgoing", words(form.outgoing))))),
-      !found.outgoing?.length && h("p", null, spec.outgoing ? "The members may connect to nothing." : "The members may connect to everything."),
-      found.outgoing?.map(({ rule, admitted }) => h("div", { class: "entry" }, h("div", null, h("b", null, rule), ` Admitted connections: ${admitted}`),
-        button("Remove", () => change(name, now => ({ outgoing: now.outgoing?.filter(r => r !== rule) })), { id: `remove-outgoing-${rule}` })))),
+      list(["Rule", "Admitted connections"], (found.outgoing ?? []).map(({ rule, admitted }) => ({
+        cells: [rule, admitted], actions: button("Remove", () => change(name, now => ({ outgoing: now.outgoing?.filter(r => r !== rule) })), { id: `remove-outgoing-${rule}` }),
+      })), spec.outgoing ? "The members may connect to nothing." : "The members may connect to everything.")),
     h("h2", null, "Refused connections"), refusals(name, found.refused, all, redraw),
     h("h2", null, "NICs"), nicTable(data, data.nics.filter(nic => members.has(key(nic))), redraw, `members-${name}`),
   ];

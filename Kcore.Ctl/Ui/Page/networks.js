@@ -1,7 +1,9 @@
-import { h, bar, plain, state } from "./dom.js";
+import { h, bar, state } from "./dom.js";
 import { send, name as escape } from "./api.js";
 import { button, details, head, link, read } from "./parts.js";
 import { alive, choice, confirmLoss, field, only, open } from "./dialog.js";
+import { list } from "./list.js";
+import { publishedPorts, publishingNetworks } from "./reach.js";
 import { table } from "./table.js";
 
 export const nicTable = (data, rows, redraw, id = "nics") => table(id, [
@@ -9,8 +11,8 @@ export const nicTable = (data, rows, redraw, id = "nics") => table(id, [
   { title: "Network", value: r => r.network, cell: r => link("networks", r.network) },
   { title: "Address", value: r => r.address ?? "", cell: r => [r.address, r.ipv6Address && h("div", { class: "quiet" }, r.ipv6Address)] },
   { title: "MAC", value: r => r.mac },
-  { title: "Host", value: r => r.node, cell: r => link("hosts", r.node) },
-  { title: "State", value: r => r.state, cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, plain(r.reason))], text: true, isGroup: true },
+  { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },
+  { title: "State", value: r => r.state, cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, r.reason)], text: true, isGroup: true },
 ], rows, redraw, "There are no NICs.");
 
 /** The list of all networks. */
@@ -18,7 +20,7 @@ export const networks = (data, redraw) => [head("Networks", button("Create", () 
   { title: "Name", value: r => r.name, cell: r => link("networks", r.name) },
   { title: "Type", value: r => r.type },
   { title: "Gateway", value: r => r.gatewayIp },
-  { title: "Hosts", value: r => r.nodes, number: true },
+  { title: "Nodes", value: r => r.nodes, number: true },
   { title: "NICs", value: r => data.nics.filter(n => n.network === r.name).length, number: true },
   { title: "Conflict", value: r => r.conflict ?? "", cell: r => r.conflict && h("span", { class: "bad" }, r.conflict), text: true },
 ], data.networks, redraw, "There are no networks.")];
@@ -26,14 +28,14 @@ export const networks = (data, redraw) => [head("Networks", button("Create", () 
 const createNetwork = data => open("Create a network", [
   field("Name", "name", { required: true, maxlength: 63, autofocus: true }),
   choice("Type", "type", [
-    { value: "vxlan", label: "vxlan: guests on all hosts" }, { value: "nat", label: "nat: guests on one host, behind its address" }, { value: "bridge", label: "bridge: guests in the LAN of a network card" },
+    { value: "vxlan", label: "vxlan: guests on all nodes" }, { value: "nat", label: "nat: guests on one node, behind its address" }, { value: "bridge", label: "bridge: guests in the LAN of a network card" },
   ], "vxlan"),
   field("Gateway address of the guests", "gateway", { required: true, placeholder: "10.250.0.1/24" }),
   only("type", "vxlan",
     choice("Encryption", "encryption", [{ value: "", label: "as set for the cluster" }, "wireguard", "none"], ""),
-    choice("Other networks and hosts", "isolated", [{ value: "", label: "can reach the guests" }, { value: "true", label: "are blocked" }], ""),
+    choice("Other networks and nodes", "isolated", [{ value: "", label: "can reach the guests" }, { value: "true", label: "are blocked" }], ""),
     choice("Addresses of the guests", "ipv6", [{ value: "", label: "IPv4" }, { value: "true", label: "IPv4 and IPv6" }], "")),
-  only("type", "nat bridge", choice("Host", "node", alive(data.nodes), data.status.node)),
+  only("type", "nat bridge", choice("Node", "node", alive(data.nodes), data.status.node)),
   only("type", "bridge", field("Network card or bridge", "uplink", { placeholder: "eth1" })),
 ], "Create", async form => {
   await send("POST", "/v1/networks", {
@@ -44,33 +46,13 @@ const createNetwork = data => open("Create a network", [
   return `#/networks/${escape(form.name)}`;
 });
 
-const port = (label, name) => field(label, name, { type: "number", min: 1, max: 65535, required: true });
-
-/** Several hosts can have a nat network with the same name. There is only one vxlan network. */
-const specIn = (specs, name, node) => specs?.find(s => s.name === name && (s.type === "vxlan" || s.spec.targetNode === node))?.spec;
-
-const setPorts = ({ name, targetNode }, change) => send("POST", `/v1/networks/${escape(name)}${targetNode ? `?targetNode=${escape(targetNode)}` : ""}`, change);
-
-/** The ports of hosts that lead to guests. A vxlan network publishes them on all its hosts, or on one of them. */
-const publishedPorts = (spec, users, hosts) => h("section", { class: "card", id: "ports" },
-  h("div", { class: "head" }, h("h2", null, "Published ports"), button("Publish a port", () => open("Publish a port", [
-    hosts && choice("Host", "host", [{ value: "", label: "all hosts" }, ...hosts], ""),
-    h("div", { class: "pair" }, port(hosts ? "Port of the host" : `Port of ${spec.targetNode}`, "port"), choice("Protocol", "protocol", ["tcp", "udp"], "tcp")),
-    h("div", { class: "pair" }, field("Guest", "nic", { required: true, list: "guests" }), port("Port of the guest", "to")),
-    h("datalist", { id: "guests" }, users.map(u => h("option", { value: u.name }))),
-  ], "Publish", form => setPorts(spec, { publish: [`${form.host ? `${form.host}:` : ""}${form.port}:${form.nic}:${form.to}${form.protocol === "udp" ? "/udp" : ""}`] })))),
-  (spec.publish ?? []).map(rule => {
-    const [to, nic, from, host] = rule.split(":").reverse();
-    return h("div", { class: "entry" }, h("div", null, `Port ${from} of ${host ?? (hosts ? "all hosts" : spec.targetNode)} leads to ${nic}, port ${to}`), button("Close", () => setPorts(spec, { unpublish: [rule] }), { id: `close-${rule}` }));
-  }),
-  !spec.publish?.length && h("p", null, `Other computers cannot reach the guests${hosts ? " without a route" : ""}, until you publish a port.`));
-
 /** Addresses that belong to a name before a guest with this name exists. */
 function reservations(name, ips) {
   const reserved = ips.leases.filter(l => l.state === "reserved");
   return [
-    reserved.map(l => h("div", { class: "entry" }, h("div", null, `${l.address} is reserved for ${l.nic}`),
-      button("Release", () => send("DELETE", `/v1/reservations/${escape(name)}/${escape(l.nic)}`), { id: `release-${l.nic}` }))),
+    list(["Address", "Reserved for"], reserved.map(l => ({
+      cells: [l.address, l.nic], actions: button("Release", () => send("DELETE", `/v1/reservations/${escape(name)}/${escape(l.nic)}`), { id: `release-${l.nic}` }),
+    }))),
     button("Reserve an address", () => open("Reserve an address", [
       field("Name of the virtual machine", "name", { required: true, maxlength: 63, autofocus: true }),
       field("Address", "ip", { placeholder: ips.next ? `the next free one, ${ips.next}` : "" }),
@@ -84,17 +66,17 @@ export function network(data, name, redraw) {
   const more = read(`/v1/networks/${escape(name)}`, redraw), ips = read(`/v1/ips?network=${escape(name)}&local=true`, redraw).value, n = more.value;
   if (!n) return [head(name), h("p", null, more.error?.message ?? "Loading …")];
   const users = data.nics.filter(nic => nic.network === name), released = ips ? ips.size - ips.used - ips.free - ips.parked.length : 0;
-  const spec = (n.type === "nat" || (n.type === "vxlan" && !n.isolated)) && specIn(read("/v1/networks?specs=true", redraw).value, name, n.nodes[0]?.node);
+  const spec = publishingNetworks(redraw).find(s => s.name === name && (s.type === "vxlan" || s.spec.targetNode === n.nodes[0]?.node));
   return [
     head(name, name !== "default" && button("Delete", () => users.length
       ? open(`${name} is in use`, [h("p", null, "These guests are connected with the network. Delete or detach them first:"), h("ul", null, users.map(u => h("li", null, `${u.name} on ${u.node}`)))])
-      : confirmLoss(`Delete the network ${name}?`, ["the network on all its hosts"], "Delete", async () => { await send("DELETE", `/v1/networks/${escape(name)}`); return "#/networks"; }), { class: "button danger" })),
+      : confirmLoss(`Delete the network ${name}?`, ["the network on all its nodes"], "Delete", async () => { await send("DELETE", `/v1/networks/${escape(name)}`); return "#/networks"; }), { class: "button danger" })),
     h("section", { class: "card" }, details([
       ["Type", n.type], ["Subnet", n.networkCidr], ["Gateway", n.type === "routed" ? null : n.gatewayIp], ["IPv6 prefix", n.ipv6Cidr], ["Encryption", n.encryption],
-      ["Hosts", n.nodes.map(node => h("div", null, link("hosts", node.node), " ", state(node.state), node.reason && ` ${plain(node.reason)}`, node.warning && h("span", { class: "warn" }, ` ${plain(node.warning)}`)))],
+      ["Nodes", n.nodes.toSorted((a, b) => a.node.localeCompare(b.node, undefined, { numeric: true })).map(node => h("div", null, link("nodes", node.node), " ", state(node.state), node.reason && ` ${node.reason}`, node.warning && h("span", { class: "warn" }, ` ${node.warning}`)))],
       ["Conflicts", n.conflicts?.map(c => h("div", { class: "bad" }, c))],
     ])),
-    spec && publishedPorts(spec, users, n.type === "vxlan" && n.nodes.map(node => node.node)),
+    spec && publishedPorts(data, spec),
     ips && n.type !== "routed" && h("section", { class: "card" }, h("h2", null, "Addresses"), h("div", { class: "head" },
       h("span", null, `${ips.used} of ${ips.size} in use, ${ips.free} free${released > 0 ? `, ${released} of deleted guests` : ""}`),
       released > ips.resting && button("Make them available", () => send("POST", `/v1/networks/${escape(name)}/reclaim`))), subnet(ips), n.type === "vxlan" && reservations(name, ips)),

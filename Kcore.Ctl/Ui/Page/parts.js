@@ -1,6 +1,6 @@
 // Parts that several pages use.
 
-import { h, age, plain } from "./dom.js";
+import { h, age } from "./dom.js";
 import { get, name as escape } from "./api.js";
 import { showError } from "./dialog.js";
 
@@ -21,27 +21,25 @@ export const ago = time => time ? h("time", { datetime: time, title: new Date(ti
 /** Text that a click copies. */
 export const copied = text => h("div", null, h("code", null, text), " ", h("button", { class: "copy", type: "button", "aria-label": `Copy ${text}`, onclick: ({ target }) => navigator.clipboard.writeText(text).then(() => { target.textContent = "copied"; }, showError) }, "copy"));
 
-const nodeName = (data, id) => data.nodes.find(n => n.id === id)?.name ?? id?.slice(0, 8) ?? "";
+/** Names the nodes that did not answer. */
+export const incomplete = missing => missing.map(text => h("p", { class: "warn" }, `The list is incomplete: ${text}`));
 
-/** The host that an event is about, or the one that reports it. */
-export const placeOf = (data, event) => nodeName(data, event.node) || event.reporter;
-
-export function eventList(data, events) {
-  return h("ul", { class: "events" }, [...events].reverse().map(e => {
-    const node = placeOf(data, e);
-    return h("li", null, h("time", { class: "quiet", datetime: e.time, title: e.time }, age(e.time)), " ", e.message.includes(node) ? "" : `${node}: `, plain(e.message));
-  }));
-}
+/** Every node answers for itself, so ask all of them less often in large clusters. */
+export const MILLISECONDS_PER_NODE = 50;
 
 /** Data that belongs to one page only. It is read in the background, and the page is drawn again when it arrives. */
 const extra = new Map();
-export function read(path, redraw) {
+export function read(path, redraw, nodes = 1) {
   const known = extra.get(path);
-  if (!known || Date.now() - known.at > 2500) {
+  if (!known || !known.isAsked && Date.now() - known.at > Math.max(2500, nodes * MILLISECONDS_PER_NODE)) {
     // The last entry was used last, so the first one is removed.
     extra.delete(path);
-    extra.set(path, { ...known, at: Date.now() });
-    get(path).then(value => ({ value }), error => error.code === "NotFound" ? { error } : { ...known, error }).then(answer => { extra.set(path, { at: Date.now(), ...answer }); redraw(); });
+    extra.set(path, { ...known, at: Date.now(), isAsked: true });
+    get(path).then(value => ({ value }), error => error.code === "NotFound" ? { error } : { ...known, error }).then(answer => {
+      // A change during the request makes its answer stale.
+      extra.set(path, { ...answer, at: extra.get(path)?.at === 0 ? 0 : Date.now() });
+      redraw();
+    });
     if (extra.size > 50) extra.delete(extra.keys().next().value);
   }
   return extra.get(path);
@@ -49,6 +47,3 @@ export function read(path, redraw) {
 
 // After a change, everything is read again at once.
 addEventListener("changed", () => extra.forEach(known => { known.at = 0; }));
-
-/** The latest events of a host, or of one of its VMs. */
-export const eventsOf = (host, redraw, vm) => read(`/v1/events/recent?limit=10&targetNode=${escape(host)}${vm ? `&vm=${escape(vm)}` : ""}`, redraw).value?.events ?? [];

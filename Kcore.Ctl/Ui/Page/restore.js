@@ -1,14 +1,12 @@
 // The dialog that restores a VM, or one of its disks, from one of its backups.
 
-import { h, plain, size } from "./dom.js";
+import { h, size } from "./dom.js";
 import { get, long, name as escape } from "./api.js";
 import { choice, field, only, open } from "./dialog.js";
+import { quiet } from "./list.js";
 
 /** @param {Kcore.SingleBackup} backup */
 const label = backup => `${new Date(backup.time).toLocaleString()}, ${size(backup.bytes)}${backup.damage ? ", damaged" : ""}`;
-
-/** @param {string} text */
-const quiet = text => h("p", { class: "quiet" }, text);
 
 /**
  * A choice whose first entry leaves the value to the daemon.
@@ -68,7 +66,7 @@ export async function restore(schedule, { vm, state }) {
     only("how", "new",
       field("Name of the restored VM", "as", { required: true, maxlength: 63, value: isGone ? vm : `${vm}-restored`, autofocus: true }),
       quiet(isGone ? "With its old name, the VM returns with its addresses, if they are free." : `${vm} stays as it is. The copy gets addresses of its own.`),
-      optional("Host", "targetNode", "The host with the backups", nodes.filter(n => n.status === "alive").map(n => n.name)),
+      optional("Node", "targetNode", "The node with the backups", nodes.filter(n => n.status === "alive" && !n.drained).map(n => n.name)),
       optional("Network", "network", "As in the backup", networks.map(n => n.name))),
     only("how", "replace", quiet(`${vm} is shut down when the backup has arrived. Its present disks become a snapshot.`)),
     only("how", "new replace", choice("Afterwards", "after", [{ value: "", label: "Running, if it ran before" }, { value: "stopped", label: "Stopped" }], "")),
@@ -88,12 +86,12 @@ export async function restore(schedule, { vm, state }) {
     const name = form.attachTo ?? form.as ?? vm, warnings = last?.vm?.warnings ?? [], page = `#/vms/${escape(name)}`;
     if (warnings.length > 0) {
       // A change of the page closes all dialogs, so the warnings follow it.
-      const show = () => { open(`${name} was restored, but`, warnings.map(text => h("p", null, plain(text))), undefined, undefined, false); };
+      const show = () => { open(`${name} was restored, but`, warnings.map(text => h("p", null, text))); };
       if (location.hash === page || !document.querySelector(`dialog[open] [name="how"]`)) show();
       else addEventListener("hashchange", show, { once: true });
     }
     return page;
   }
 
-  open(`Restore ${vm}`, fields, "Restore", run, false);
+  open(`Restore ${vm}`, fields, "Restore", run);
 }

@@ -11,7 +11,7 @@ export function screen(vm) {
   const connect = async () => {
     let RFB;
     try { RFB = (await import("./novnc/core/rfb.js")).default; } catch {
-      say("The host that runs kctl ui does not have noVNC, which draws the screen. Install it there, and load this page again: apt-get install novnc");
+      say("The node that runs kctl ui does not have noVNC, which draws the screen. Install it there, and load this page again: apt-get install novnc");
       return;
     }
     if (isClosed) return;

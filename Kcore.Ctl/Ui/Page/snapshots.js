@@ -1,19 +1,51 @@
-import { h, age, size } from "./dom.js";
-import { long, send, name as escape } from "./api.js";
-import { button } from "./parts.js";
-import { confirmLoss, field, open } from "./dialog.js";
+// The snapshots of a VM, for its page.
 
-/** The snapshots of a VM, for its page. */
-export function snapshotsOf(vm, path, found) {
-  return found && h("section", { class: "card", id: "snapshots" },
-    h("div", { class: "head" }, h("h2", null, "Snapshots"), button("Take a snapshot", () => open(`Snapshot of ${vm.name}`, field("Name", "name", { maxlength: 63, placeholder: "chosen from the time", autofocus: true }), "Take the snapshot",
-      (form, report) => long(`${path}/snapshots`, form.name ? { name: form.name } : {}, report)))),
-    found.length === 0 && h("p", null, "There are no snapshots. A snapshot keeps the disk as it is now, on the same host."),
-    found.map(s => {
-      const own = `${path}/snapshots/${escape(s.name)}`;
-      return h("div", { class: "entry" }, h("div", null, h("b", null, s.name), ` ${age(s.createdAt)} ago, ${size(s.usedBytes)}`),
-        button("Roll back", () => open(`Roll ${vm.name} back to ${s.name}?`, h("p", null, `The disk returns to its state of ${new Date(s.createdAt).toLocaleString()}. The present state is kept as another snapshot. A running VM restarts.`), "Roll back",
-          (_, report) => long(`${own}/rollback`, { force: true }, report)), { id: `back-${s.name}` }),
-        button("Delete", () => confirmLoss(`Delete the snapshot ${s.name}?`, ["the state of the disk at that time. The VM stays as it is"], "Delete", async () => { await send("DELETE", own); }), { id: `delete-${s.name}`, class: "button danger" }));
-    }));
+import { h, size } from "./dom.js";
+import { long, send, name as escape } from "./api.js";
+import { confirmLoss, field, open } from "./dialog.js";
+import { card, list, quiet } from "./list.js";
+import { ago, button } from "./parts.js";
+
+/**
+ * Names the disks that have grown since a snapshot, because a roll back makes them small again.
+ * @param {Kcore.SnapshotInfo} snapshot
+ * @param {Kcore.VmDiskInfo[]} disks
+ */
+function shrinking(snapshot, disks) {
+  const sizes = new Map((snapshot.disks ?? []).map(d => [d.name, d.sizeBytes ?? 0]));
+  sizes.set("disk0", snapshot.diskBytes - [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0));
+  return disks.flatMap(({ name = "disk0", sizeBytes }) => {
+    const then = sizes.get(name) ?? sizeBytes;
+    return then < sizeBytes ? [h("p", { class: "warn" }, `The disk ${name} shrinks from ${size(sizeBytes)} to ${size(then)}.`)] : [];
+  });
+}
+
+/**
+ * @param {Kcore.VmSummary} vm
+ * @param {string} path The route of the VM.
+ * @param {Kcore.VmDetail} more
+ */
+export function snapshotsOf(vm, path, { snapshots, disks, copy }) {
+  const take = () => open(`Snapshot of ${vm.name}`, field("Name", "name", { maxlength: 63, placeholder: "chosen from the time", autofocus: true }),
+    "Take the snapshot", (form, report) => long(`${path}/snapshots`, { name: form.name || undefined }, report));
+
+  /** @param {Kcore.SnapshotInfo} s */
+  const rollBack = s => open(`Roll ${vm.name} back to ${s.name}?`, [
+    h("p", null, `The disks return to their state of ${new Date(s.createdAt).toLocaleString()}. `,
+      "The present state is kept as another snapshot. A running VM restarts."),
+    shrinking(s, disks),
+  ], "Roll back", (_, report) => long(`${path}/snapshots/${escape(s.name)}/rollback`, { force: true }, report));
+
+  /** @param {Kcore.SnapshotInfo} s */
+  const remove = s => confirmLoss(`Delete the snapshot ${s.name}?`, ["the state of the disks at that time. The VM stays as it is"], "Delete",
+    async () => { await send("DELETE", `${path}/snapshots/${escape(s.name)}`); });
+  return snapshots && card("snapshots", "Snapshots", button("Take a snapshot", take),
+    list(["Name", "Taken", "Size"], snapshots.map(s => ({
+      cells: [s.name, ago(s.createdAt), size(s.usedBytes)],
+      actions: [
+        button("Roll back", () => rollBack(s), { id: `back-${s.name}` }),
+        button("Delete", () => remove(s), { id: `delete-${s.name}`, class: "button danger" }),
+      ],
+    })), "There are no snapshots. A snapshot keeps the disks as they are now, on the same node."),
+    copy && quiet("Snapshots are not copied. After a failover, they stay on the former node, and the page \"Disks\" lists them as kept disks."));
 }

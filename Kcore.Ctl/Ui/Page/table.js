@@ -1,4 +1,4 @@
-import { h } from "./dom.js";
+import { h, phone } from "./dom.js";
 
 const PAGE = 200;
 
@@ -15,9 +15,14 @@ function keep(name, text) {
 
 /**
  * A table with a filter and columns that can be sorted. It shows a part of long lists, so that the browser stays fast.
- * @param columns each with a title, the value to sort by, and optionally a function that creates the cell. `isGroup` adds a button for each value
- * @param redraw called after the user has changed the filter or the order
- * @param choice lets the user choose rows: `key` names a row, and `actions` creates the buttons for the chosen ones
+ * @template Row
+ * @param {string} id
+ * @param {{ title: string, value: (row: Row) => unknown, cell?: (row: Row) => unknown, number?: boolean, text?: boolean, isGroup?: boolean }[]} columns
+ * `value` is used to sort and to filter. `isGroup` adds a button for each value
+ * @param {Row[]} rows
+ * @param {() => void} redraw called after the user has changed the filter or the order
+ * @param {string} empty
+ * @param {{ key: (row: Row) => string, actions: (chosen: Row[]) => unknown }} [choice] lets the user choose rows, and creates the buttons for the chosen ones
  */
 export function table(id, columns, rows, redraw, empty, choice) {
   const view = settings.get(id) ?? settings.set(id, { length: PAGE, chosen: new Set() }).get(id);
@@ -38,6 +43,7 @@ export function table(id, columns, rows, redraw, empty, choice) {
   const choose = (label, isChosen, some) => h("input", {
     id: `${id}-${label}`, type: "checkbox", "aria-label": label, checked: isChosen, onchange: event => { for (const row of some) view.chosen[event.target.checked ? "add" : "delete"](choice.key(row)); redraw(); },
   });
+  const sortBy = text => { keep(`${id}-by`, view.order = text); redraw(); };
   const group = columns.find(c => c.isGroup), counts = new Map();
   for (const value of group ? rows.map(group.value) : []) counts.set(value, (counts.get(value) ?? 0) + 1);
   return h("section", { class: "card" },
@@ -47,18 +53,20 @@ export function table(id, columns, rows, redraw, empty, choice) {
         oninput: event => show(event.target.value),
       }),
       h("span", { class: "quiet", role: "status" }, found.length === rows.length ? `${rows.length}` : `${found.length} of ${rows.length}`),
+      phone.matches && rows.length > 1 && h("label", { class: "sort" }, "Sort by", h("select", { id: `${id}-order`, onchange: event => sortBy(event.target.value) },
+        columns.flatMap(c => ["", "-"].map(way => h("option", { value: way + c.title, selected: c === sorter && descending === Boolean(way) }, `${c.title} ${way ? "↓" : "↑"}`))))),
       counts.size > 1 && [...counts].sort().map(([value, count]) => h("button", {
         id: `${id}-${value}`, type: "button", class: "button", "aria-pressed": String(filter === value), onclick: () => show(filter === value ? "" : value),
       }, `${value} (${count})`)),
       chosen.length > 0 && [h("span", { class: "quiet" }, `${chosen.length} chosen: `), choice.actions(chosen)]),
     rows.length === 0 ? h("p", null, empty) : h("div", { class: "scroll", tabindex: "0" }, h("table", null,
-      h("thead", null, h("tr", null, choice && h("th", null, choose("Choose all", found.length > 0 && chosen.length === found.length, found)), columns.map((column, i) => h("th", { class: column.number ? "number" : null, "aria-sort": column === sorter ? (descending ? "descending" : "ascending") : null },
+      h("thead", null, h("tr", null, choice && h("th", { class: "choose" }, choose("Choose all", found.length > 0 && chosen.length === found.length, found)), columns.map((column, i) => h("th", { class: column.number ? "number" : null, "aria-sort": column === sorter ? (descending ? "descending" : "ascending") : null },
         h("button", {
           id: `${id}-sort-${i}`, type: "button",
-          onclick: () => { keep(`${id}-by`, view.order = `${column === sorter && !descending ? "-" : ""}${column.title}`); redraw(); },
+          onclick: () => sortBy(`${column === sorter && !descending ? "-" : ""}${column.title}`),
         }, column.title, column === sorter ? (descending ? " ↓" : " ↑") : ""))))),
-      h("tbody", null, sorted.slice(0, view.length).map(row => h("tr", null, choice && h("td", null, choose(`Choose ${choice.key(row)}`, chosen.includes(row), [row])), columns.map(column =>
-        h("td", { "data-title": column.title, class: column.number ? "number" : column.text ? "text" : null }, (column.cell ?? column.value)(row) ?? "–"))))))),
+      h("tbody", null, sorted.slice(0, view.length).map(row => h("tr", null, choice && h("td", { class: "choose" }, choose(`Choose ${choice.key(row)}`, chosen.includes(row), [row])), columns.map((column, i) =>
+        h("td", { "data-title": column.title, class: i === 0 ? "first" : column.number ? "number" : column.text ? "text" : null }, (column.cell ?? column.value)(row) ?? "–"))))))),
     sorted.length > view.length && h("button", { class: "button", type: "button", onclick: () => { view.length += 5 * PAGE; redraw(); } }, `Show more of ${sorted.length}`));
 }
 

@@ -13,6 +13,9 @@ async function load() {
   return globalThis.XtermBlazor;
 }
 
+/** The font size at which all columns fit into a narrow screen. A character is about 0.6 times as wide. */
+const fittingFont = () => Math.floor((document.documentElement.clientWidth - 30) / COLUMNS / 0.061) / 10;
+
 /** Returns whether the terminal handles a key. All others are left to the browser. */
 function isForGuest(event, screen) {
   const isCombined = event.ctrlKey && !event.altKey && !event.metaKey, key = event.key.toLowerCase();
@@ -53,7 +56,7 @@ export function terminal(vm) {
   };
   load().then(xterm => {
     if (isClosed) return;
-    xterm.registerTerminal(vm, element, { cols: COLUMNS, rows: ROWS, fontFamily: "ui-monospace, monospace", fontSize: phone.matches ? 11 : 15, scrollback: 5000 }, []);
+    xterm.registerTerminal(vm, element, { cols: COLUMNS, rows: ROWS, fontFamily: "ui-monospace, monospace", fontSize: phone.matches ? fittingFont() : 15, scrollback: 5000 }, []);
     screen = xterm.getTerminalById(vm);
     screen.attachCustomKeyEventHandler(event => isForGuest(event, screen));
     screen.onData(text => isRepeated || type(text));

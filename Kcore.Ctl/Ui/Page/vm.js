@@ -1,95 +1,113 @@
-import { h, age, plain as words, size, state } from "./dom.js";
-import { each, send, name as escape } from "./api.js";
-import { button, copied, details, eventList, eventsOf, head, link, read } from "./parts.js";
-import { nicsOf } from "./nics.js";
-import { table } from "./table.js";
-import { history } from "./chart.js";
-import { confirmLoss } from "./dialog.js";
-import { changeIsos, changeVm, ejectIsos, moveVm, stopVms } from "./dialogs.js";
+// The page of one VM.
+
+import { h, age, size, state } from "./dom.js";
+import { send, name as escape } from "./api.js";
 import { backupsOf } from "./backups.js";
+import { history } from "./chart.js";
+import { isOff, isOn, namesOf } from "./data.js";
+import { open } from "./dialog.js";
+import { changeIsos, changeVm, ejectIsos, moveVm, stopVms } from "./dialogs.js";
 import { disksOf } from "./disks.js";
+import { eventsOfVm, recentEvents } from "./events.js";
+import { editLabels, labelLinks } from "./labels.js";
+import { changeLogin } from "./login.js";
+import { nicsOf } from "./nics.js";
+import { button, copied, details, head, link, read } from "./parts.js";
+import { reachOf } from "./reach.js";
 import { snapshotsOf } from "./snapshots.js";
+import { progressText } from "./tasks.js";
+import { deleteVms, memoryOf, processorsOf } from "./vms.js";
 
-const isOn = vm => ["Running", "Starting", "Paused", "Stopping"].includes(vm.state);
+/** @import { Data } from "./data.js" */
 
-/** Returns a function that gives the name that the daemon needs: with the host, if several hosts have a VM with this name. */
-function namesOf(vms) {
-  const seen = new Set(), repeated = new Set(vms.map(v => v.name).filter(name => seen.has(name) || !seen.add(name)));
-  return vm => repeated.has(vm.name) ? `${vm.name}@${vm.node}` : vm.name;
+/**
+ * How users of the VM log in. Images of distributions have a user with the name of the distribution.
+ * @param {string} name
+ * @param {Kcore.VmDetail} more
+ */
+function login(name, { disks, nics: [first] }) {
+  const user = /^([^-/]+)-[^/]*$/.exec(disks[0]?.image ?? "")?.[1];
+  return first?.address && [copied(user ? `ssh ${user}@${first.address.split("/")[0]}` : `kctl ssh ${name}`), copied(`${name}.${first.network}.kcore.internal`)];
 }
 
-export function vmTable(data, rows, redraw, id = "vms") {
-  const fullName = namesOf(data.vms), path = vm => `/v1/vms/${escape(fullName(vm))}`;
-  return table(id, [
-    { title: "Name", value: r => r.name, cell: r => link("vms", fullName(r)) },
-    { title: "State", value: r => r.state, cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, words(r.reason))], text: true, isGroup: true },
-    { title: "Host", value: r => r.node, cell: r => link("hosts", r.node) },
-    { title: "Address", value: r => r.address ?? "" },
-    { title: "Processors", value: r => r.cpu, number: true },
-    { title: "Memory", value: r => r.memoryBytes, cell: r => size(r.memoryBytes), number: true },
-    { title: "Disk", value: r => r.diskBytes, cell: r => size(r.diskBytes), number: true },
-  ], rows, redraw, "There are no virtual machines.", {
-    key: fullName,
-    actions: chosen => {
-      const off = chosen.filter(r => !isOn(r)), on = chosen.filter(isOn);
-      return [
-        off.length > 0 && button("Start", () => each(off, r => send("POST", `${path(r)}/start`))),
-        on.length > 0 && button("Shut down", () => stopVms(on.map(fullName), "stop")),
-        button("Delete", () => confirmLoss(`Delete ${chosen.length} virtual machines?`, chosen.map(r => `${r.name} with its disk (${size(r.diskBytes)}) and everything on it`), "Delete",
-          () => each(chosen, r => send("DELETE", `${path(r)}?force=true`))), { class: "button danger" }),
-      ];
-    },
-  });
+/**
+ * @param {Kcore.VmSummary} summary
+ * @param {Kcore.VmCopyInfo | undefined} copy
+ */
+function protectionOf(summary, copy) {
+  if (!copy) return "no";
+  if (copy.isComplete) return ["yes: node ", link("nodes", copy.node), " starts the VM if its node fails"];
+  return h("span", { class: "warn" }, copy.reason ? `no: ${copy.reason}`
+    : copy.progress ? `no: ${progressText(copy.progress)}`
+    : summary.state === "Stopped" ? "not while it is stopped" : "no: its copy is not complete yet");
 }
 
-/** How users of the VM log in. Images of distributions have a user with the name of the distribution. */
-function login(name, more) {
-  const user = /^([^-/]+)-[^/]*$/.exec(more.disks[0]?.image)?.[1], first = more.nics[0];
-  return first?.address && [copied(`${name}.${first.network}.kcore.internal`), copied(user ? `ssh ${user}@${first.address.split("/")[0]}` : `kctl ssh ${name}`)];
-}
+/**
+ * @param {Kcore.VmSummary} summary
+ * @param {Kcore.VmDetail | undefined} more
+ * @param {string} path The route of the VM.
+ */
+const facts = (summary, more, path) => h("section", { class: "card", id: "facts" }, details([
+  ["State", [state(summary.state), summary.reason && `: ${summary.reason}`, more?.startedAt && summary.state === "Running" && ` for ${age(more.startedAt)}`]],
+  ["Progress", more?.progress && progressText(more.progress)],
+  ["Address", summary.address && [copied(summary.address), summary.ipv6Address && copied(summary.ipv6Address)]],
+  ["Log in", more && [
+    login(summary.name, more), button("Change keys or password", () => changeLogin(summary.name, path, more.spec?.sshKeys ?? []), { class: "button small" }),
+  ]],
+  ["Description", [
+    summary.description && h("div", null, summary.description), labelLinks(summary),
+    more && button("Edit", () => editLabels(summary, path), { class: "button small", "aria-label": "Edit description and labels" }),
+  ]],
+  ["Warnings", more?.warnings?.map(text => h("div", { class: "warn" }, text))],
+  ["Node", link("nodes", summary.node)],
+  ["Protected", more && protectionOf(summary, more.copy)],
+  ["Processors", processorsOf(summary)], ["Memory", memoryOf(summary)],
+  ["Disk", more?.disks.slice(0, 1).map(d => `${size(d.usedBytes)} of ${size(d.sizeBytes)} used${d.image ? `, from ${d.image}` : ""}`)],
+  ["ISO files", more?.spec?.isos && [more.spec.isos.map(iso => h("div", null, iso.image)), button("Eject", () => ejectIsos(summary, path), { class: "button small" })]],
+  ["Hypervisor", more?.hypervisor], ["Restart", more?.restart], ["Created", more && `${age(more.createdAt)} ago`],
+]));
 
-const protectionOf = copy => copy.isComplete ? ["yes: ", link("hosts", copy.node), " starts it if its host fails"]
-  : copy.reason ? h("span", { class: "warn" }, `no: ${copy.reason}`)
-  : `no: the disk is being copied${copy.progress?.totalBytes ? `, ${size(copy.progress.doneBytes)} of ${size(copy.progress.totalBytes)}` : ""}`;
+/**
+ * The API has no request for a copy, because kctl transfers the disks.
+ * @param {string} name
+ * @param {Kcore.VmSummary} summary
+ */
+const explainCopy = (name, summary) => open(`Copy ${summary.name}`, [
+  h("p", null, "Run this command on the node that gets the copy. The copy has the disks and settings of the VM, and addresses of its own."),
+  copied(`kctl create vm ${summary.name}-copy --from ${name}`),
+]);
 
-/** The page of one VM. */
-export function vm(data, address, { redraw }) {
-  const [plain, node] = address.split("@"), summary = data.vms.find(v => v.name === plain && (!node || v.node === node));
-  if (!summary) return [head(address), h("p", null, "There is no such virtual machine."), backupsOf(plain, redraw)];
-  const name = namesOf(data.vms)(summary), path = `/v1/vms/${escape(name)}`, runs = isOn(summary), more = read(path, redraw).value;
-  const figures = runs ? read(`/v1/usage/history?guest=${escape(plain)}&targetNode=${escape(summary.node)}`, redraw).value : null;
-  const events = eventsOf(summary.node, redraw, plain), bound = more?.nics.find(nic => data.networks.some(n => n.name === nic.network && n.type === "nat"));
-  const lost = [
-    `the disk (${size(summary.diskBytes)}) with everything on it`,
-    ...(more?.nics ?? []).filter(n => n.address).map(n => `the address ${n.address} on ${n.network}`),
-    more?.snapshots?.length > 0 && `${more.snapshots.length} snapshots`,
-    runs && "what the running machine has not saved",
-  ];
+/**
+ * @param {Data} data
+ * @param {string} address The name of the VM, with its node after an `@` if several nodes have one with this name.
+ * @param {() => void} redraw
+ */
+export function vm(data, address, redraw) {
+  const [plain = "", node] = address.split("@"), summary = data.vms.find(v => v.name === plain && (!node || v.node === node));
+  if (!summary) return [head(address), h("p", null, "There is no such virtual machine."), backupsOf(data, plain, redraw)];
+  const name = namesOf(data.vms)(summary), path = `/v1/vms/${escape(name)}`, runs = isOn(summary), { cpu, memoryBytes } = summary.untilRestart ?? summary;
+
+  /** @type {Kcore.VmDetail | undefined} */
+  const more = read(path, redraw).value;
+  const figures = runs && read(`/v1/usage/history?guest=${escape(plain)}&targetNode=${escape(summary.node)}`, redraw).value;
+  const events = eventsOfVm(plain, redraw);
   return [
     head(plain,
-      !runs && summary.state !== "Moving" && button("Start", () => send("POST", `${path}/start`)),
-      runs && button("Shut down", () => stopVms([name], "stop")),
-      runs && button("Restart", () => stopVms([name], "restart")),
-      h("a", { class: "button", href: `#/console/${escape(name)}` }, runs ? "Console" : "Last output"),
+      isOff(summary) && button("Start", () => send("POST", `${path}/start`), { class: "button primary" }),
+      h("a", { class: runs ? "button primary" : "button", href: `#/console/${escape(name)}` }, runs ? "Console" : "Last output"),
       more?.spec?.os && runs && h("a", { class: "button", href: `#/screen/${escape(name)}` }, "Screen"),
-      more?.spec && button("ISO files", () => changeIsos(summary, path, more.spec)),
-      button("Change", () => changeVm(summary, path, more, runs), { disabled: !more }),
-      data.nodes.length > 1 && button("Move", () => moveVm({ ...summary, name, bound }, runs, data.nodes)),
-      button("Delete", () => confirmLoss(`Delete ${plain}?`, lost, "Delete", async () => (await send("DELETE", `${path}?force=true`)).keptDisks ? "#/disks" : "#/vms"), { class: "button danger" })),
-    h("section", { class: "card" }, details([
-      ["State", [state(summary.state), summary.reason && `: ${words(summary.reason)}`]], ["Host", link("hosts", summary.node)], ["Processors", summary.cpu], ["Memory", size(summary.memoryBytes)],
-      ["Log in", more && login(plain, more)],
-      ["Hypervisor", more?.hypervisor], ["Restart", more?.restart], ["Created", more && `${age(more.createdAt)} ago`], ["Running for", more?.startedAt && runs && age(more.startedAt)],
-      ["Progress", more?.progress && `${more.progress.what}: ${size(more.progress.doneBytes)}${more.progress.totalBytes ? ` of ${size(more.progress.totalBytes)}` : ""}`
-        + (more.progress.throttlePercent ? `, guest slowed by ${more.progress.throttlePercent} %` : "")],
-      ["Disk", more?.disks.slice(0, 1).map(d => `${size(d.usedBytes)} of ${size(d.sizeBytes)} used${d.image ? `, from ${d.image}` : ""}`)],
-      ["ISO files", more?.spec?.isos && [more.spec.isos.map(i => h("div", null, i.image)), button("Eject", () => ejectIsos(summary, path))]],
-      ["Protected", more?.copy && protectionOf(more.copy)],
-      ["Warnings", more?.warnings?.length ? more.warnings.map(w => h("div", { class: "warn" }, w)) : null],
-    ])),
-    disksOf(summary, name, path, redraw),
-    h("div", { class: "columns" }, backupsOf(plain, redraw), snapshotsOf(summary, path, more?.snapshots),
-      events.length > 0 && h("section", { class: "card" }, h("h2", null, "Recent events"), eventList(data, events))),
-    h("div", { class: "columns" }, nicsOf(summary, path, more?.nics, data.networks), figures && history(figures, summary.cpu)),
+      runs && [button("Shut down", () => stopVms([name], "stop")), button("Restart", () => stopVms([name], "restart"))],
+      summary.state !== "Unknown" && [
+        button("Change", () => changeVm(summary, path, more, runs), { disabled: !more }),
+        more?.spec && button("ISO files", () => changeIsos(summary, path, more.spec)),
+        data.nodes.length > 1 && button("Move", () => moveVm(data, { ...summary, name }, more?.nics ?? [], runs)),
+        button("Copy", () => explainCopy(name, summary)),
+      ],
+      button("Delete", () => deleteVms(data, [summary], true), { class: "button danger" })),
+    h("div", { class: "columns" }, facts(summary, more, path), figures && history(figures, cpu, memoryBytes)),
+    h("div", { class: "columns" }, nicsOf(data, summary, path, more?.nics), reachOf(data, summary, redraw)),
+    h("div", { class: "columns" }, disksOf(summary, name, path, redraw), more && snapshotsOf(summary, path, more)),
+    backupsOf(data, plain, redraw),
+    events.length > 0 && recentEvents(data, events),
   ];
 }

@@ -131,6 +131,24 @@ internal sealed class Browser : IAsyncDisposable
     /// <summary>Does what the open dialog is for.</summary>
     public void Submit() => Click("dialog[open] [type=submit]");
 
+    /// <summary>Closes the open dialog.</summary>
+    public void Cancel() => Click("dialog[open] .buttons [type=button]");
+
+    /// <summary>Closes the tab, and continues in an empty one.</summary>
+    public void CloseTab()
+    {
+        string closed = _driver.CurrentWindowHandle, next = _driver.SwitchTo().NewWindow(WindowType.Tab).CurrentWindowHandle;
+        _driver.SwitchTo().Window(closed).Close();
+        _driver.SwitchTo().Window(next);
+    }
+
+    /// <summary>Waits until an element contains a text. Cells and lines are separated by one space.</summary>
+    public Task SeesInAsync(string selector, string text) => Until.SeenAsync(Patience, $"{selector} shows '{text}'", () =>
+    {
+        string shown = (string?)_driver.ExecuteScript(@"return document.querySelector(arguments[0])?.innerText.replace(/\s+/g, ' ')", selector) ?? "";
+        return Task.FromResult(shown.Contains(text, StringComparison.Ordinal) ? null : $"'{shown}'");
+    });
+
     /// <summary>Fills a field of the open dialog.</summary>
     public void Fill(string name, string value)
     {

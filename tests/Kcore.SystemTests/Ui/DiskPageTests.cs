@@ -12,7 +12,7 @@ public sealed class DiskPageTests
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
         browser.Go("vms/vm-000-00");
-        await browser.SeesAsync("data 1.0 GiB of 100 GiB used, storage fast, Attached");
+        await browser.SeesInAsync("#disks", "virtio-data 1.0 GiB of 100 GiB used, storage fast Attached");
         await browser.SeesAsync("The VM gets it at its next start: it is older than <script>");
         browser.Press("Attach a disk");
         await browser.FindsAsync("dialog[open]");
@@ -53,7 +53,7 @@ public sealed class DiskPageTests
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
         browser.Go("disks");
-        await browser.SeesAsync("The list is incomplete: host host-002 does not answer");
+        await browser.SeesAsync("The list is incomplete: node host-002 does not answer");
         await browser.SeesAsync(MadeUpCluster.Hostile);
         browser.Click("#attach-db-01-data-host-000");
         browser.Submit();

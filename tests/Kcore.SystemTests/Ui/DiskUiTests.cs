@@ -28,7 +28,7 @@ public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Fill("image", iso);
         page.Fill("os", "windows");
         page.Fill("firmware", "uefi");
-        page.Fill("memory", "0.25");
+        page.Fill("memory", "256M");
         page.Press("Add a data disk");
         page.Fill("diskName1", "data");
         page.Fill("diskSize1", "1");
@@ -43,7 +43,7 @@ public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Click("#enlarge-data");
         page.Fill("size", "2");
         page.Submit();
-        await page.SeesAsync("of 2.0 GiB used, Attached", Long);
+        await page.SeesInAsync("#disks", "of 2.0 GiB used Attached");
         page.Click("#detach-data");
         page.Submit();
         await page.SeesAsync("There are no data disks.", Long);

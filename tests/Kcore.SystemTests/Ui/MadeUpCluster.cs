@@ -27,6 +27,12 @@ internal sealed class MadeUpCluster : IAsyncDisposable
     /// <summary>The requests that change something, such as <c>DELETE /v1/nodes/a</c>, with their bodies.</summary>
     public ConcurrentQueue<string> Changes { get; } = [];
 
+    /// <summary>The header <c>User-Agent</c> of the last change.</summary>
+    public string? Agent { get; private set; }
+
+    /// <summary>JSON that replaces the usual answer to a GET request. The key is its path and query.</summary>
+    public ConcurrentDictionary<string, string> Replaced { get; } = new(StringComparer.Ordinal);
+
     /// <summary>Changes are answered when this is complete.</summary>
     public Task Answers { get; set; } = Task.CompletedTask;
 
@@ -68,6 +74,19 @@ internal sealed class MadeUpCluster : IAsyncDisposable
     {
         int[] all = [.. Enumerable.Range(0, hosts)];
         var guests = all.SelectMany(host => Enumerable.Range(0, guestsPerHost).Select(i => (Host: host, Name: string.Create(CultureInfo.InvariantCulture, $"vm-{host:000}-{i:00}"), Address: $"10.{host / 200}.{host % 200}.{i + 2}"))).ToArray();
+        _app.Use((context, next) =>
+            HttpMethods.IsGet(context.Request.Method) && Replaced.TryGetValue($"{context.Request.Path}{context.Request.QueryString}", out string? json)
+                ? context.Response.WriteAsync(json, context.RequestAborted)
+                : next(context));
+        Replaced["/v1/networks?specs=true"] = """[{"name":"private","type":"vxlan","spec":{"publish":["8080:vm-000-00:80","8081:web-1:80"]}}]""";
+        Text("/v1/tasks", """
+            {"tasks":[{"id":"host-000-0a0b0c","kind":"move","subject":"vm-000-00","text":"move VM vm-000-00 to node host-003","node":"host-000","user":"root",
+                       "state":"running","startedAt":"2026-01-02T03:04:05Z","progress":{"what":"memory","doneBytes":536870912,"totalBytes":2147483648}},
+                      {"id":"host-000-0d0e0f","kind":"pull","subject":"alma-9","text":"pull image alma-9","node":"host-000","state":"failed",
+                       "startedAt":"2026-01-02T02:04:05Z","endedAt":"2026-01-02T02:05:05Z","problem":{"message":"the checksum differs","details":[]}}],
+             "missing":[]}
+            """);
+        Text(Routes.Snapshots, """{"snapshots":[{"vm":"vm-000-00","name":"before-upgrade","node":"host-000"}],"missing":[]}""");
         Answer(Routes.Version, ApiJson.Default.VersionInfo, new VersionInfo("0.1.0", Host(0)));
         Answer(Routes.Status, ApiJson.Default.StatusReport, new StatusReport
         {
@@ -106,7 +125,7 @@ internal sealed class MadeUpCluster : IAsyncDisposable
             {"restart":"on-failure","hypervisor":"QEMU 7.2.22","createdAt":"2026-01-02T03:04:05Z","startedAt":"2026-01-02T03:04:05Z","warnings":["it has no SSH key"],
              "nics":[{"network":"private","mac":"52:54:00:00:00:01","address":"10.0.0.2/8","device":"tap-1","assignment":"static","state":"Ready"}],
              "disks":[{"path":"/d","sizeBytes":10737418240,"usedBytes":2147483648,"image":"debian-12","sha256":"","source":""}],
-             "snapshots":[{"name":"before-upgrade","createdAt":"2026-01-02T03:04:05Z","usedBytes":1048576}],
+             "snapshots":[{"name":"before-upgrade","createdAt":"2026-01-02T03:04:05Z","diskBytes":5368709120,"usedBytes":1048576}],
              "spec":{"name":"vm-000-00","os":"windows","isos":[{"image":"/srv/win.iso"}]} }
             """);
         _app.MapGet(Routes.Disks, (string? vm) => Results.Json(
@@ -150,6 +169,7 @@ internal sealed class MadeUpCluster : IAsyncDisposable
         _app.MapFallback(async context =>
         {
             using StreamReader body = new(context.Request.Body);
+            Agent = context.Request.Headers.UserAgent;
             Changes.Enqueue($"{context.Request.Method} {context.Request.Path}{context.Request.QueryString} {await body.ReadToEndAsync()}".TrimEnd());
             await Answers;
             context.Response.StatusCode = Refusal is null ? StatusCodes.Status200OK : StatusCodes.Status409Conflict;

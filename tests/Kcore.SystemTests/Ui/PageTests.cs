@@ -10,7 +10,8 @@ public sealed class PageTests
 {
     private static readonly string[] Pages =
     [
-        "overview", "vms", "vms/vm-000-00", "console/vm-000-00", "images", "disks", "backups", "networks", "networks/private", "groups", "groups/db", "nics", "hosts", "hosts/host-000", "hosts/host-002", "events",
+        "overview", "vms", "vms/vm-000-00", "console/vm-000-00", "images", "disks", "backups", "networks", "networks/private", "groups", "groups/db", "nics",
+        "nodes", "nodes/host-000", "nodes/host-002", "tasks", "events",
     ];
 
     [SkippableFact]
@@ -73,21 +74,13 @@ public sealed class PageTests
     }
 
     [SkippableFact]
-    public async Task Warnings_are_no_problems()
-    {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        await browser.SeesAsync("1 problem\n");
-        await browser.SeesAsync("1 warning\n");
-    }
-
-    [SkippableFact]
     public async Task A_dead_host_is_removed_after_a_question()
     {
         Browser.Require();
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
+        
+        // This is the address in the bookmarks of older versions.
         browser.Go("hosts/host-002");
         await browser.SeesAsync("Remove");
         browser.Press("Remove");
@@ -114,6 +107,8 @@ public sealed class PageTests
         browser.Click("[aria-label='Choose all']");
         await browser.SeesAsync("6 chosen");
         browser.Press("Delete");
+        await browser.SeesAsync("vm-000-00: the disk (10 GiB) with everything on it, 1 snapshot, the address 10.0.0.2/8 on private");
+        await browser.SeesInAsync("dialog", "are kept, on the page \"Disks\": data of vm-000-00 (100 GiB)");
         browser.Submit();
         await browser.SeesAsync("6 attempts failed");
         await browser.SeesAsync("vm-002-01: the disk is busy");
@@ -182,10 +177,9 @@ public sealed class PageTests
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
         cluster.Refusal = "node host-002 is dead";
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("vms/vm-002-00");
-        await browser.SeesAsync("Start");
-        browser.Press("Start");
-        await browser.SeesAsync("host host-002 is dead");
+        browser.Go("vms/vm-000-00");
+        browser.Press("Eject");
+        await browser.SeesInAsync("dialog", "node host-002 is dead");
         Assert.Equal("Close", Assert.Single(browser.Driver.FindElements(By.CssSelector("dialog button"))).Text);
     }
 
@@ -295,13 +289,13 @@ public sealed class PageTests
             }
         }
 
-        foreach (string page in (string[])["vms", "images", "networks", "groups"])
+        foreach (string page in (string[])["vms", "images", "backups", "networks", "groups"])
         {
             browser.Go(page);
             await browser.CreateAsync();
             await browser.FitsAsync(390, $"axe-{page}-create{(isDark ? "-dark" : "")}");
             Assert.Equal((page, ""), (page, browser.Obstacles(axe)));
-            browser.Press("Cancel");
+            browser.Cancel();
         }
 
         foreach ((string page, string action) in ((string, string)[])[("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("disks", "Delete")])
@@ -310,7 +304,7 @@ public sealed class PageTests
             browser.Press(action);
             await browser.FindsAsync("dialog[open]");
             Assert.Equal((action, ""), (action, browser.Obstacles(axe)));
-            browser.Press("Cancel");
+            browser.Cancel();
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using Kcore.Contracts;
 using Kcore.SystemTests.Vms;
@@ -21,7 +22,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await ReadyAsync();
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         await using Browser b = await Browser.OpenAsync(Nodes.B.Socket, Nodes.B.Directory);
-        await a.SeesAsync("Hosts");
+        await a.SeesAsync("Nodes");
 
         a.Go("networks");
         await a.CreateAsync();
@@ -95,7 +96,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     }
 
     [SkippableFact]
-    public async Task A_VM_is_changed_started_and_switched_off_and_its_last_output_stays_visible()
+    public async Task A_VM_of_another_node_is_changed_started_and_switched_off_and_the_overview_names_its_failure()
     {
         Browser.Require();
         await ReadyAsync();
@@ -105,7 +106,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await a.SeesAsync("Hypervisor");
         a.Press("Change");
         a.Fill("cpu", "2");
-        a.Fill("memory", "0.3125");
+        a.Fill("memory", "320M");
         a.Submit();
         await a.SeesAsync("320 MiB");
         Assert.Equal(2, (await vm.SummaryAsync()).Cpu);
@@ -133,31 +134,57 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         a.Go($"console/{vm.Name}");
         await a.SeesAsync("does not run");
         Assert.Contains(TestVm.ReadyLine, a.Text(), StringComparison.Ordinal);
+
+        // The VM fails on its node, and the overview of another node names it.
+        a.Go("overview");
+        (await Nodes.B.KctlAsync("set", "vm", vm.Name, "--memory", "1000G")).OrThrow();
+        long asked = Stopwatch.GetTimestamp();
+        await Nodes.B.KctlAsync("start", "vm", vm.Name);
+        await a.SeesInAsync("#problems", $"VM {vm.Name} ");
+        Output.WriteLine($"the overview named the failed VM after {Stopwatch.GetElapsedTime(asked).TotalSeconds:0.0} s");
+        await a.SeesAsync("1 failed");
+        await a.FindsAsync($"[data-guest={vm.Name}].bad");
         await vm.DeleteAsync();
         Assert.Empty(a.Errors());
     }
 
     [SkippableFact]
-    public async Task A_host_gives_its_VMs_to_others_for_a_maintenance_and_gets_them_back()
+    public async Task A_drain_ends_although_its_tab_is_closed_and_the_VMs_return_afterwards()
     {
         Browser.Require();
         await ReadyAsync();
-        TestVm vm = await TestVm.CreateAsync(Nodes.C, "guest", VmNodes.Network, Nodes.Sector, "--stopped");
+        TestVm[] vms =
+        [
+            await TestVm.CreateAsync(Nodes.C, "guest-1", VmNodes.Network, Nodes.Sector),
+            await TestVm.CreateAsync(Nodes.C, "guest-2", VmNodes.Network, Nodes.Sector, "--stopped"),
+        ];
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
-        a.Go($"hosts/{Nodes.C.Name}");
-        await a.SeesAsync(vm.Name);
-        a.Press("Prepare for maintenance");
-        await a.FindsAsync("dialog");
+        a.Go($"nodes/{Nodes.C.Name}");
+        await a.SeesAsync("guest-2");
+        a.Press("Drain");
         a.Submit();
-        await a.SeesAsync("End the maintenance", Long);
-        await Until.SeenAsync(Long, "the VM has moved", async () => (await Nodes.A.VmsAsync()).Any(v => v.Name == vm.Name && v.DrainedFrom == Nodes.C.Name) ? null : "not yet");
-        await a.FindsAsync("body:not(:has(dialog))", Long);
-        a.Press("End the maintenance");
-        await a.FindsAsync("dialog");
+        await a.FindsAsync("dialog:not(:has([type=submit])), body:not(:has(dialog))", Long);
+        a.CloseTab();
+        Output.WriteLine($"{(await Nodes.A.VmsAsync()).Count(v => v.Node == Nodes.C.Name)} VMs were on the node when the tab was closed");
+        await Until.SeenAsync(Long, "both VMs have moved", async () => (await Nodes.A.VmsAsync()).Count(v => v.DrainedFrom == Nodes.C.Name) == 2 ? null : "not yet");
+
+        a.Go("tasks?tasks=drain");
+        await a.SeesInAsync("tbody tr", " done ");
+        a.Go($"nodes/{Nodes.C.Name}");
+        await a.SeesAsync("The node is drained, and has no VMs.");
+        a.Press("End the drain");
+        await a.SeesAsync("Virtual machines (2)");
         a.Submit();
-        await Until.SeenAsync(Long, "the VM has returned", async () => (await vm.SummaryAsync()).Node == Nodes.C.Name ? null : "not yet");
-        await a.FindsAsync("body:not(:has(dialog))", Long);
-        await vm.DeleteAsync();
+        await Until.SeenAsync(Long, "both VMs have returned", async () =>
+            (await Nodes.A.VmsAsync()).Count(v => v.Node == Nodes.C.Name && v.State != "Moving" && vms.Any(own => own.Name == v.Name)) == 2 ? null : "not yet");
+        a.Go("tasks?tasks=drain");
+        await a.SeesInAsync("tbody tr:nth-child(2)", " done ");
+        await a.SeesInAsync("tbody tr", " done ");
+        foreach (TestVm vm in vms)
+        {
+            await vm.DeleteAsync();
+        }
+
         Assert.Empty(a.Errors());
     }
 
@@ -259,7 +286,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
     }
 
     [SkippableFact]
-    public async Task A_port_is_published_and_closed_and_an_address_reserved_and_released()
+    public async Task A_port_is_published_and_unpublished_and_an_address_reserved_and_released()
     {
         Browser.Require();
         await ReadyAsync();
@@ -272,9 +299,9 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         a.Fill("nic", "web-01");
         a.Fill("to", "80");
         a.Submit();
-        await a.SeesAsync("leads to web-01, port 80");
+        await a.SeesInAsync("#ports", "web-01 matches no guest 80");
         Assert.Contains("8080/tcp -> web-01:80", (await Nodes.A.KctlAsync("describe", "network", "behind")).Stdout, StringComparison.Ordinal);
-        a.Press("Close");
+        a.Press("Unpublish");
         await a.SeesAsync("Other computers cannot reach the guests");
         (await Nodes.A.KctlAsync("delete", "network", "behind")).OrThrow();
 
@@ -284,7 +311,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         a.Fill("name", "later");
         a.Fill("ip", "10.99.0.77");
         a.Submit();
-        await a.SeesAsync("10.99.0.77 is reserved for later");
+        await a.SeesInAsync("main", "10.99.0.77 later");
         a.Press("Release");
         await Until.SeenAsync(Long, "the address is released", () => Task.FromResult(a.Text() is var text && text.Contains("10.99.0.77", StringComparison.Ordinal) ? text : null));
         Assert.Empty(a.Errors());
@@ -302,7 +329,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         a.Fill("members", "paged-*");
         a.Fill("rules", "any:80");
         a.Submit();
-        await a.SeesAsync("Admitted connections: 0");
+        await a.SeesInAsync("#rules", "any:80 0");
         a.Press("Allow connections");
         a.Fill("rules", "192.0.2.0/24:22");
         a.Submit();
@@ -389,7 +416,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         for (int window = 1; window <= 7; window++)
         {
-            a.Go("hosts");
+            a.Go("nodes");
             await a.SeesAsync(Nodes.C.Name);
             a.Driver.SwitchTo().NewWindow(WindowType.Window);
         }
@@ -437,7 +464,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         {
             await using Browser browser = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory, isDark);
             foreach ((string page, string shown) in ((string, string)[])[
-                ("overview", "of 3"), ("hosts", "%"), ($"hosts/{Nodes.B.Name}", "Address"), ("vms", web.Address), ($"vms/{web.Name}", "Hypervisor"), ($"console/{web.Name}", "Close"),
+                ("overview", "of 3"), ("nodes", "%"), ($"nodes/{Nodes.B.Name}", "Address"), ("vms", web.Address), ($"vms/{web.Name}", "Hypervisor"), ($"console/{web.Name}", "Close"),
                 ("networks", VmNodes.Network), ($"networks/{VmNodes.Network}", "in use"), ("nics", web.Address), ("events", "Event")])
             {
                 browser.Go(page);
@@ -453,7 +480,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
                 browser.Go(page);
                 await browser.CreateAsync();
                 await browser.FitsAsync(390, $"{page}-create{(isDark ? "-dark" : "")}");
-                browser.Press("Cancel");
+                browser.Cancel();
             }
 
             Assert.Empty(browser.Errors());
