@@ -8,7 +8,7 @@ import { nodesWithRoom } from "./room.js";
 /** The node chooses the size of a new disk, if the user does not. */
 export const sizes = (cpu, memoryBytes, diskBytes) => h("div", { class: "pair" },
   field("Processors", "cpu", { type: "number", min: 1, required: true, value: cpu }),
-  sizeField("Memory in GiB", "memory", memoryBytes),
+  sizeField("Memory (GiB, or 512M)", "memory", memoryBytes),
   sizeField("Disk in GiB", "disk", diskBytes, diskBytes ? {} : { required: false, placeholder: "automatic" }));
 
 export const sizesOf = form => ({ cpu: Number(form.cpu), memoryBytes: bytesOf(form.memory), storageSizeBytes: bytesOf(form.disk) });

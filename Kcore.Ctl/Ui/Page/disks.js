@@ -62,7 +62,7 @@ export function disksOf(vm, name, path, redraw) {
       const own = `${path}/disks/${escape(d.name)}`, remark = remarks[d.state];
       return {
         cells: [
-          [d.name, !remark && h("div", { class: "quiet" }, `/dev/disk/by-id/virtio-${d.name}`)], used(d),
+          [d.name, !remark && h("div", { class: "quiet device" }, `/dev/disk/by-id/virtio-${d.name}`)], used(d),
           [state(d.state), remark && h("div", { class: "warn" }, remark, d.reason && `: ${d.reason}`)],
         ],
         actions: d.state !== "Detaching" && [button("Enlarge", () => enlarge(d, own), { id: `enlarge-${d.name}` }), button("Detach", () => detach(d, own), { id: `detach-${d.name}` })],

@@ -111,7 +111,7 @@ export function reachOf(data, vm, redraw) {
   const networks = publishingNetworks(redraw).filter(n => own.has(n.name) && (n.type === "vxlan" || n.spec.targetNode === vm.node)), [first] = networks;
   return card("reach", "Who can reach it", first && button("Publish a port", () => publish(data, first, vm.name)),
     list(["Through", "Who may connect"], [
-      ...groups.map(g => ({ cells: [["group ", link("groups", g.name)], g.spec.allow ? g.spec.allow.join(" ") || "nobody" : "not limited"] })),
+      ...groups.map(g => ({ cells: [["group ", link("groups", g.name)], g.spec.allow ? g.spec.allow.join(", ") || "nobody" : "not limited"] })),
       ...networks.flatMap(portsOf).filter(p => p.guest === vm.name)
         .map(p => ({ cells: [`port ${p.from} of ${p.node}`, `everybody, to port ${p.to}`], actions: p.actions })),
     ]),

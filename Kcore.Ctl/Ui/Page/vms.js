@@ -84,7 +84,9 @@ export function vmTable(data, vms, redraw, id = "vms") {
   return table(id, [
     {
       title: "Name", value: r => [r.name, r.description, ...labelTexts(r)].filter(Boolean).join(" "),
-      cell: r => [link("vms", fullName(r)), (r.description || r.labels) && h("div", { class: "quiet", title: r.description }, labelLinks(r), r.description)],
+      cell: r => [
+        link("vms", fullName(r)), (r.description || r.labels) && h("div", { class: "quiet notes", title: r.description }, labelLinks(r), r.description),
+      ],
     },
     {
       title: "State", value: r => r.state, isGroup: true,
