@@ -21,7 +21,9 @@ export function networkChoices(data) {
   const types = new Map([["default", "nat"]]), order = ["vxlan", "bridge", "nat"];
   for (const network of data.networks.filter(n => !n.conflict && order.includes(n.type))) types.set(network.name, network.type);
   return [...types]
-    .map(([name, type]) => ({ value: name, type, label: type === "nat" ? `${name} (one node only)` : name, nics: data.nics.filter(n => n.network === name).length }))
+    .map(([name, type]) => ({
+      value: name, type, label: type === "nat" ? `${name} (one node only)` : name, nics: data.nics.filter(n => n.network === name).length,
+    }))
     .sort((a, b) => order.indexOf(a.type) - order.indexOf(b.type) || b.nics - a.nics);
 }
 

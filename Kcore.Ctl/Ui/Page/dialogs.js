@@ -38,8 +38,9 @@ async function patchVm(vm, path, changes) {
 
 export const ejectIsos = (vm, path) => patchVm(vm, path, { isos: [] });
 
-/** Changes what the CD drives of a VM contain, and whether it boots from them. @param spec the VM as it is */
-export async function changeIsos(vm, path, { isos = [], boot = "disk", os }) {
+/** Changes what the CD drives of a VM contain, and whether it boots from them. */
+export async function changeIsos(vm, path, spec) {
+  const { isos = [], boot = "disk", os } = spec;
   const images = await get(`/v1/images?targetNode=${escape(vm.node)}`).catch(() => []);
   open(`ISO files of ${vm.name}`, [
     ["First CD drive", "Second CD drive"].map((label, i) => imageFields(label, i, { placeholder: "empty", value: isos[i]?.image, sha256: isos[i]?.sha256 })), imageList(images),

@@ -20,7 +20,9 @@ const TONES = [
  */
 export function clock(time) {
   const date = new Date(time), isToday = date.toDateString() === new Date().toDateString();
-  const text = date.toLocaleString([], { hourCycle: "h23", hour: "2-digit", minute: "2-digit", ...isToday ? { second: "2-digit" } : { month: "short", day: "numeric" } });
+  const text = date.toLocaleString([], {
+    hourCycle: "h23", hour: "2-digit", minute: "2-digit", ...isToday ? { second: "2-digit" } : { month: "short", day: "numeric" },
+  });
   return h("time", { datetime: time, title: `${age(time)} ago` }, text);
 }
 
@@ -30,6 +32,13 @@ export function clock(time) {
  * @param {Kcore.EventInfo} event
  */
 const placeOf = (data, event) => data.nodes.find(n => n.id === event.node)?.name ?? event.node?.slice(0, 8) ?? event.reporter;
+
+/**
+ * Who has caused an event, on which node, and with which program. Undefined if no request has caused it.
+ * @param {Kcore.EventInfo} event
+ */
+const actorOf = ({ details: { user, login, userNode, via } }) =>
+  user && `${login ? `${login} as ` : ""}${user}${userNode ? ` on ${userNode}` : ""}${via ? `, ${via}` : ""}`;
 
 /**
  * Returns a function that shows the message of an event. A problem that a later event has solved loses its colour.
@@ -55,8 +64,9 @@ function messagesOf(events) {
 export function recentEvents(data, events) {
   const message = messagesOf(events);
   return h("section", { class: "card", id: "events" }, h("h2", null, "Recent events"), h("ul", { class: "events" }, events.slice(-10).reverse().map(e => {
-    const node = placeOf(data, e);
-    return h("li", null, clock(e.time), message(e, e.message.includes(node) ? "" : `${node}: `));
+    const node = placeOf(data, e), actor = actorOf(e);
+    return h("li", null, clock(e.time),
+      h("span", null, message(e, e.message.includes(node) ? "" : `${node}: `), actor && h("span", { class: "quiet" }, ` (${actor})`)));
   })));
 }
 
@@ -83,7 +93,7 @@ export function events(data, redraw) {
     { title: "Time", value: r => -Date.parse(r.time), cell: r => clock(r.time) },
     { title: "Type", value: r => r.type },
     { title: "Node", value: r => placeOf(data, r) },
-    { title: "User", value: r => r.details.user ?? "", cell: r => r.details.user && `${r.details.user}${r.details.via ? ` (${r.details.via})` : ""}` },
+    { title: "User", value: r => actorOf(r) ?? "", cell: actorOf },
     { title: "Event", value: r => r.message, cell: r => message(r), text: true },
   ], data.events, redraw, "There are no events.")];
 }

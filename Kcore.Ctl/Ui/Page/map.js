@@ -1,6 +1,6 @@
 import { svg, h, phone, tone } from "./dom.js";
 
-const HEIGHT = 340, BOX_WIDTH = 165, ROW = 17, ROWS_MAX = 5, RING_MAX = 12, DOTS_MAX = 20, NETWORKS_MAX = 12;
+const HEIGHT = 340, BOX_WIDTH = 160, ROW = 17, ROWS_MAX = 5, RING_MAX = 12, DOTS_MAX = 20, NETWORKS_MAX = 12;
 
 const colour = node => node.status === "alive" && !node.drained ? "var(--good)" : ["alive", "suspect"].includes(node.status) ? "var(--warn)" : "var(--bad)";
 
@@ -100,8 +100,9 @@ function onRing(index, count, width, isBoxes) {
   const r = count > 12 ? 14 : 20;
   const reachX = count === 1 ? 0 : (width - (isBoxes ? BOX_WIDTH + 4 : 2 * r + 50)) / 2;
   const reachY = count === 1 ? 0 : (HEIGHT - (isBoxes ? 28 + ROW * ROWS_MAX : 2 * r + 58)) / 2;
-  // Three nodes use the whole height.
-  return { x: width / 2 + reachX * Math.cos(angle), y: HEIGHT / 2 + reachY * (count === 3 && index > 0 ? 1 : Math.sin(angle)), r };
+  // Three nodes use the whole picture.
+  const [across, down] = count === 3 && index > 0 ? [Math.sign(Math.cos(angle)), 1] : [Math.cos(angle), Math.sin(angle)];
+  return { x: width / 2 + reachX * across, y: HEIGHT / 2 + reachY * down, r };
 }
 
 function onGrid(index, count, width) {

@@ -89,7 +89,7 @@ function leftovers(name, vms, tasks) {
   const last = tasks.filter(t => t.kind === "drain" && t.node === name).sort((a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt)).at(-1);
   return h("section", { class: "card problems warn", id: "drained" },
     h("div", { class: "head" }, h("h2", null, `${count(vms.length, "VM")} ${vms.length === 1 ? "is" : "are"} still on this node`),
-      last?.state !== "running" && button(vms.length === 1 ? "Move it" : "Move them", () => sendDrain(name, { undo: false, move: true }), { id: "move-rest" })),
+      last?.state !== "running" && button(vms.length === 1 ? "Move it" : "Move them", () => sendDrain(name, { undo: false, move: true }))),
     h("p", null, vmLinks(vms)), problemOf(last?.problem));
 }
 

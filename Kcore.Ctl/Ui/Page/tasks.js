@@ -58,6 +58,7 @@ export function tasks(data, redraw) {
   const report = tasksOf(data, redraw);
   return [head("Tasks"), incomplete(report?.missing ?? []), table("tasks", [
     { title: "Started", value: r => -Date.parse(r.startedAt), cell: r => clock(r.startedAt) },
+    { title: "Kind", value: r => r.kind },
     { title: "Task", value: r => r.text, cell: r => [textOf(r), r.state === "running" && progressOf(r), problemOf(r.problem)], text: true },
     { title: "State", value: r => r.state, cell: r => [state(r.state), r.state === "running" && [" ", cancel(r, "end")]], isGroup: true },
     { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },

@@ -27,7 +27,8 @@ import { deleteVms, memoryOf, processorsOf } from "./vms.js";
  */
 function login(name, { disks, nics: [first] }) {
   const user = /^([^-/]+)-[^/]*$/.exec(disks[0]?.image ?? "")?.[1];
-  return first?.address && [copied(user ? `ssh ${user}@${first.address.split("/")[0]}` : `kctl ssh ${name}`), copied(`${name}.${first.network}.kcore.internal`)];
+  return first?.address
+    && [copied(user ? `ssh ${user}@${first.address.split("/")[0]}` : `kctl ssh ${name}`), copied(`${name}.${first.network}.kcore.internal`)];
 }
 
 /**
@@ -63,7 +64,9 @@ const facts = (summary, more, path) => h("section", { class: "card", id: "facts"
   ["Protected", more && protectionOf(summary, more.copy)],
   ["Processors", processorsOf(summary)], ["Memory", memoryOf(summary)],
   ["Disk", more?.disks.slice(0, 1).map(d => `${size(d.usedBytes)} of ${size(d.sizeBytes)} used${d.image ? `, from ${d.image}` : ""}`)],
-  ["ISO files", more?.spec?.isos && [more.spec.isos.map(iso => h("div", null, iso.image)), button("Eject", () => ejectIsos(summary, path), { class: "button small" })]],
+  ["ISO files", more?.spec?.isos && [
+    more.spec.isos.map(iso => h("div", null, iso.image)), button("Eject", () => ejectIsos(summary, path), { class: "button small" }),
+  ]],
   ["Hypervisor", more?.hypervisor], ["Restart", more?.restart], ["Created", more && `${age(more.createdAt)} ago`],
 ]));
 

@@ -50,7 +50,8 @@ public sealed class StatePageTests
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(4, 1);
         cluster.Replaced["/v1/vms"] = Vms;
         cluster.Replaced["/v1/events/recent?limit=10&all=true&vm=vm-000-00"] = """
-            {"events":[{"time":"2026-01-02T03:04:05Z","type":"VmTakenOver","reporter":"host-003","message":"VM vm-000-00 was taken over","details":{}}]}
+            {"events":[{"time":"2026-01-02T03:04:05Z","type":"VmTakenOver","reporter":"host-003","message":"VM vm-000-00 was taken over",
+                        "details":{"user":"root","userNode":"host-000","via":"page"}}]}
             """;
         cluster.Replaced["/v1/vms/off"] = """{"createdAt":"2026-01-02T03:04:05Z","nics":[],"disks":[],"snapshots":[],"copy":{"isComplete":false}}""";
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
@@ -59,7 +60,7 @@ public sealed class StatePageTests
         browser.Go("vms/vm-000-00");
         await browser.SeesInAsync("#facts", "Memory 192 MiB (256 MiB after restart)");
         await browser.SeesInAsync("#facts", "Address 10.0.0.2");
-        await browser.SeesInAsync("#events", "host-003: VM vm-000-00 was taken over");
+        await browser.SeesInAsync("#events", "host-003: VM vm-000-00 was taken over (root on host-000, page)");
         await browser.SeesInAsync("#reach", "group db web:5432, front group front db:80 port 8080 of all nodes everybody, to port 80");
         await browser.FindsAsync("#load svg");
         await browser.FitsAsync(1280, "first-screen");
