@@ -34,11 +34,11 @@ export function clock(time) {
 const placeOf = (data, event) => data.nodes.find(n => n.id === event.node)?.name ?? event.node?.slice(0, 8) ?? event.reporter;
 
 /**
- * Who has caused an event, on which node, and with which program. Undefined if no request has caused it.
+ * Who has caused an event, in the words of `kctl events`. Undefined if no request has caused it.
  * @param {Kcore.EventInfo} event
  */
 const actorOf = ({ details: { user, login, userNode, via } }) =>
-  user && `${login ? `${login} as ` : ""}${user}${userNode ? ` on ${userNode}` : ""}${via ? `, ${via}` : ""}`;
+  user && `${login ? `${login} as ` : ""}${user}${userNode ? ` on ${userNode}` : ""}${via === "page" ? ", web page" : ""}`;
 
 /**
  * Returns a function that shows the message of an event. A problem that a later event has solved loses its colour.
@@ -66,7 +66,7 @@ export function recentEvents(data, events) {
   return h("section", { class: "card", id: "events" }, h("h2", null, "Recent events"), h("ul", { class: "events" }, events.slice(-10).reverse().map(e => {
     const node = placeOf(data, e), actor = actorOf(e);
     return h("li", null, clock(e.time),
-      h("span", null, message(e, e.message.includes(node) ? "" : `${node}: `), actor && h("span", { class: "quiet" }, ` (${actor})`)));
+      h("span", null, message(e, e.message.includes(node) ? "" : `${node}: `), actor && h("span", { class: "quiet" }, ` (by ${actor})`)));
   })));
 }
 

@@ -29,7 +29,9 @@ const givenTo = vms => vms.filter(isOn).reduce((sum, vm) => sum + (vm.untilResta
  */
 export function nodeTable(data, redraw) {
   const usage = new Map(data.usage.nodes.map(n => [n.node, n]));
-  const rows = data.nodes.map(n => ({ ...n, usage: usage.get(n.name), vms: data.vms.filter(vm => vm.node === n.name) }));
+  const vms = new Map(data.nodes.map(n => [n.name, /** @type {Kcore.VmSummary[]} */ ([])]));
+  for (const vm of data.vms) vms.get(vm.node)?.push(vm);
+  const rows = data.nodes.map(n => ({ ...n, usage: usage.get(n.name), vms: vms.get(n.name) ?? [] }));
   return table("nodes", [
     { title: "Name", value: r => r.name, cell: r => link("nodes", r.name) },
     { title: "State", value: r => r.status, cell: stateOf, isGroup: true },

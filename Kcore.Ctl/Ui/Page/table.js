@@ -33,7 +33,7 @@ export function table(id, columns, rows, redraw, empty, choice) {
     return words.every(word => text.includes(word));
   });
   const key = sorter.value, sign = descending ? -1 : 1;
-  const sorted = [...found].sort((a, b) => sign * compare(key(a), key(b)));
+  const sorted = found.map(row => [key(row), row]).sort(([a], [b]) => sign * compare(a, b)).map(([, row]) => row);
   if (view.chosen.size > 0) {
     // A new object can have the name of a chosen one that was deleted.
     const present = new Set(rows.map(choice.key));
@@ -70,7 +70,10 @@ export function table(id, columns, rows, redraw, empty, choice) {
     sorted.length > view.length && h("button", { class: "button", type: "button", onclick: () => { view.length += 5 * PAGE; redraw(); } }, `Show more of ${sorted.length}`));
 }
 
+/** One instance for all comparisons, because its creation is slow. */
+const collator = new Intl.Collator(undefined, { numeric: true });
+
 function compare(a, b) {
   if (typeof a === "number" && typeof b === "number") return a - b;
-  return String(a ?? "").localeCompare(String(b ?? ""), undefined, { numeric: true });
+  return collator.compare(String(a ?? ""), String(b ?? ""));
 }

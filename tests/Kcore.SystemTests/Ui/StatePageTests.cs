@@ -60,7 +60,7 @@ public sealed class StatePageTests
         browser.Go("vms/vm-000-00");
         await browser.SeesInAsync("#facts", "Memory 192 MiB (256 MiB after restart)");
         await browser.SeesInAsync("#facts", "Address 10.0.0.2");
-        await browser.SeesInAsync("#events", "host-003: VM vm-000-00 was taken over (root on host-000, page)");
+        await browser.SeesInAsync("#events", "host-003: VM vm-000-00 was taken over (by root on host-000, web page)");
         await browser.SeesInAsync("#reach", "group db web:5432, front group front db:80 port 8080 of all nodes everybody, to port 80");
         await browser.FindsAsync("#load svg");
         await browser.FitsAsync(1280, "first-screen");

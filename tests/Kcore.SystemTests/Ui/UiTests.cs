@@ -130,7 +130,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         // The overview shows the events of all hosts.
         a.Go("overview");
         await a.SeesAsync("on request");
-        await a.SeesInAsync("#events", $"on {Nodes.A.Name}, page)");
+        await a.SeesInAsync("#events", $"on {Nodes.A.Name}, web page)");
         Assert.Matches($"VM {vm.Name} was (killed|shut down) on request", a.Text());
         a.Go($"console/{vm.Name}");
         await a.SeesAsync("does not run");
@@ -142,7 +142,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         long asked = Stopwatch.GetTimestamp();
         await Nodes.B.KctlAsync("start", "vm", vm.Name);
         await a.SeesInAsync("#problems", $"VM {vm.Name} ");
-        Output.Took("failed-vm-in-overview", Stopwatch.GetElapsedTime(asked));
+        Output.WriteLine($"the overview named the failed VM after {(int)Stopwatch.GetElapsedTime(asked).TotalMilliseconds} ms");
         await a.SeesAsync("1 failed");
         await a.FindsAsync($"[data-guest={vm.Name}].bad");
         await vm.DeleteAsync();
