@@ -2,7 +2,7 @@
 
 import { h, bar, percent, size, state } from "./dom.js";
 import { send, name as escape } from "./api.js";
-import { count, isOn } from "./data.js";
+import { count } from "./data.js";
 import { history } from "./chart.js";
 import { choice, open, showWarnings } from "./dialog.js";
 import { removeNode } from "./dialogs.js";
@@ -20,8 +20,8 @@ import { freeOf } from "./room.js";
 /** @param {Kcore.NodeSummary} node */
 const stateOf = node => [state(node.status), node.drained && h("span", { class: "warn" }, ", drained")];
 
-/** @param {Kcore.VmSummary[]} vms */
-const givenTo = vms => vms.filter(isOn).reduce((sum, vm) => sum + (vm.untilRestart ?? vm).memoryBytes, 0);
+/** @param {Kcore.NodeUsage | undefined} usage */
+const givenTo = usage => usage?.vmMemoryBytes === undefined ? null : size(usage.vmMemoryBytes);
 
 /**
  * @param {Data} data
@@ -29,9 +29,9 @@ const givenTo = vms => vms.filter(isOn).reduce((sum, vm) => sum + (vm.untilResta
  */
 export function nodeTable(data, redraw) {
   const usage = new Map(data.usage.nodes.map(n => [n.node, n]));
-  const vms = new Map(data.nodes.map(n => [n.name, /** @type {Kcore.VmSummary[]} */ ([])]));
-  for (const vm of data.vms) vms.get(vm.node)?.push(vm);
-  const rows = data.nodes.map(n => ({ ...n, usage: usage.get(n.name), vms: vms.get(n.name) ?? [] }));
+  const counts = new Map();
+  for (const vm of data.vms) counts.set(vm.node, (counts.get(vm.node) ?? 0) + 1);
+  const rows = data.nodes.map(n => ({ ...n, usage: usage.get(n.name) }));
   return table("nodes", [
     { title: "Name", value: r => r.name, cell: r => link("nodes", r.name) },
     { title: "State", value: r => r.status, cell: stateOf, isGroup: true },
@@ -44,12 +44,12 @@ export function nodeTable(data, redraw) {
       title: "Memory", value: r => r.usage ? r.usage.memoryBytes - r.usage.usedMemoryBytes : -1,
       cell: ({ usage: u }) => u && [freeOf(u.usedMemoryBytes, u.memoryBytes), bar(u.usedMemoryBytes, u.memoryBytes, "Memory in use")],
     },
-    { title: "Given to VMs", value: r => givenTo(r.vms), cell: r => size(givenTo(r.vms)), number: true },
+    { title: "Given to VMs", value: r => r.usage?.vmMemoryBytes ?? -1, cell: r => givenTo(r.usage), number: true },
     {
       title: "Disk", value: r => r.usage ? r.usage.diskBytes - r.usage.usedDiskBytes : -1,
       cell: ({ usage: u }) => u && [freeOf(u.usedDiskBytes, u.diskBytes), bar(u.usedDiskBytes, u.diskBytes, "Disk in use")],
     },
-    { title: "VMs", value: r => r.vms.length, number: true },
+    { title: "VMs", value: r => counts.get(r.name) ?? 0, number: true },
     { title: "Version", value: r => r.version },
   ], rows, redraw, "There are no nodes.");
 }
@@ -118,7 +118,7 @@ export function node(data, name, redraw) {
       h("section", { class: "card", id: "facts" }, details([
         ["State", stateOf(found)], ["Address", found.address], ["Role", found.role], ["Version", found.version], ["Path to this node", more?.path?.state],
         ["Processors", usage?.processors],
-        ["Memory", usage && `${freeOf(usage.usedMemoryBytes, usage.memoryBytes)}, ${size(givenTo(own))} given to VMs`],
+        ["Memory", usage && [freeOf(usage.usedMemoryBytes, usage.memoryBytes), givenTo(usage) && `, ${givenTo(usage)} given to VMs`]],
         ["Disk", usage && freeOf(usage.usedDiskBytes, usage.diskBytes)],
         ["Warnings", more?.warnings?.map(text => h("div", { class: "warn" }, text))],
       ])),

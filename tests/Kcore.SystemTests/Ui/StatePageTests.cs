@@ -39,7 +39,7 @@ public sealed class StatePageTests
         await browser.SeesInAsync("[data-type=ProblemFound].quiet", "no quorum (solved)");
         await browser.SeesInAsync("[data-type=VmFailed].bad", "VM mail failed");
         await browser.SeesInAsync("#events time", (string)browser.Run("return `:${String(new Date('2026-01-02T03:06:05Z').getMinutes()).padStart(2, '0')}`")!);
-        await browser.SeesInAsync("main table", "64 GiB of 64 GiB free 192 MiB 1.0 TiB of 1.0 TiB free 1 ");
+        await browser.SeesInAsync("main table", "64 GiB of 64 GiB free 2.0 GiB 1.0 TiB of 1.0 TiB free 1 ");
         Assert.DoesNotMatch(@"(?i)\bhosts?\b(?!-)|maintenance", browser.Text());
     }
 
