@@ -49,13 +49,13 @@ export function editSchedule(data, present) {
     unmatched(data.vms.map(vm => vm.name), "vms"),
     h("fieldset", { class: "pair" }, h("legend", null, "Keep the last backup of so many"),
       keep("Days", "keepDaily"), keep("Weeks", "keepWeekly"), keep("Months", "keepMonthly")),
-    quiet("The next scheduled run removes all other backups. If the three fields are empty, all backups are kept."),
+    quiet("Each run removes the other backups of the schedule, except those made by hand. If the three fields are empty, all are kept."),
     h("div", { class: "pair" },
       choice("After each backup", "check", [
         { value: "", label: "do nothing" }, { value: "read", label: "read all backups" }, { value: "boot", label: "also start a temporary copy" },
       ], spec.boot ? "boot" : spec.check ? "read" : ""),
       field("Limit for the transfer", "limit", { placeholder: "none, or for example 100M", value: spec.limit })),
-    !present && choice("First backup", "first", [{ value: "now", label: "now, which also tests the directory" }, { value: "", label: "at that time" }], "now"),
+    !present && choice("First backup", "first", [{ value: "now", label: "now, by hand, to test the directory" }, { value: "", label: "at that time" }], "now"),
   ], present ? "Change" : "Create", async form => {
     const request = requestOf(form, present ?? {}), { warnings } = await send("POST", `/v1/backups${present ? "?update=true" : ""}`, request);
     if (form.first) await send("POST", `/v1/backups/${escape(form.name ?? "")}/run`, {});

@@ -225,7 +225,15 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await a.SeesAsync("saved.vms.kcore.internal", Long);
         Assert.Equal(Nodes.B.Name, (await vm.SummaryAsync()).Node);
 
-        (await Nodes.A.KctlAsync("delete", "backup", "weekly")).OrThrow();
+        a.Go("backups");
+        a.Click("#change-weekly");
+        a.Fill("keepDaily", "3");
+        a.Submit();
+        await a.SeesAsync("the last backup of 3 days");
+        await a.FindsAsync("body:not(:has(dialog))");
+        a.Click("#delete-weekly");
+        a.Submit();
+        await a.SeesAsync("There is no schedule for backups.");
         (await Nodes.A.KctlAsync("delete", "vm", "saved-copy", "--force")).OrThrow();
         (await Nodes.A.KctlAsync("delete", "vm", vm.Name, "--force")).OrThrow();
         (await Nodes.A.KctlAsync("delete", "disk", "saved-restored")).OrThrow();
