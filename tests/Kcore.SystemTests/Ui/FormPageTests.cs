@@ -135,15 +135,17 @@ public sealed class FormPageTests
         browser.Fill("vms", "vm-000-00, old");
         await browser.SeesAsync("No guest matches old.");
         browser.Submit();
-        await ChangedAsync(
-            cluster, """POST /v1/backups {"name":"daily","to":"/mnt/other","at":"01:00","nodes":["host-000"],"vms":["vm-000-00","old"],"keepDaily":7,"keepWeekly":4}""");
+        await ChangedAsync(cluster, """
+            POST /v1/backups {"name":"daily","to":"/mnt/other","at":"01:00","nodes":["host-000"],"vms":["vm-000-00","old"],"keepDaily":7,"keepWeekly":4}
+            """);
         await ChangedAsync(cluster, "POST /v1/backups/daily/run {}");
 
         await browser.FindsAsync(NoDialog);
         browser.Click("#change-nightly");
         browser.Fill("keepMonthly", "6");
         browser.Submit();
-        await ChangedAsync(cluster, """POST /v1/backups?update=true {"name":"nightly","to":"/mnt/backup","at":"01:00","nodes":["host-000"],"keepMonthly":6}""");
+        await ChangedAsync(
+            cluster, """POST /v1/backups?update=true {"name":"nightly","to":"/mnt/backup","at":"01:00","nodes":["host-000"],"keepMonthly":6}""");
         await browser.FindsAsync(NoDialog);
         browser.Click("#delete-nightly");
         await browser.SeesAsync("Its backups stay in /mnt/backup");

@@ -167,7 +167,8 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await a.FindsAsync("dialog:not(:has([type=submit])), body:not(:has(dialog))", Long);
         a.CloseTab();
         Output.WriteLine($"{(await Nodes.A.VmsAsync()).Count(v => v.Node == Nodes.C.Name)} VMs were on the node when the tab was closed");
-        await Until.SeenAsync(Long, "both VMs have moved", async () => (await Nodes.A.VmsAsync()).Count(v => v.DrainedFrom == Nodes.C.Name) == 2 ? null : "not yet");
+        await Until.SeenAsync(Long, "both VMs have moved", async () =>
+            (await Nodes.A.VmsAsync()).Count(v => v.DrainedFrom == Nodes.C.Name) == 2 ? null : "not yet");
 
         a.Go("tasks?tasks=drain");
         await a.SeesInAsync("tbody tr", " done ");
@@ -177,7 +178,8 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await a.SeesAsync("Virtual machines (2)");
         a.Submit();
         await Until.SeenAsync(Long, "both VMs have returned", async () =>
-            (await Nodes.A.VmsAsync()).Count(v => v.Node == Nodes.C.Name && v.State != "Moving" && vms.Any(own => own.Name == v.Name)) == 2 ? null : "not yet");
+            (await Nodes.A.VmsAsync()).Count(v => v.Node == Nodes.C.Name && v.State != "Moving" && vms.Any(own => own.Name == v.Name)) == 2
+                ? null : "not yet");
         a.Go("tasks?tasks=drain");
         await a.SeesInAsync("tbody tr:nth-child(2)", " done ");
         await a.SeesInAsync("tbody tr", " done ");
