@@ -4,7 +4,7 @@
 //   With a second disk, each record is written there when the first one has it.
 //   Meanwhile, random blocks are overwritten without a flush.
 // probe last [DISK]: prints the number of the last record on the disk, and "whole" if no earlier record is missing, otherwise "gaps".
-//   With a second disk, the record is the last one on both. If a disk is older than the other one, it has gaps.
+//   With a second disk, the record is the last one on both. If a disk is older than the other one, it has gaps. Fails if another probe runs.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 enum { BLOCK = 4096, PAUSE_US = 10000, BEAT_PORT = 7001, RECORD_PORT = 7002 };
@@ -103,6 +104,8 @@ int main(int argc, char **argv) {
   disk = open("/dev/vda", O_RDWR | O_DIRECT);
   int is_run = argc >= 3 && !strcmp(argv[1], "run");
   if (argc == 3 + is_run && (second = open(argv[2 + is_run], O_RDWR | O_DIRECT)) < 0) return 1;
+  // A disk that is read while another probe writes it would seem to have gaps.
+  if (flock(disk, is_run ? LOCK_EX : LOCK_EX | LOCK_NB)) return 1;
   if (is_run) {
     pthread_t thread;
     address = argv[2];
