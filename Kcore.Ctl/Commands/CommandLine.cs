@@ -80,9 +80,7 @@ internal static class CommandLine
             },
             Open));
         root.Add(ManifestCommands.BuildApply(Open));
-        Command get = GetCommands.Build(Open);
-        get.Add(TaskCommands.BuildGet(Open));
-        root.Add(get);
+        root.Add(GetCommands.Build(Open));
         root.Add(DescribeCommands.Build(Open));
         root.Add(ManifestCommands.Deleting(
             new Command("delete", "Delete a VM, kept disk, snapshot, network, image, group or backup schedule, or everything in a YAML file (-f).")

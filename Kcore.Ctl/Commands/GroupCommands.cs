@@ -59,7 +59,7 @@ internal static class GroupCommands
         Argument<string?> name = NameArgument.Create("the group");
         var members = new Option<string[]>("--member") { Description = "add a NIC or VM, or all names that begin with db-: db-*; repeatable", HelpName = "NIC" };
         var gone = new Option<string[]>("--remove-member") { Description = "remove a member, as kctl describe group shows it; repeatable", HelpName = "NIC" };
-        var allow = new Option<string[]>("--allow") { Description = "add a rule; none: remove all rules, so that nobody may connect; repeatable", HelpName = "RULE" };
+        var allow = new Option<string[]>("--allow") { Description = "add a rule; none: let nobody connect; repeatable", HelpName = "RULE" };
         var disallow = new Option<string[]>("--disallow") { Description = "remove a rule, as kctl describe group shows it; repeatable", HelpName = "RULE" };
         var outgoing = new Option<string[]>("--outgoing") { Description = "add an outgoing rule; none: allow no connection; repeatable", HelpName = "RULE" };
         var noOutgoing = new Option<string[]>("--remove-outgoing") { Description = "remove an outgoing rule, as kctl describe group shows it; repeatable", HelpName = "RULE" };

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Files;
@@ -19,7 +21,9 @@ namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of VMs. Forwards requests for VMs of other nodes.</summary>
 internal sealed class VmEndpoints(
-    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, LocalVms locals, VmMoves moves, VmDirectories directories, VmPrechecks prechecks, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader, DiskWriter writer, NodeProxy proxy) : IApiEndpoints
+    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, LocalVms locals, IVmMover moves, VmDirectories directories,
+    VmPrechecks prechecks, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader,
+    DiskWriter writer, NodeProxy proxy, EventLog events) : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -81,8 +85,8 @@ internal sealed class VmEndpoints(
             return;
         }
 
-        NodeId to = await choice.ChooseAsync(locals.Find(name), request, ApiCaller.Of(context), context.RequestAborted);
-        await ProgressLines.ServeAsync(context, lines => moves.MoveAsync(locals.Find(name), request with { To = to.ToString() }, lines.WriteAsync, context.RequestAborted));
+        await ProgressLines.ServeAsync(context, lines => moves.MoveAsync(
+            ApiMessage.Value(context, "name"), request, ApiCaller.Of(context), lines.WriteAsync, context.RequestAborted));
     }
 
     private Task ReceiveDiskAsync(HttpContext context)
@@ -149,6 +153,9 @@ internal sealed class VmEndpoints(
         }
 
         await prechecks.CheckNewAsync(body, request, dryRun, dryRun && IsSet(context, "plannedDisk"), context.RequestAborted);
+
+        // The name is not in the path of this request.
+        using IDisposable onBehalf = events.Actors.Begin(EventActors.Current, request.Name, dryRun ? [] : ["VmCreated", "VmStarted"]);
         await vms.CreateAsync(request, dryRun, report, context.RequestAborted);
     }
 
@@ -193,7 +200,12 @@ internal sealed class VmEndpoints(
         }
         else
         {
-            await moves.MoveAsync(vm, new MoveVmRequest { To = to.ToString() }, p => (moved = p.Vm ?? moved) is null ? lines.WriteAsync(p) : Task.CompletedTask, token);
+            await moves.MoveAsync(
+                $"{vm.Name}@{self.Id}",
+                new MoveVmRequest { To = to.ToString() },
+                caller,
+                p => (moved = p.Vm ?? moved) is null ? lines.WriteAsync(p) : Task.CompletedTask,
+                token);
             if (!changes.Fields.IsEmpty)
             {
                 moved = (await proxy.SendAsync(to, HttpMethod.Post, $"{Routes.Vms}?update=true", body, ApiJson.Default.CreateVmRequest, ApiJson.Default.VmProgress, caller, token)).Vm;

@@ -117,7 +117,7 @@ internal sealed class DiskService(
         string? cause = await GrowAsync(vm, found, bytes, token);
         if (bytes != found.Bytes)
         {
-            locals.Of(vm).Event("VmDiskResized", $" has a larger disk {disk}: {ByteSize.Text(found.Bytes)} -> {ByteSize.Text(bytes)}");
+            locals.Of(vm).Event("VmDiskResized", $" has a larger disk {disk}: {ByteSize.Text(found.Bytes)} → {ByteSize.Text(bytes)}");
         }
 
         DiskInfo changed = Describe(vm, disk);

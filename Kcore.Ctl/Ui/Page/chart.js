@@ -29,7 +29,8 @@ function chart(title, seconds, series, format, capacity) {
 /** A card with the load of a node or a VM. The charts end at its processors and its memory. */
 export function history({ points, intervalSeconds, guest }, processors, memoryBytes) {
   const of = member => points.map(p => p[member] ?? 0), draw = (title, series, format, capacity) => chart(title, intervalSeconds, series, format, capacity);
-  return h("section", { class: "card", id: "load" }, points.length < 2 ? h("p", { class: "quiet" }, "The load appears half a minute after the start of the daemon.") : [
+  return h("section", { class: "card", id: "load" },
+    points.length < 2 ? h("p", { class: "quiet" }, "The load appears half a minute after the start of the daemon.") : [
     draw("Processors", [{ name: "busy", values: of("cpu") }], v => `${Math.min(percent(v, processors), 100)} %`, processors),
     draw("Memory", [{ name: guest ? "used, with the hypervisor" : "used", values: of("memoryBytes") }], size, memoryBytes),
     draw(guest ? "Traffic" : "Traffic of guests", [{ name: "received", values: of("received") }, { name: "sent", values: of("sent") }], v => `${size(v)}/s`),

@@ -43,7 +43,8 @@ export function open(title, fields, label, act, danger) {
 /** Spaces belong to a password. */
 const valuesOf = form => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, name === "password" ? value : value.trim()]));
 
-const explain = error => [h("div", null, error.message), ...(error.details ?? []).map(d => h("div", null, d)), ...error.next ? [h("div", null, "Next: ", h("code", null, error.next))] : []];
+const explain = error => [h("div", null, error.message), ...(error.details ?? []).map(d => h("div", null, d)),
+  ...error.next ? [h("div", null, "Next: ", h("code", null, error.next))] : []];
 
 export const showError = error => open("That did not work", explain(error));
 
@@ -77,7 +78,8 @@ const MIB = 2 ** 20, GIB = 2 ** 30;
 export const sizeText = bytes => bytes % GIB === 0 || bytes % MIB !== 0 ? String(bytes / GIB) : `${bytes / MIB}M`;
 
 /** A field for a size in GiB, or with a unit. */
-export const sizeField = (label, name, bytes, properties) => field(label, name, { required: true, placeholder: "4, or 512M", value: bytes && sizeText(bytes), ...properties });
+export const sizeField = (label, name, bytes, properties) => field(label, name,
+  { required: true, placeholder: "4, or 512M", value: bytes && sizeText(bytes), ...properties });
 
 /** The size in such a field. Undefined if the field is empty. The daemon reads sizes with a unit, and rejects other text. */
 export const bytesOf = text => !text ? undefined : /^\d*[.,]?\d+$/.test(text) ? Math.round(text.replace(",", ".") * GIB) : text;

@@ -26,7 +26,8 @@ export function changeVm(vm, path, more, isOn) {
     hint(form => Boolean(form.protect) && !more.copy && "Snapshots are not copied to the other node."),
     h("p", { class: "quiet" }, "A disk can only grow.", isOn && " Processors and memory change at the next start."),
   ], "Change", async form => {
-    const now = { ...sizesOf({ cpu: vm.cpu, memory: sizeText(vm.memoryBytes), disk: sizeText(vm.diskBytes) }), restart: more.restart, protect: Boolean(more.copy) };
+    const now = { ...sizesOf({ cpu: vm.cpu, memory: sizeText(vm.memoryBytes), disk: sizeText(vm.diskBytes) }), restart: more.restart,
+      protect: Boolean(more.copy) };
     const changed = Object.entries({ ...sizesOf(form), restart: form.restart, protect: Boolean(form.protect) }).filter(([member, value]) => value !== now[member]);
     if (changed.length) await patchVm(vm, path, Object.fromEntries(changed));
   });

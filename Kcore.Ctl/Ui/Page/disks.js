@@ -65,7 +65,8 @@ export function disksOf(vm, name, path, redraw) {
           [d.name, !remark && h("div", { class: "quiet device" }, `/dev/disk/by-id/virtio-${d.name}`)], used(d),
           [state(d.state), remark && h("div", { class: "warn" }, remark, d.reason && `: ${d.reason}`)],
         ],
-        actions: d.state !== "Detaching" && [button("Enlarge", () => enlarge(d, own), { id: `enlarge-${d.name}` }), button("Detach", () => detach(d, own), { id: `detach-${d.name}` })],
+        actions: d.state !== "Detaching" && [button("Enlarge", () => enlarge(d, own), { id: `enlarge-${d.name}` }),
+          button("Detach", () => detach(d, own), { id: `detach-${d.name}` })],
       };
     }), report.missing.length === 0 && "There are no data disks."));
 }
@@ -90,10 +91,12 @@ export function disks(data, redraw) {
   return [
     head("Disks"),
     incomplete(answer.value?.missing ?? []),
-    kept.length > 0 && h("section", { class: "card", id: "kept" }, h("h2", null, "Kept disks"), h("p", null, "They belong to no virtual machine, because they were detached, or their VM was deleted or has failed over to another node."),
+    kept.length > 0 && h("section", { class: "card", id: "kept" }, h("h2", null, "Kept disks"),
+      h("p", null, "They belong to no virtual machine, because they were detached, or their VM was deleted or has failed over to another node."),
       list(["Disk", "Size", "Node"], kept.map(d => ({
         cells: [[d.name, d.reason && h("div", { class: "quiet" }, d.reason)], used(d), link("nodes", d.node)],
-        actions: [button("Attach", () => attachKept(data, d), { id: `attach-${d.name}-${d.node}` }), button("Delete", () => deleteKept(d), { id: `delete-${d.name}-${d.node}`, class: "button danger" })],
+        actions: [button("Attach", () => attachKept(data, d), { id: `attach-${d.name}-${d.node}` }),
+          button("Delete", () => deleteKept(d), { id: `delete-${d.name}-${d.node}`, class: "button danger" })],
       })))),
     table("disks", [
       { title: "VM", value: r => r.vm, cell: r => link("vms", r.vm) },

@@ -35,7 +35,8 @@ async function removeMember(data, name, member) {
   const remove = () => change(name, now => ({ members: now.members.filter(m => m !== member) }));
   if (exposed.length === 0) return remove();
   open(`Remove ${member} from ${name}?`, [
-    h("p", null, groups.some(g => g.name === name && g.spec.allow) ? "Everybody may then connect to these guests, because no other group limits that:" : "These guests are then in no group:"),
+    h("p", null, groups.some(g => g.name === name && g.spec.allow) ? "Everybody may then connect to these guests, because no other group limits that:"
+      : "These guests are then in no group:"),
     h("ul", null, exposed.map(guest => h("li", null, guest))),
   ], "Remove", remove, true);
 }
@@ -63,7 +64,8 @@ export function groups(data, redraw) {
   const answer = read("/v1/groups", redraw), guests = guestNames(data);
   return [head("Firewall groups", button("Create", () => createGroup(data), { class: "button primary", id: "create" })), table("groups", [
     { title: "Name", value: r => r.name, cell: r => link("groups", r.name) },
-    { title: "Members", value: r => r.spec.members.join(" "), cell: r => r.spec.members.map((member, i) => [i > 0 && ", ", marked(guests, member)]), text: true },
+    { title: "Members", value: r => r.spec.members.join(" "), cell: r => r.spec.members.map((member, i) => [i > 0 && ", ", marked(guests, member)]),
+      text: true },
     { title: "NICs", value: r => r.nics, number: true },
     { title: "Who may connect", value: r => r.spec.allow ? r.spec.allow.join(" ") || "nobody" : "everybody", text: true },
     { title: "May connect to", value: r => r.spec.outgoing ? r.spec.outgoing.join(" ") || "nothing" : "everything", text: true },
@@ -99,7 +101,8 @@ export function group(data, name, redraw) {
       ...users.map(g => `the connections that the group ${g.name} allows from ${name}`),
     ], "Delete", async () => { await send("DELETE", `/v1/groups/${escape(name)}`); return "#/groups"; }), { class: "button danger" })),
     h("section", { class: "card", id: "members" },
-      h("div", { class: "head" }, h("h2", null, "Members"), button("Add members", () => open(`Add members to ${name}`, memberField(data, { autofocus: true }), "Add",
+      h("div", { class: "head" }, h("h2", null, "Members"),
+        button("Add members", () => open(`Add members to ${name}`, memberField(data, { autofocus: true }), "Add",
         form => change(name, now => ({ members: [...now.members, ...words(form.members)] }))))),
       list(["Member", "Guests"], spec.members.map(member => ({
         cells: [marked(guests, member), guests.filter(guest => matches(member, guest)).length],
@@ -109,7 +112,8 @@ export function group(data, name, redraw) {
       h("div", { class: "head" }, h("h2", null, "Who may connect"), button("Allow connections", () => open(`Allow connections to ${name}`, ruleFields("Everything that no rule allows is refused.", { required: true, autofocus: true }), "Allow",
         form => add(name, "allow", words(form.rules))))),
       list(["Rule", "Admitted connections"], rules.map(({ rule, admitted }) => ({
-        cells: [[rule, all && sourceOf(rule) && !all.some(g => g.name === sourceOf(rule)) && h("div", { class: "warn" }, `There is no group ${sourceOf(rule)}, so this rule admits nobody.`)], admitted],
+        cells: [[rule, all && sourceOf(rule) && !all.some(g => g.name === sourceOf(rule))
+          && h("div", { class: "warn" }, `There is no group ${sourceOf(rule)}, so this rule admits nobody.`)], admitted],
         actions: button("Remove", () => change(name, now => ({ allow: now.allow?.filter(r => r !== rule) })), { id: `disallow-${rule}` }),
       })), spec.allow ? "Nobody may connect to the members." : "Everybody may connect to the members."),
       found.unanswered.map(text => h("p", { class: "warn" }, `Counts are missing: ${text}`))),
@@ -117,7 +121,8 @@ export function group(data, name, redraw) {
       h("div", { class: "head" }, h("h2", null, "What members may connect to"), button("Allow a target", () => open(`Allow connections from ${name}`, outgoingFields("Everything that no rule allows is refused.", { required: true, autofocus: true }), "Allow",
         form => add(name, "outgoing", words(form.outgoing))))),
       list(["Rule", "Admitted connections"], (found.outgoing ?? []).map(({ rule, admitted }) => ({
-        cells: [rule, admitted], actions: button("Remove", () => change(name, now => ({ outgoing: now.outgoing?.filter(r => r !== rule) })), { id: `remove-outgoing-${rule}` }),
+        cells: [rule, admitted], actions: button("Remove", () => change(name, now => ({ outgoing: now.outgoing?.filter(r => r !== rule) })),
+          { id: `remove-outgoing-${rule}` }),
       })), spec.outgoing ? "The members may connect to nothing." : "The members may connect to everything.")),
     h("h2", null, "Refused connections"), refusals(name, found.refused, all, redraw),
     h("h2", null, "NICs"), nicTable(data, data.nics.filter(nic => members.has(key(nic))), redraw, `members-${name}`),

@@ -12,7 +12,8 @@ export function imageFields(label, id = "", { sha256, ...properties } = {}) {
   const checksum = field(`${label}: SHA-256`, `sha256${id}`, { pattern: "[0-9a-fA-F]{64}", spellcheck: "false", placeholder: "64 hexadecimal digits", value: sha256 }), input = checksum.querySelector("input");
   const ask = image => { input.required = /^https?:/.test(image); checksum.hidden = input.disabled = !input.required; };
   ask(properties.value);
-  return [field(label, `image${id}`, { list: "images", placeholder: "debian-12, an https address, or a path on the node", oninput: event => ask(event.target.value), ...properties }), checksum];
+  return [field(label, `image${id}`, { list: "images", placeholder: "debian-12, an https address, or a path on the node",
+    oninput: event => ask(event.target.value), ...properties }), checksum];
 }
 
 /** The names that these fields suggest. */
@@ -20,7 +21,8 @@ export const imageList = images => h("datalist", { id: "images" }, images.filter
 
 export const imageOf = (form, id = "") => ({ image: form[`image${id}`], sha256: form[`sha256${id}`] || undefined });
 
-const download = (data, images) => open("Download an image", [imageFields("Image", "", { required: true }), imageList(images), choice("Node", "node", alive(data.nodes), data.status.node)], "Download",
+const download = (data, images) => open("Download an image",
+  [imageFields("Image", "", { required: true }), imageList(images), choice("Node", "node", alive(data.nodes), data.status.node)], "Download",
   async (form, report) => { await long("/v1/images", { ...imageOf(form), targetNode: form.node }, report); });
 
 const progress = ({ doneBytes, totalBytes }) => totalBytes ? [` ${percent(doneBytes, totalBytes)} % of ${size(totalBytes)}`, bar(doneBytes, totalBytes, "Downloaded")] : ` ${size(doneBytes)}`;
@@ -37,7 +39,8 @@ export function images(data, redraw) {
       { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },
       { title: "Downloaded", value: r => r.pulledAt ?? "", cell: r => r.pulledAt && ago(r.pulledAt) },
       { title: "Source", value: r => r.source, text: true },
-    ], found.filter(i => i.state !== "Available"), redraw, answer.error?.message ?? (answer.value ? "No node has an image. The first VM from an image downloads it." : "Loading …"), {
+    ], found.filter(i => i.state !== "Available"), redraw,
+      answer.error?.message ?? (answer.value ? "No node has an image. The first VM from an image downloads it." : "Loading …"), {
       key: r => `${r.name} on ${r.node}`,
       actions: chosen => button("Delete", () => confirmLoss(`Delete ${chosen.length} images?`, chosen.map(r => `${r.name} on ${r.node}. Virtual machines keep their disks`), "Delete",
         () => each(chosen, r => send("DELETE", `/v1/images/${escape(r.name)}?targetNode=${escape(r.node)}`))), { class: "button danger" }),

@@ -11,7 +11,8 @@ const PALETTE = ["#2f7bf5", "#e055c8", "#12b5b0", "#8a5a2b", "#6a35d9", "#8ec5ff
 const toneOf = guest => guest.state && guest.state !== "Running" ? tone(guest.state) : null;
 
 /**
- * Draws nodes, the state of the paths between them, and their guests in the colours of their networks. A few nodes are boxes that name their guests. More nodes are
+ * Draws nodes, the state of the paths between them, and their guests in the colours of their networks. A few nodes are boxes that name their guests.
+ * More nodes are
  * circles on a ring or in a grid, with the faulty paths only.
  */
 export function map(nodes, usage, vms, nics, networks) {
@@ -72,7 +73,8 @@ function box(node, guests, { x, y }, colours) {
   const row = i => top + 36 + ROW * i;
   return svg("g", null,
     svg("rect", { x: left, y: top, width: BOX_WIDTH, height, rx: 8, fill: "var(--card)", stroke: colour(node), "stroke-width": 2 }),
-    svg("a", { href: nodePage(node) }, svg("title", null, `${node.name}: ${node.status}`), svg("text", { x: left + 10, y: top + 18, class: "node" }, node.drained ? `${short(node.name, 9)}: drained` : short(node.name, 18))),
+    svg("a", { href: nodePage(node) }, svg("title", null, `${node.name}: ${node.status}`),
+      svg("text", { x: left + 10, y: top + 18, class: "node" }, node.drained ? `${short(node.name, 9)}: drained` : short(node.name, 18))),
     rows.map((guest, i) => svg("a", { href: guest.isVm ? `#/vms/${encodeURIComponent(guest.name)}` : "#/nics" },
       svg("title", null, `${guest.name}: ${guest.networks.join(", ") || "no network"}`),
       dot(left + 14, row(i) - 4, guest, colours),

@@ -12,7 +12,8 @@ export const nicTable = (data, rows, redraw, id = "nics") => table(id, [
   { title: "Address", value: r => r.address ?? "", cell: r => [r.address, r.ipv6Address && h("div", { class: "quiet" }, r.ipv6Address)] },
   { title: "MAC", value: r => r.mac },
   { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },
-  { title: "State", value: r => r.state, cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, r.reason)], text: true, isGroup: true },
+  { title: "State", value: r => r.state, cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, r.reason)], text: true,
+    isGroup: true },
 ], rows, redraw, "There are no NICs.");
 
 /** The list of all networks. */
@@ -28,7 +29,8 @@ export const networks = (data, redraw) => [head("Networks", button("Create", () 
 const createNetwork = data => open("Create a network", [
   field("Name", "name", { required: true, maxlength: 63, autofocus: true }),
   choice("Type", "type", [
-    { value: "vxlan", label: "vxlan: guests on all nodes" }, { value: "nat", label: "nat: guests on one node, behind its address" }, { value: "bridge", label: "bridge: guests in the LAN of a network card" },
+    { value: "vxlan", label: "vxlan: guests on all nodes" }, { value: "nat", label: "nat: guests on one node, behind its address" },
+      { value: "bridge", label: "bridge: guests in the LAN of a network card" },
   ], "vxlan"),
   field("Gateway address of the guests", "gateway", { required: true, placeholder: "10.250.0.1/24" }),
   only("type", "vxlan",
@@ -51,7 +53,8 @@ function reservations(name, ips) {
   const reserved = ips.leases.filter(l => l.state === "reserved");
   return [
     list(["Address", "Reserved for"], reserved.map(l => ({
-      cells: [l.address, l.nic], actions: button("Release", () => send("DELETE", `/v1/reservations/${escape(name)}/${escape(l.nic)}`), { id: `release-${l.nic}` }),
+      cells: [l.address, l.nic], actions: button("Release", () => send("DELETE", `/v1/reservations/${escape(name)}/${escape(l.nic)}`),
+        { id: `release-${l.nic}` }),
     }))),
     button("Reserve an address", () => open("Reserve an address", [
       field("Name of the virtual machine", "name", { required: true, maxlength: 63, autofocus: true }),
@@ -70,10 +73,12 @@ export function network(data, name, redraw) {
   return [
     head(name, name !== "default" && button("Delete", () => users.length
       ? open(`${name} is in use`, [h("p", null, "These guests are connected with the network. Delete or detach them first:"), h("ul", null, users.map(u => h("li", null, `${u.name} on ${u.node}`)))])
-      : confirmLoss(`Delete the network ${name}?`, ["the network on all its nodes"], "Delete", async () => { await send("DELETE", `/v1/networks/${escape(name)}`); return "#/networks"; }), { class: "button danger" })),
+      : confirmLoss(`Delete the network ${name}?`, ["the network on all its nodes"], "Delete",
+        async () => { await send("DELETE", `/v1/networks/${escape(name)}`); return "#/networks"; }), { class: "button danger" })),
     h("section", { class: "card" }, details([
       ["Type", n.type], ["Subnet", n.networkCidr], ["Gateway", n.type === "routed" ? null : n.gatewayIp], ["IPv6 prefix", n.ipv6Cidr], ["Encryption", n.encryption],
-      ["Nodes", n.nodes.toSorted((a, b) => a.node.localeCompare(b.node, undefined, { numeric: true })).map(node => h("div", null, link("nodes", node.node), " ", state(node.state), node.reason && ` ${node.reason}`, node.warning && h("span", { class: "warn" }, ` ${node.warning}`)))],
+      ["Nodes", n.nodes.toSorted((a, b) => a.node.localeCompare(b.node, undefined, { numeric: true })).map(node => h("div", null, link("nodes", node.node),
+        " ", state(node.state), node.reason && ` ${node.reason}`, node.warning && h("span", { class: "warn" }, ` ${node.warning}`)))],
       ["Conflicts", n.conflicts?.map(c => h("div", { class: "bad" }, c))],
     ])),
     spec && publishedPorts(data, spec),

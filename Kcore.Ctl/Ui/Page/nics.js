@@ -14,13 +14,16 @@ export function nicsOf(data, vm, path, nics) {
     free.length > 0 && button("Attach a NIC", () => open(`Attach a NIC to ${vm.name}`, [
       choice("Network", "network", free), field("Address", "ip", { placeholder: "the next free one" }), field("MAC", "mac", { placeholder: "chosen by Kcore" }),
       h("p", { class: "quiet" }, "The system in the VM configures the NIC at its next start. Until then, configure it there yourself, for example by DHCP."),
-    ], "Attach", async form => inform(vm, await send("POST", `${path}/nics`, { network: form.network, ip: form.ip || undefined, macAddress: form.mac || undefined })))),
+    ], "Attach", async form => inform(vm, await send("POST", `${path}/nics`,
+      { network: form.network, ip: form.ip || undefined, macAddress: form.mac || undefined })))),
     list(["Network", "Address", "State"], nics.map(n => ({
       cells: [
         link("networks", n.network), [n.address ?? "no address yet", n.ipv6Address && h("div", null, n.ipv6Address), h("div", { class: "quiet" }, n.mac)],
         [state(n.state), n.reason && h("div", { class: "quiet", title: n.reason }, n.reason)],
       ],
-      actions: n.state !== "Detaching" && nics.filter(other => other.state !== "Detaching").length > 1 && button("Detach", () => open(`Detach ${vm.name} from ${n.network}?`, h("p", null, `The VM loses ${n.address ? `the address ${n.address}` : "this NIC"}, also while it runs.`), "Detach",
+      actions: n.state !== "Detaching" && nics.filter(other => other.state !== "Detaching").length > 1
+        && button("Detach", () => open(`Detach ${vm.name} from ${n.network}?`,
+        h("p", null, `The VM loses ${n.address ? `the address ${n.address}` : "this NIC"}, also while it runs.`), "Detach",
         async () => inform(vm, await send("DELETE", `${path}/nics/${escape(n.network)}`)), true), { id: `detach-nic-${n.network}` }),
     }))));
 }

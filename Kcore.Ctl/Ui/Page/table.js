@@ -53,20 +53,26 @@ export function table(id, columns, rows, redraw, empty, choice) {
         oninput: event => show(event.target.value),
       }),
       h("span", { class: "quiet", role: "status" }, found.length === rows.length ? `${rows.length}` : `${found.length} of ${rows.length}`),
-      phone.matches && rows.length > 1 && h("label", { class: "sort" }, "Sort by", h("select", { id: `${id}-order`, onchange: event => sortBy(event.target.value) },
-        columns.flatMap(c => ["", "-"].map(way => h("option", { value: way + c.title, selected: c === sorter && descending === Boolean(way) }, `${c.title} ${way ? "↓" : "↑"}`))))),
+      phone.matches && rows.length > 1 && h("label", { class: "sort" }, "Sort by",
+        h("select", { id: `${id}-order`, onchange: event => sortBy(event.target.value) },
+        columns.flatMap(c => ["", "-"].map(way => h("option", { value: way + c.title, selected: c === sorter && descending === Boolean(way) },
+          `${c.title} ${way ? "↓" : "↑"}`))))),
       counts.size > 1 && [...counts].sort().map(([value, count]) => h("button", {
         id: `${id}-${value}`, type: "button", class: "button", "aria-pressed": String(filter === value), onclick: () => show(filter === value ? "" : value),
       }, `${value} (${count})`)),
       chosen.length > 0 && [h("span", { class: "quiet" }, `${chosen.length} chosen: `), choice.actions(chosen)]),
     rows.length === 0 ? h("p", null, empty) : h("div", { class: "scroll", tabindex: "0" }, h("table", null,
-      h("thead", null, h("tr", null, choice && h("th", { class: "choose" }, choose("Choose all", found.length > 0 && chosen.length === found.length, found)), columns.map((column, i) => h("th", { class: column.number ? "number" : null, "aria-sort": column === sorter ? (descending ? "descending" : "ascending") : null },
+      h("thead", null, h("tr", null, choice && h("th", { class: "choose" }, choose("Choose all", found.length > 0 && chosen.length === found.length, found)),
+        columns.map((column, i) => h("th", { class: column.number ? "number" : null,
+        "aria-sort": column === sorter ? (descending ? "descending" : "ascending") : null },
         h("button", {
           id: `${id}-sort-${i}`, type: "button",
           onclick: () => sortBy(`${column === sorter && !descending ? "-" : ""}${column.title}`),
         }, column.title, column === sorter ? (descending ? " ↓" : " ↑") : ""))))),
-      h("tbody", null, sorted.slice(0, view.length).map(row => h("tr", null, choice && h("td", { class: "choose" }, choose(`Choose ${choice.key(row)}`, chosen.includes(row), [row])), columns.map((column, i) =>
-        h("td", { "data-title": column.title, class: i === 0 ? "first" : column.number ? "number" : column.text ? "text" : null }, (column.cell ?? column.value)(row) ?? "–"))))))),
+      h("tbody", null, sorted.slice(0, view.length).map(row => h("tr", null,
+        choice && h("td", { class: "choose" }, choose(`Choose ${choice.key(row)}`, chosen.includes(row), [row])), columns.map((column, i) =>
+        h("td", { "data-title": column.title, class: i === 0 ? "first" : column.number ? "number" : column.text ? "text" : null },
+          (column.cell ?? column.value)(row) ?? "–"))))))),
     sorted.length > view.length && h("button", { class: "button", type: "button", onclick: () => { view.length += 5 * PAGE; redraw(); } }, `Show more of ${sorted.length}`));
 }
 

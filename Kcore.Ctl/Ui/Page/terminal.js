@@ -56,7 +56,8 @@ export function terminal(vm) {
   };
   load().then(xterm => {
     if (isClosed) return;
-    xterm.registerTerminal(vm, element, { cols: COLUMNS, rows: ROWS, fontFamily: "ui-monospace, monospace", fontSize: phone.matches ? fittingFont() : 15, scrollback: 5000 }, []);
+    xterm.registerTerminal(vm, element, { cols: COLUMNS, rows: ROWS, fontFamily: "ui-monospace, monospace", fontSize: phone.matches ? fittingFont() : 15,
+      scrollback: 5000 }, []);
     screen = xterm.getTerminalById(vm);
     screen.attachCustomKeyEventHandler(event => isForGuest(event, screen));
     screen.onData(text => isRepeated || type(text));

@@ -24,14 +24,17 @@ const troubled = vms => ["Failed", "Paused", "Unknown"].map(state => [state, vms
 
 function overview(data, _, { redraw }) {
   const nodes = data.usage.nodes, sum = member => nodes.reduce((total, n) => total + n[member], 0);
-  const running = data.vms.filter(v => v.state === "Running").length, alive = data.nodes.filter(n => n.status === "alive").length, drained = data.nodes.filter(n => n.drained).length;
+  const running = data.vms.filter(v => v.state === "Running").length, alive = data.nodes.filter(n => n.status === "alive").length,
+    drained = data.nodes.filter(n => n.drained).length;
   const card = (title, value, more) => h("section", { class: "card" }, title, h("b", null, value), more);
-  const used = (title, text, part, whole, show) => nodes.length === 0 ? card(title, "…") : card(title, text, [`of ${show(sum(whole))}`, bar(sum(part), sum(whole), `${title} in use`)]);
+  const used = (title, text, part, whole, show) => nodes.length === 0 ? card(title, "…")
+    : card(title, text, [`of ${show(sum(whole))}`, bar(sum(part), sum(whole), `${title} in use`)]);
   return [
     h("h1", null, "Overview"),
     problems(data),
     h("div", { class: "cards" },
-      card("Nodes", `${alive} of ${data.nodes.length}`, [h("span", { class: alive === data.nodes.length ? "good" : "bad" }, "alive"), drained > 0 && h("span", { class: "warn" }, `, ${drained} drained`)]),
+      card("Nodes", `${alive} of ${data.nodes.length}`,
+        [h("span", { class: alive === data.nodes.length ? "good" : "bad" }, "alive"), drained > 0 && h("span", { class: "warn" }, `, ${drained} drained`)]),
       card("Virtual machines", `${running} of ${data.vms.length}`, ["running", troubled(data.vms)]),
       used("Processors", `${percent(sum("cpu"), sum("processors"))} %`, "cpu", "processors", String),
       used("Memory", size(sum("usedMemoryBytes")), "usedMemoryBytes", "memoryBytes", size),
@@ -48,7 +51,8 @@ export const views = {
   overview: { title: "Overview", draw: overview },
   vms: {
     title: "Virtual machines",
-    draw: (data, name, tools) => name ? vm(data, name, tools.redraw) : [head("Virtual machines", button("Create", () => createVm(data), { class: "button primary", id: "create" })), vmTable(data, data.vms, tools.redraw)],
+    draw: (data, name, tools) => name ? vm(data, name, tools.redraw)
+      : [head("Virtual machines", button("Create", () => createVm(data), { class: "button primary", id: "create" })), vmTable(data, data.vms, tools.redraw)],
   },
   images: { title: "Images", draw: (data, _, { redraw }) => images(data, redraw) },
   disks: { title: "Disks", draw: (data, _, { redraw }) => disks(data, redraw) },
@@ -59,7 +63,8 @@ export const views = {
   },
   groups: { title: "Firewall", draw: (data, name, { redraw }) => name ? group(data, name, redraw) : groups(data, redraw) },
   nics: { title: "NICs", draw: (data, _, { redraw }) => [head("NICs"), nicTable(data, data.nics, redraw)] },
-  nodes: { title: "Nodes", draw: (data, name, tools) => name ? node(data, name, tools.redraw) : [head("Nodes", button("Add a node", addNode, { class: "button primary" })), nodeTable(data, tools.redraw)] },
+  nodes: { title: "Nodes", draw: (data, name, tools) => name ? node(data, name, tools.redraw)
+    : [head("Nodes", button("Add a node", addNode, { class: "button primary" })), nodeTable(data, tools.redraw)] },
   tasks: { title: "Tasks", draw: (data, _, { redraw }) => tasks(data, redraw) },
   events: { title: "Events", draw: (data, _, { redraw }) => events(data, redraw) },
   screen: {

@@ -6,7 +6,9 @@ using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Api.Tasks;
 
-/// <summary>One task of a <see cref="TaskBoard"/>. Its work writes lines, which any number of clients can follow. A slow client never delays the work.</summary>
+/// <summary>
+/// One task of a <see cref="TaskBoard"/>. Its work writes lines, which any number of clients can follow. A slow client never delays the work.
+/// </summary>
 /// <param name="begun">The task as it is listed at its start.</param>
 /// <param name="cancel">Asks the work to end. It may refuse.</param>
 internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> cancel)

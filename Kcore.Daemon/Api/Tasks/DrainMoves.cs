@@ -65,7 +65,7 @@ internal sealed class DrainMoves(string node, DrainRequest drain, ImmutableArray
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                drain.Undo ? $"node {node} did not get back {left.Count} of {wanted.Length} VMs" : $"node {node} still has {left.Count} of {wanted.Length} VMs",
+                $"node {node} {(drain.Undo ? "did not get back" : "still has")} {left.Count} of {wanted.Length} VMs",
                 [.. left.Select(l => TextOf(l.Vm, l.Problem))],
                 first.Problem.Next ?? (drain.Undo ? $"kctl node drain {node} --undo --move" : $"kctl node drain {node} --move"));
         }

@@ -33,7 +33,8 @@ internal sealed class DrainTasks(
 
         ApiCaller? caller = ApiCaller.Of(context);
         ChangeReceipt receipt = await (other is { } node
-            ? proxy.SendAsync(node, HttpMethod.Post, Routes.Drain, plain, ApiJson.Default.DrainRequest, ApiJson.Default.ChangeReceipt, caller, context.RequestAborted)
+            ? proxy.SendAsync(
+                node, HttpMethod.Post, Routes.Drain, plain, ApiJson.Default.DrainRequest, ApiJson.Default.ChangeReceipt, caller, context.RequestAborted)
             : departures.DrainAsync(plain, context.RequestAborted));
         if (request.Move == true)
         {

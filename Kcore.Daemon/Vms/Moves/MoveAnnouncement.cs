@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
@@ -25,10 +24,14 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
     {
         VmFiles files = directories.Of(vm.Name);
         MovingSnapshot[] snapshots = [.. SnapshotFiles.Of(files).Select(_snapshots.Describe)];
-        if (snapshots.Any(s => catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level < (s.Disks.IsEmpty ? VmMove.LiveLevel : VmMove.SnapshotDisksLevel)))
+        int? level = catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level;
+        if (snapshots.Any(s => level < (s.Disks.IsEmpty ? VmMove.LiveLevel : VmMove.SnapshotDisksLevel)))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {NameOf(move)} has an older version of Kcore, which cannot take the snapshots of VM '{vm.Name}'", ["--to can name another node"], $"kctl get snapshots {vm.Name}");
+                ErrorCode.FailedPrecondition,
+                $"node {NameOf(move)} has an older version of Kcore, which cannot take the snapshots of VM '{vm.Name}'",
+                ["--to can name another node"],
+                $"kctl get snapshots {vm.Name}");
         }
 
         LiveGuest? guest = null;
@@ -52,12 +55,15 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
                 [.. own.LaunchOf(vm).Where(n => devices.Contains(n.Id))]);
         }
 
-        return await destination.AnnounceAsync(move.Peer, vm with { Move = move with { Guest = guest, HasTpm = Host.Files.Exists(files.Tpm) } }, DataBytesOf(vm, files), token);
+        return await destination.AnnounceAsync(
+            move.Peer, vm with { Move = move with { Guest = guest, HasTpm = Host.Files.Exists(files.Tpm) } }, DataBytesOf(vm, files), token);
     }
 
     public static IReadOnlyList<string> CommandLineOf(VmRun run) => run.Process?.CommandLine() ?? throw new IOException("its hypervisor has ended");
 
-    /// <summary>Returns the space that each disk needs. A disk of a snapshot counts for the first disk in the same storage, or for the one from which the VM boots.</summary>
+    /// <summary>
+    /// Returns the space that each disk needs. A disk of a snapshot counts for the first disk in the same storage, or for the one from which the VM boots.
+    /// </summary>
     private ImmutableArray<long> DataBytesOf(VmRecord vm, VmFiles files)
     {
         string?[] storages = [.. vm.AllDisks.Select(d => d.ChosenStorage)];
@@ -70,7 +76,9 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
         return [.. bytes];
     }
 
-    /// <summary>Refuses a running guest that lacks a disk of its VM or may release a NIC meanwhile, because its new hypervisor must have the same devices.</summary>
+    /// <summary>
+    /// Refuses a running guest that lacks a disk of its VM or may release a NIC meanwhile, because its new hypervisor must have the same devices.
+    /// </summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     private void CheckAttached(VmRecord vm, VmMove move, ImmutableHashSet<string> devices)
     {

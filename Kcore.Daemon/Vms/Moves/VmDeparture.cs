@@ -14,7 +14,6 @@ using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms.Consoles;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;

@@ -15,7 +15,8 @@ public sealed class LargeClusterTests(ITestOutputHelper output)
         await browser.SeesAsync("499 of 500");
         output.WriteLine($"first view after {browser.Run("return Math.round(performance.getEntriesByName('first-view')[0].startTime)")} ms");
         await browser.SeesAsync(MadeUpCluster.Hostile);
-        await Until.SeenAsync(Browser.Patience, "figures of all hosts", () => Task.FromResult(browser.Text().Contains("GiB free", StringComparison.Ordinal) ? null : browser.Text()));
+        await Until.SeenAsync(Browser.Patience, "figures of all hosts", () =>
+            Task.FromResult(browser.Text().Contains("GiB free", StringComparison.Ordinal) ? null : browser.Text()));
 
         // While the data is read again and again, the page stays usable.
         output.WriteLine($"longest pause during updates: {browser.Run(LongestPause)} ms");

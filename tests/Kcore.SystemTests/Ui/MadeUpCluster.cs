@@ -111,7 +111,8 @@ internal sealed class MadeUpCluster : IAsyncDisposable
         Answer(Routes.Vms, ApiJson.Default.ImmutableArrayVmSummary, [.. guests.Select(g => new VmSummary("vm-00000000", g.Name, 2, 2L << 30, 10L << 30, g.Host == 2 ? "Unknown" : "Running", g.Host == 2 ? "node host-002 does not answer" : null, Host(g.Host), g.Address))]);
         Answer(Routes.Nics, ApiJson.Default.ImmutableArrayNicInfo, [.. guests.Select(g => new NicInfo(g.Name, "private", Host(g.Host), "52:54:00:00:00:01", $"{g.Address}/8", "10.0.0.1", 1450, "tap-1", "kbr-private", Id(1), "Ready", null, null, null))]);
         Answer(Routes.Usage, ApiJson.Default.UsageReport, new UsageReport(
-            [.. all.Where(i => i != 2).Select(i => new NodeUsage(Host(i), 16, i % 16, 64L << 30, (long)(i % 60) << 30, 1L << 40, (long)(i % 900) << 30, [.. guests.Where(g => g.Host == i).Select(g => new GuestUsage(g.Name, 0.5, 1L << 30, 1e6, 1e5, 0))])
+            [.. all.Where(i => i != 2).Select(i => new NodeUsage(Host(i), 16, i % 16, 64L << 30, (long)(i % 60) << 30, 1L << 40, (long)(i % 900) << 30,
+                [.. guests.Where(g => g.Host == i).Select(g => new GuestUsage(g.Name, 0.5, 1L << 30, 1e6, 1e5, 0))])
                 { VmMemoryBytes = guestsPerHost * (2L << 30) })], ["node host-002 is dead"]));
         Answer(Routes.UsageHistory, ApiJson.Default.UsageSeries, new UsageSeries(Host(0), null, 15, [.. Enumerable.Range(0, 240).Select(i => new GuestUsage("", 4 + Math.Sin(i / 9.0), (20L + i % 7) << 30, 1e6 * (2 + Math.Sin(i / 20.0)), 4e5, i % 50 == 0 ? 3 : 0))]));
         EventInfo died = new(1, DateTimeOffset.UtcNow, "MemberDead", Id(2), Host(0), null, $"node {Hostile} is dead", ImmutableSortedDictionary<string, string>.Empty);

@@ -79,7 +79,7 @@ public sealed class PageTests
         Browser.Require();
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        
+
         // This is the address in the bookmarks of older versions.
         browser.Go("hosts/host-002");
         await browser.SeesAsync("Remove");

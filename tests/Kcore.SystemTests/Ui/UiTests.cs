@@ -475,7 +475,8 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         {
             await using Browser browser = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory, isDark);
             foreach ((string page, string shown) in ((string, string)[])[
-                ("overview", "of 3"), ("nodes", "%"), ($"nodes/{Nodes.B.Name}", "Address"), ("vms", web.Address), ($"vms/{web.Name}", "Hypervisor"), ($"console/{web.Name}", "Close"),
+                ("overview", "of 3"), ("nodes", "%"), ($"nodes/{Nodes.B.Name}", "Address"), ("vms", web.Address),
+                ($"vms/{web.Name}", "Hypervisor"), ($"console/{web.Name}", "Close"),
                 ("networks", VmNodes.Network), ($"networks/{VmNodes.Network}", "in use"), ("nics", web.Address), ("events", "Event")])
             {
                 browser.Go(page);

@@ -28,12 +28,13 @@ public sealed class HistoryCommandTests
             (lines = (await bench.RunAsync("events")).Stdout.Split('\n')).Any(l => l.Contains("VmDeleted", StringComparison.Ordinal)) ? null : "not yet");
         string[] expected =
         [
+            "VM db was created on node node-a",
             "VM db was (shut down|killed) on request",
-            @"VM db has a larger disk data: 8(\.0)? MiB -> 16(\.0)? MiB",
+            @"VM db has a larger disk data: 8(\.0)? MiB → 16(\.0)? MiB",
             "VM db has a new snapshot one",
-            @"group 'closed': allow: \[any:22\] -> \[.*any:80\]",
-            "backup 'nightly': at: 01:00 -> 02:30; keepWeekly: none -> 4",
-            "network 'private' changed: publish: .* -> .*8080.*",
+            @"group 'closed': allow: \[any:22\] → \[.*any:80\]",
+            "backup 'nightly': at: 01:00 → 02:30; keepWeekly: none → 4",
+            "network 'private' changed: publish: .* → .*8080.*",
             "VM db was deleted",
         ];
         Assert.All(expected, text => Assert.Matches($@"(?m){text} \(by (\S+ as )?root on node-a\)$", string.Join('\n', lines)));
