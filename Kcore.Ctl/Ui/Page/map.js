@@ -12,8 +12,7 @@ const toneOf = guest => guest.state && guest.state !== "Running" ? tone(guest.st
 
 /**
  * Draws nodes, the state of the paths between them, and their guests in the colours of their networks. A few nodes are boxes that name their guests.
- * More nodes are
- * circles on a ring or in a grid, with the faulty paths only.
+ * More nodes are circles on a ring or in a grid, with the faulty paths only.
  */
 export function map(nodes, usage, vms, nics, networks) {
   // On a phone, the picture has fewer units, so that its text has the same size.
