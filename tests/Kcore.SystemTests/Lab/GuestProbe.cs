@@ -39,9 +39,12 @@ internal static class GuestProbe
     public static async Task<string> SourceSeenOutsideAsync(NodeLan lan, Guest guest)
     {
         using CancellationTokenSource deadline = new(Until.Patience);
-        using Socket outside = Listen(lan.Switch, 7002);
+
+        // Any free port. A child process that another test starts keeps the socket of the last call open until its exec.
+        using Socket outside = Listen(lan.Switch, 0);
+        int port = ((IPEndPoint)outside.LocalEndPoint!).Port;
         using Socket sender = Netns.Run(guest.Namespace, () => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
-        await sender.SendToAsync("hello"u8.ToArray(), new IPEndPoint(IPAddress.Parse(NodeLan.Outside), 7002), deadline.Token);
+        await sender.SendToAsync("hello"u8.ToArray(), new IPEndPoint(IPAddress.Parse(NodeLan.Outside), port), deadline.Token);
         SocketReceiveFromResult got = await outside.ReceiveFromAsync(new byte[64], new IPEndPoint(IPAddress.Any, 0), deadline.Token);
         return ((IPEndPoint)got.RemoteEndPoint).Address.ToString();
     }

@@ -12,12 +12,13 @@ public static class BootSector
     /// </summary>
     public static byte[] ObeysPowerButton { get; } = Make(
     [
+        0xfa,                   //       cli                 ; at a tick of the timer, the BIOS would write its last text into the line
         0x31, 0xc0,             //       xor  ax, ax
         0x8e, 0xd8,             //       mov  ds, ax
         0xba, 0x02, 0x06,       //       mov  dx, 0x602      ; events that count
         0xb8, 0x00, 0x01,       //       mov  ax, 0x100      ; the power button
         0xef,                   //       out  dx, ax
-        0xbe, 0x3c, 0x7c,       //       mov  si, ready
+        0xbe, 0x3d, 0x7c,       //       mov  si, ready
         0xe8, 0x21, 0x00,       //       call say
         0xfb,                   // poll: sti
         0xf4,                   //       hlt                 ; until the next tick of the timer
@@ -28,7 +29,7 @@ public static class BootSector
         0xed,                   //       in   ax, dx
         0xf6, 0xc4, 0x01,       //       test ah, 1
         0x74, 0xef,             //       jz   poll
-        0xbe, 0x49, 0x7c,       //       mov  si, pressed
+        0xbe, 0x4a, 0x7c,       //       mov  si, pressed
         0xe8, 0x0a, 0x00,       //       call say
         .. PowerOff,            // off:
         0xba, 0xf8, 0x03,       // say:  mov  dx, 0x3f8
