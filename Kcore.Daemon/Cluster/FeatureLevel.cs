@@ -22,12 +22,13 @@ namespace Kcore.Daemon.Cluster;
 /// Disks that are compared by checksums; moves onto a copy; NICs of VMs that may spoof; read-only disks; schedules that check their backups; tasks;
 /// descriptions, labels, passwords and replaced SSH keys of VMs.
 /// </description></item>
+/// <item><term>13</term><description>Findings in the catalog; renamed VMs.</description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 12;
+    public const int Current = 13;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>
