@@ -47,6 +47,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(VersionInfo))]
 [JsonSerializable(typeof(CreateVmRequest))]
 [JsonSerializable(typeof(SetVmRequest))]
+[JsonSerializable(typeof(RenameVmRequest))]
 [JsonSerializable(typeof(StopVmRequest))]
 [JsonSerializable(typeof(VmNicRequest))]
 [JsonSerializable(typeof(MoveVmRequest))]

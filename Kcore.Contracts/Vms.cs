@@ -190,6 +190,10 @@ public sealed record SetVmRequest
     public string? CopyOn { get; init; }
 }
 
+/// <summary>Request of <c>kctl rename vm</c>.</summary>
+/// <param name="Name">The new name.</param>
+public sealed record RenameVmRequest(string Name);
+
 /// <summary>Request of <c>kctl stop vm</c> and <c>kctl restart vm</c>.</summary>
 public sealed record StopVmRequest
 {
@@ -258,6 +262,9 @@ public sealed record VmSummary(
     /// protection was requested, in receipts, and from older nodes.
     /// </summary>
     public bool? Protected { get; init; }
+
+    /// <summary>When the guest has booted. Null if it does not run, in receipts, and from older nodes.</summary>
+    public DateTimeOffset? StartedAt { get; init; }
 }
 
 /// <summary>The processors and the memory of a guest.</summary>
@@ -403,7 +410,8 @@ public sealed record VmProgress
 }
 
 /// <param name="Verb">
-/// <c>created</c>, <c>updated</c>, <c>unchanged</c>, <c>started</c>, <c>stopped</c>, <c>restarted</c>, <c>moved</c>, <c>rolled back</c> or <c>deleted</c>.
+/// <c>created</c>, <c>updated</c>, <c>unchanged</c>, <c>started</c>, <c>stopped</c>, <c>restarted</c>, <c>moved</c>, <c>renamed</c>,
+/// <c>rolled back</c> or <c>deleted</c>.
 /// </param>
 /// <param name="Fields">Names of the fields that an update changed.</param>
 public sealed record VmReceipt(string Verb, VmSummary Vm, ImmutableArray<string> Fields, ImmutableArray<string> Warnings)

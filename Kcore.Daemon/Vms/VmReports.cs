@@ -33,7 +33,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
     {
         CatalogSnapshot now = catalog.Current.Current;
         IEnumerable<(NodeId Node, VmSummary Vm)> own = table.Current.Current.Records.Values.Where(v => v.IsHere)
-            .Select(v => (self.Id, Summarise(v) with { Protected = protection.Describe(v)?.IsComplete }));
+            .Select(v => (self.Id, Summarise(v) with { Protected = protection.Describe(v)?.IsComplete, StartedAt = locals.Of(v).Status.Current.StartedAt }));
         var byAttachment = now.View.Nics.ToDictionary(n => n.Fact.AttachmentId, n => n.Fact);
         IEnumerable<(NodeId Node, VmSummary Vm)> others = now.View.Vms.Where(v => v.Node != self.Id).Select(v => (v.Node, Summarise(v, now, byAttachment)));
         return
@@ -58,7 +58,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         });
     }
 
-    /// <summary>Leaves out <see cref="VmSummary.Protected"/>, because an older node refuses the receipt of a move that has an unknown member.</summary>
+    /// <summary>Leaves out the protection and the start time, because an older node refuses the receipt of a move that has an unknown member.</summary>
     public VmSummary Summarise(VmRecord vm)
     {
         VmStatus status = locals.Of(vm).Status.Current;
@@ -83,7 +83,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         CatalogSnapshot now = catalog.Current.Current;
         return new VmDetail
         {
-            Summary = Summarise(vm) with { Protected = copyInfo?.IsComplete },
+            Summary = Summarise(vm) with { Protected = copyInfo?.IsComplete, StartedAt = status.StartedAt },
             DesiredState = vm.IsWanted ? "running" : "stopped",
             Restart = VmRequest.NameOf(vm.Restart),
             Hypervisor = NameOf(RunningKind(vm, status)) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
@@ -278,6 +278,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             Description = vm.Fact.Description,
             Labels = VmNotes.LabelsIn(vm.Fact.Labels),
             Protected = vm.Fact.Cover == VmCover.None ? null : isHeard && vm.Fact.Cover == VmCover.Complete,
+            StartedAt = isHeard && vm.Fact.StartedAt > 0 ? DateTimeOffset.FromUnixTimeSeconds(vm.Fact.StartedAt) : null,
         };
     }
 

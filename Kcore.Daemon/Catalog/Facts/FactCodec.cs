@@ -174,6 +174,7 @@ internal static partial class FactCodec
             Description = f.OptionalText(13, v?.Description),
             Labels = f.OptionalText(14, v?.Labels, LabelText.MaxLength),
             Cover = f.OptionalNumber(15, (ulong?)v?.Cover) switch { 0 => VmCover.None, (ulong)VmCover.Complete => VmCover.Complete, _ => VmCover.Incomplete },
+            StartedAt = (long)f.OptionalNumber(16, (ulong?)v?.StartedAt, MaxUnixMilliseconds / 1000),
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.
