@@ -1,0 +1,33 @@
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>Tells users what happens to a VM whose node does not answer.</summary>
+internal static class FailoverText
+{
+    public static string Of(HostedVm vm, CatalogSnapshot now)
+    {
+        string silent = $"node {now.NameOf(vm.Node)} does not answer";
+        if (now.View.Protections.GetValueOrDefault(vm.Fact.Id) is not { Ending: CopyEnding.None } row)
+        {
+            return silent;
+        }
+
+        string copy = now.NameOf(row.Copy), verb = vm.Fact.State == VmState.Stopped ? "moves to" : "starts on";
+        string outlook = row switch
+        {
+            _ when row.Owner != vm.Node => $"node {now.NameOf(row.Owner)} has taken the VM over",
+            { IsComplete: false } => $"the copy on node {copy} is not complete, so the VM does not start there",
+            _ when !Answers(row.Copy) => $"node {copy}, which has the copy, does not answer either",
+            _ when now.View.Voters.Count(Answers) * 2 <= now.View.Voters.Length => $"the VM {verb} node {copy} when most voters are up",
+            { IsClaimed: true } => $"the VM {verb} node {copy} in a few seconds",
+            _ => $"the VM {verb} node {copy} if the copy there is usable",
+        };
+        return $"{silent}; {outlook}";
+
+        bool Answers(NodeId node) => now.Gossip.Members.Find(node) is { Status: MemberStatus.Alive or MemberStatus.Suspect };
+    }
+}
