@@ -34,21 +34,34 @@ public sealed record StatusReport
 
     public required DataplaneStatus Dataplane { get; init; }
 
-    /// <summary>Every known failure. If the list is not empty, <c>kctl status</c> exits with code 9.</summary>
+    /// <summary>Every known failure of any node. If the list is not empty, <c>kctl status</c> exits with code 9.</summary>
     public required ImmutableArray<string> Degraded { get; init; }
 
     /// <summary>The problems of <see cref="Degraded"/> and warnings, with details. Null if the node has an older version.</summary>
     public ImmutableArray<FindingInfo>? Findings { get; init; }
+
+    /// <summary>The number of VMs of the cluster in each state that occurs. Null if the node has an older version.</summary>
+    public ImmutableArray<VmCount>? Vms { get; init; }
 }
+
+public sealed record VmCount(string State, int Count);
 
 /// <summary>A lasting problem.</summary>
 /// <param name="Check">Name of the check of <c>kctl doctor</c> that reports it.</param>
 /// <param name="Severity"><c>failure</c> or <c>warning</c>.</param>
 /// <param name="Text">The cause.</param>
 /// <param name="Next">One complete command that repairs the problem or shows more about it.</param>
-public sealed record FindingInfo(string Check, string Severity, string Text, string? Next = null);
+public sealed record FindingInfo(string Check, string Severity, string Text, string? Next = null)
+{
+    /// <summary>The node that has the problem. Null if it concerns the whole cluster.</summary>
+    public string? Node { get; init; }
+}
 
-public sealed record MemberLine(string Name, string Id, string Address, string Status);
+public sealed record MemberLine(string Name, string Id, string Address, string Status)
+{
+    /// <summary>True if the node is drained, otherwise null.</summary>
+    public bool? Drained { get; init; }
+}
 
 /// <param name="Role">
 /// <c>leader</c>, <c>follower</c>, <c>candidate</c>, <c>learner</c> (receives the log but does not vote) or <c>observer</c> (does not receive the log).

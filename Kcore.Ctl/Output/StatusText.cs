@@ -14,22 +14,29 @@ internal static class StatusText
         ImmutableArray<string> warnings = [.. (status.Findings ?? []).Where(f => f is { Severity: "warning" }).Select(f => f.Text)];
         ImmutableArray<MemberLine> members = [.. status.Members.OrEmpty().Where(m => m is not null)];
         int width = members.Select(m => (m.Name ?? "").Length).DefaultIfEmpty(0).Max();
+        int drained = members.Count(m => m.Drained == true);
 
-        new Labels()
+        Labels lines = new Labels()
             .Add("Health", degraded.IsEmpty ? "ok" : "degraded")
             .Indent(degraded)
             .Indent(warnings.Select(w => $"warning: {w}"))
             .Add("Node", $"{status.Node} ({status.NodeId}), kcored {status.Version}")
-            .Add("Cluster", status.ClusterId is null ? status.Phase : $"{status.ClusterId} epoch {status.ClusterEpoch}, {status.Phase}")
-            .Add("Digest", status.Digest)
-            .Indent(status.DigestDiffers.OrEmpty())
-            .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive")
-            .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {(m.Address ?? "").PadRight(15)}  {m.Status}"))
+            .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{(drained == 0 ? "" : $", {drained} drained")}")
+            .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {m.Address,-15}  {m.Status}{(m.Drained == true ? ", drained" : "")}"));
+        if (status.Vms?.Where(v => v is not null).ToArray() is { } vms)
+        {
+            lines.Add("VMs", string.Join(", ", vms.Select(v => $"{v.Count} {v.State?.ToLowerInvariant()}").Prepend($"{vms.Sum(v => (long)v.Count)}")));
+        }
+
+        lines
             .Add("Consensus", $"{raft.Role}, leader {raft.Leader ?? "unknown"}, quorum {(raft.Quorum ? "yes" : "NO")}{Margin(raft)}")
             .Indent($"term {raft.Term}, commit {raft.Commit}, applied {raft.Applied}, voters {string.Join(", ", raft.Voters.OrEmpty())}")
             .Add("Dataplane", $"{kernel.Networks} networks, {kernel.Nics} NICs, {kernel.Repairs} repairs{(kernel.DeletionsHeld ? ", deletions held" : "")}")
             .Indent(kernel.LastPass is { } last ? $"last pass {EventText.Time(last)}, {kernel.LastPassMilliseconds:0.0} ms" : "no pass yet")
             .Indent(kernel.Refusals.OrEmpty().Select(r => $"refused: {r}"))
+            .Add("Cluster", status.ClusterId is null ? status.Phase : $"{status.ClusterId} epoch {status.ClusterEpoch}, {status.Phase}")
+            .Add("Digest", status.Digest)
+            .Indent(status.DigestDiffers.OrEmpty())
             .Write(output);
     }
 

@@ -1,4 +1,3 @@
-using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
@@ -32,23 +31,23 @@ internal sealed class FindingEvents(NodeFindings findings, EventLog events, Time
 }
 
 /// <summary>Decides which changes of the findings are reported. Pure: the caller passes the time.</summary>
-internal sealed partial class FindingChanges
+internal sealed class FindingChanges
 {
     /// <summary>A change is reported when it has lasted this long. A start of the daemon, and most changes of hosts and members, are complete by then.</summary>
     public static readonly TimeSpan Lasting = TimeSpan.FromSeconds(20);
 
-    private readonly HoldingSince<Key> _present = new();
-    private readonly HoldingSince<Key> _absent = new();
+    private readonly HoldingSince<FindingKey> _present = new();
+    private readonly HoldingSince<FindingKey> _absent = new();
 
     /// <summary>The findings that were reported and are not known to be gone, with their last text.</summary>
-    private readonly Dictionary<Key, string> _reported = [];
+    private readonly Dictionary<FindingKey, string> _reported = [];
 
     /// <param name="past">The stored events, oldest first.</param>
     public FindingChanges(IEnumerable<EventInfo> past)
     {
         foreach (EventInfo item in past.Where(e => e.Type is FindingEvents.Found or FindingEvents.Solved && e.Details.ContainsKey("check")))
         {
-            var key = Key.Of(item.Details["check"], item.Message);
+            var key = FindingKey.Of(item.Details["check"], item.Message);
             if (item.Type == FindingEvents.Found)
             {
                 _reported[key] = item.Message;
@@ -63,32 +62,22 @@ internal sealed partial class FindingChanges
     /// <returns>The events to record: type, check and text.</returns>
     public IEnumerable<(string Type, string Check, string Text)> Next(IEnumerable<Finding> findings, TimeSpan now)
     {
-        Dictionary<Key, string> present = findings.GroupBy(f => Key.Of(f.Check, f.Text)).ToDictionary(g => g.Key, g => g.First().Text);
+        var present = findings.GroupBy(f => FindingKey.Of(f.Check, f.Text)).ToDictionary(g => g.Key, g => g.First().Text);
         _present.Update(present.Keys, now);
         _absent.Update(_reported.Keys.Where(k => !present.ContainsKey(k)), now);
         List<(string, string, string)> changes = [];
-        foreach ((Key key, string text) in present.Where(p => !_reported.ContainsKey(p.Key) && _present.IsFor(p.Key, Lasting, now)).ToArray())
+        foreach ((FindingKey key, string text) in present.Where(p => !_reported.ContainsKey(p.Key) && _present.IsFor(p.Key, Lasting, now)).ToArray())
         {
             _reported[key] = text;
             changes.Add((FindingEvents.Found, key.Check, text));
         }
 
-        foreach ((Key key, string text) in _reported.Where(r => _absent.IsFor(r.Key, Lasting, now)).ToArray())
+        foreach ((FindingKey key, string text) in _reported.Where(r => _absent.IsFor(r.Key, Lasting, now)).ToArray())
         {
             _reported.Remove(key);
             changes.Add((FindingEvents.Solved, key.Check, text));
         }
 
         return changes;
-    }
-
-    /// <summary>Identifies a finding whose text contains changing numbers.</summary>
-    private readonly partial record struct Key(string Check, string Text)
-    {
-        public static Key Of(string check, string text) => new(check, Numbers().Replace(text, "#"));
-
-        /// <summary>Matches numbers that are words, but not digits in names and addresses.</summary>
-        [GeneratedRegex(@"(?<![\w.:/-])\d+(\.\d+)?(?![\w:/-]|\.\d)", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
-        private static partial Regex Numbers();
     }
 }

@@ -9,11 +9,12 @@ using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Replication;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
 using Kcore.Raft;
 
 namespace Kcore.Daemon.Api;
 
-/// <summary>Reports the state of this node for <c>kctl status</c>: its cluster, the other members, and all findings.</summary>
+/// <summary>Reports the state of this node for <c>kctl status</c>: its cluster, the other members, and the findings of all nodes.</summary>
 internal sealed class StatusReports(
     LocalNode self,
     Published<ClusterState> cluster,
@@ -37,7 +38,8 @@ internal sealed class StatusReports(
         CatalogSnapshot now = catalog.Current.Current;
         ClusterState state = cluster.Current;
         ReconcileStatus pass = kernel.Status.Current;
-        ImmutableArray<Finding> found = [.. findings.Current, .. FailedElsewhere(now), .. Undrained(now)];
+        ImmutableArray<Finding> own = findings.Current;
+        ImmutableArray<FindingInfo> all = [.. own.Select(InfoOf), .. RemoteFindings.Of(now, self.Id)];
         return new StatusReport
         {
             Node = self.Name,
@@ -48,7 +50,7 @@ internal sealed class StatusReports(
             ClusterEpoch = state.Cluster?.Epoch ?? 0,
             Digest = now.Digest,
             DigestDiffers = differences.Differing,
-            Members = [.. now.Gossip.Members.Members.Select(m => new MemberLine(m.Name, m.Id.ToString(), m.Endpoint.Address.ToString(), m.Status.ToString().ToLowerInvariant())).OrderBy(m => m.Name, StringComparer.Ordinal)],
+            Members = [.. now.Gossip.Members.Members.Select(m => LineOf(m, now)).OrderBy(m => m.Name, StringComparer.Ordinal)],
             Consensus = Consensus(now),
             Dataplane = new DataplaneStatus(
                 pass.Networks.Count,
@@ -57,26 +59,31 @@ internal sealed class StatusReports(
                 pass.Took.TotalMilliseconds,
                 kernel.Repairs,
                 pass.HeldBack > 0,
-                [.. found.Where(f => f.Check == "networks").Select(f => f.Text)]),
-            Degraded = [.. found.Where(f => f.Severity == Severity.Failure).Select(f => f.Text)],
-            Findings = [.. found.Select(f => new FindingInfo(f.Check, f.Severity.ToString().ToLowerInvariant(), f.Text, Checks.NextOf(f)))],
+                [.. own.Where(f => f.Check == "networks").Select(f => f.Text)]),
+            Degraded = [.. all.Where(f => f.Severity == "failure").Select(f => f.Text)],
+            Findings = all,
+            Vms = [.. CountVms(now)],
         };
     }
 
-    /// <summary>Names the VMs of other nodes that do not run as wanted. For this node, the findings do.</summary>
-    private IEnumerable<Finding> FailedElsewhere(CatalogSnapshot now) =>
-        from vm in now.View.Vms
-        where vm.Node != self.Id && vm.Fact is { State: VmState.Failed or VmState.Paused, Reason: not null }
-        let text = $"VM {vm.Fact.Name} on node {now.NameOf(vm.Node)} is {vm.Fact.State}: {vm.Fact.Reason}"
-        select new Finding("vms", Severity.Failure, text, $"kctl describe vm {vm.Fact.Name}");
+    private FindingInfo InfoOf(Finding finding) =>
+        new(finding.Check, finding.Severity.ToString().ToLowerInvariant(), finding.Text, Checks.NextOf(finding))
+        {
+            Node = finding.IsClusterWide ? null : self.Name,
+        };
 
-    /// <summary>Names the drained nodes whose reboot would still interrupt VMs.</summary>
-    private static IEnumerable<Finding> Undrained(CatalogSnapshot now) =>
-        from vm in now.View.Vms
-        where vm.Fact.State is not (VmState.Stopped or VmState.Failed) && now.View.Nodes.GetValueOrDefault(vm.Node) is { Drained: true }
-        group vm.Fact.Name by now.NameOf(vm.Node) into node
-        let text = $"node {node.Key} is drained, but VMs still run on it: {string.Join(", ", node.Order(StringComparer.Ordinal))}"
-        select new Finding("vms", Severity.Warning, text, $"kctl node drain {node.Key} --move");
+    /// <summary>At the end of a move, two nodes publish the same VM.</summary>
+    private static IEnumerable<VmCount> CountVms(CatalogSnapshot now) => now.View.Vms
+        .DistinctBy(v => v.Fact.Id)
+        .CountBy(v => now.Gossip.Members.Find(v.Node) is { Status: MemberStatus.Alive or MemberStatus.Suspect } ? v.Fact.State : VmState.Unknown)
+        .Select(s => new VmCount(s.Key.ToString(), s.Value))
+        .OrderBy(s => s.State, StringComparer.Ordinal);
+
+    private static MemberLine LineOf(Member member, CatalogSnapshot now) =>
+        new(member.Name, member.Id.ToString(), member.Endpoint.Address.ToString(), member.Status.ToString().ToLowerInvariant())
+        {
+            Drained = member.Status != MemberStatus.Left && now.View.Nodes.GetValueOrDefault(member.Id) is { Drained: true } ? true : null,
+        };
 
     private ConsensusStatus Consensus(CatalogSnapshot now)
     {

@@ -20,7 +20,8 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
 
     public IEnumerable<Finding> Findings =>
     [
-        .. Differing.Select(member => new Finding("catalog", Severity.Failure, $"the catalog differs from that of {member}") { TextInCheck = $"it differs from that of {member}" }),
+        .. Finding.ClusterWide(Differing.Select(member =>
+            new Finding("catalog", Severity.Failure, $"the catalog differs from that of {member}") { TextInCheck = $"it differs from that of {member}" })),
         .. gossip.StorageFault is { } storage ? [new Finding("catalog", Severity.Failure, storage)] : Array.Empty<Finding>(),
         .. (options.DisableVxlan || File.Exists(options.DisableMarker)) && !self.VxlanDisabled
             ?
@@ -36,7 +37,10 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
     ];
 
     /// <summary>Problems that the facts show.</summary>
-    internal static IEnumerable<Finding> Of(CatalogSnapshot now, NodeId self, string name)
+    internal static IEnumerable<Finding> Of(CatalogSnapshot now, NodeId self, string name) =>
+        [.. Finding.ClusterWide(OfNodes(now)), .. Conflicts(now, self, name), .. Undrained(now.View, self, name)];
+
+    private static IEnumerable<Finding> OfNodes(CatalogSnapshot now)
     {
         foreach (IGrouping<string, NodeId> called in now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left).GroupBy(m => m.Name, m => m.Id).OrderBy(g => g.Key, StringComparer.Ordinal))
         {
@@ -68,14 +72,31 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
                 Severity.Failure,
                 $"the state of node {now.NameOf(node)} was not the leader's at log index {fact.DivergedAt}: addresses it gives out as leader may be wrong; stop kcored there and report this");
         }
+    }
 
+    /// <summary>Warns if this node is drained, but its reboot would still interrupt VMs.</summary>
+    private static IEnumerable<Finding> Undrained(CatalogView view, NodeId self, string name)
+    {
+        if (view.Nodes.GetValueOrDefault(self) is { Drained: true }
+            && view.Vms.Where(v => v.Node == self && v.Fact.State is not (VmState.Stopped or VmState.Failed)).ToArray() is [_, ..] running)
+        {
+            string vms = string.Join(", ", running.Select(v => v.Fact.Name));
+            yield return new Finding("vms", Severity.Warning, $"node {name} is drained, but VMs still run on it: {vms}", $"kctl node drain {name} --move");
+        }
+    }
+
+    private static IEnumerable<Finding> Conflicts(CatalogSnapshot now, NodeId self, string name)
+    {
         // Networks in conflict have no kernel objects, so the data plane does not report them.
         foreach (Network network in now.View.AllNetworks.Where(n => n.Conflict is not null && (n.Home is null || n.Home == self)))
         {
             yield return new Finding(
                 "networks",
                 Severity.Failure,
-                $"network {network.Name}: {network.Conflict}; kctl delete network {network.Name}{(network.Home is null ? "" : $" --target-node {name}")}");
+                $"network {network.Name}: {network.Conflict}; kctl delete network {network.Name}{(network.Home is null ? "" : $" --target-node {name}")}")
+            {
+                IsClusterWide = network.Home is null,
+            };
         }
     }
 }

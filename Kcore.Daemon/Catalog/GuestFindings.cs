@@ -24,7 +24,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             {
                 if (!ReferenceEquals(now.View, _view))
                 {
-                    (_view, _findings) = (now.View, [.. Find(now.View)]);
+                    (_view, _findings) = (now.View, [.. Finding.ClusterWide(Find(now.View))]);
                 }
 
                 return _findings;

@@ -15,12 +15,12 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
         {
             ClusterState state = cluster.State.Current;
             MembershipView members = cluster.View.Current.Members;
-            return
+            return Finding.ClusterWide(
             [
                 .. SharedAddresses.Of(members).Select(text => new Finding("address", Severity.Failure, text)),
                 .. Membership(state),
                 .. state.Phase == ClusterPhase.Member ? Others(members) : [],
-            ];
+            ]);
         }
     }
 

@@ -24,6 +24,7 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Pu
                     $"no quorum (voters: {(view.Voters.IsEmpty ? "unknown" : string.Join(", ", view.Voters.Select(v => v.Name)))}; missing: {(missing.Length == 0 ? "none" : missing)}): no new addresses; what exists keeps working")
                 {
                     TextInCheck = $"no quorum; missing: {missing}",
+                    IsClusterWide = true,
                 };
             }
 

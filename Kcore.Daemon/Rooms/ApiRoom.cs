@@ -57,6 +57,7 @@ internal static class ApiRoom
             .AddSingleton<EventReports>()
             .AddUpkeep<UsageHistory>()
             .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))
+            .AddLoop<FindingFacts>((facts, token) => facts.RunAsync(token))
             .AddSingleton<TargetChoice>()
             .AddSingleton<RequestActors>()
             .AddSingleton(Tasks)

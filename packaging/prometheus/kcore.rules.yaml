@@ -42,10 +42,10 @@ groups:
     annotations:
       summary: "VM {{ $labels.vm }} on {{ $labels.instance }} is {{ $labels.state }}: kctl describe vm {{ $labels.vm }}"
   - alert: KcoreProblem
-    expr: sum by (instance, check) (kcore_findings{severity="failure"}) > 0
+    expr: max by (check) (kcore_findings{severity="failure"}) > 0
     for: 10m
     annotations:
-      summary: "{{ $labels.instance }} has a problem ({{ $labels.check }}): kctl doctor"
+      summary: "the cluster has a problem ({{ $labels.check }}): kctl status"
   - alert: KcoreKernelDrifts
     expr: increase(kcore_kernel_repairs_total[1h]) > 10
     annotations:

@@ -217,8 +217,6 @@ public sealed class OutputTests
             Health:    degraded
               node-bb is dead
             Node:      node-a (aaaaaaaa11111111), kcored 0.1.0
-            Cluster:   c1 epoch 1, member
-            Digest:    00112233aabbccdd
             Members:   2, 1 alive
               node-a   10.0.0.1         alive
               node-bb  10.0.0.2         dead
@@ -226,9 +224,29 @@ public sealed class OutputTests
               term 3, commit 17, applied 17, voters node-a
             Dataplane: 1 networks, 2 NICs, 4 repairs
               last pass 2026-01-02T03:04:05.678901Z, 1.2 ms
+            Cluster:   c1 epoch 1, member
+            Digest:    00112233aabbccdd
 
             """,
             output);
+    }
+
+    [Fact]
+    public void Status_counts_the_VMs_and_names_drained_nodes()
+    {
+        string report = Samples.Status()
+            .Replace("\"alive\"", "\"alive\",\"drained\":true", StringComparison.Ordinal)
+            .Insert(1, """ "vms":[{"state":"Failed","count":1},{"state":"Running","count":4}],""");
+
+        Assert.Contains(
+            """
+            Members:   2, 1 alive, 1 drained
+              node-a   10.0.0.1         alive, drained
+              node-bb  10.0.0.2         dead
+            VMs:       5, 1 failed, 4 running
+            """,
+            Kctl.Against(_ => Reply(report), "status").Output,
+            StringComparison.Ordinal);
     }
 
     [Fact]

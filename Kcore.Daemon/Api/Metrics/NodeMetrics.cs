@@ -29,10 +29,10 @@ internal sealed class NodeMetrics(
         CatalogSnapshot known = catalog.Current.Current;
         MetricsText text = new();
         text.Gauge("kcore_build_info", "Always 1; the version is a label.", new Sample(1, ("version", now.Version)));
-        text.Gauge("kcore_degraded_findings", "What kctl status finds wrong with this node and what it sees.", new Sample(now.Degraded.Length));
+        text.Gauge("kcore_degraded_findings", "Failures that kctl status shows, of all nodes.", new Sample(now.Degraded.Length));
         text.Gauge(
             "kcore_findings",
-            "Findings of kctl status, by check and severity; no value for a check without findings.",
+            "Findings of all nodes, by check and severity; no value for a check without findings.",
             (now.Findings ?? []).CountBy(f => (f.Check, f.Severity)).Select(f => new Sample(f.Value, ("check", f.Key.Check), ("severity", f.Key.Severity))));
         text.Gauge(
             "kcore_vm_state",

@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
 
@@ -22,6 +23,7 @@ internal static partial class FactCodec
         new FactType<SettingFact>(FactKind.Setting, f => FactKeys.Setting(f.Name), Setting),
         new FactType<VmFact>(FactKind.Vm, f => FactKeys.Vm(f.Id), Vm),
         new FactType<BackupFact>(FactKind.Backup, f => FactKeys.Backup(f.Schedule, f.Vm), Backup),
+        new FactType<FindingFact>(FactKind.Finding, f => FactKeys.Finding(f.Slot), Finding),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),
         new FactType<AdmissionFact>(FactKind.Admission, f => FactKeys.Admission(f.Node), Admission),
@@ -192,6 +194,13 @@ internal static partial class FactCodec
         Failure = f.OptionalText(10, v?.Failure),
         Remedy = f.OptionalText(11, v?.Remedy),
     };
+
+    private static FindingFact Finding(ref MapFields f, FindingFact? v) => new(
+        (int)f.Number(1, (ulong?)v?.Slot, FindingFact.Slots - 1),
+        f.Text(2, v?.Check),
+        f.Flag(3, v?.Severity == Severity.Failure) ? Severity.Failure : Severity.Warning,
+        f.Text(4, v?.Text, FindingFact.TextBytes),
+        f.OptionalText(5, v?.Next, FindingFact.NextBytes));
 
     /// <summary>A time in milliseconds.</summary>
     private static DateTimeOffset? Time(ref MapFields f, ulong key, DateTimeOffset? value) =>

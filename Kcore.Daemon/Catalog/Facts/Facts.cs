@@ -15,6 +15,7 @@ internal enum FactKind : ushort
     Setting = 5,
     Vm = 6,
     Backup = 7,
+    Finding = 8,
     Pool = 16,
     Lease = 17,
     Admission = 18,

@@ -26,7 +26,8 @@ internal sealed class OriginFacts
         Claims = Of(last?.Claims, f => f as ClaimFact);
         Leases = Of(last?.Leases, f => f as LeaseFact);
         Reserved = Of(last?.Reserved, f => f is LeaseFact { IsReserved: true } lease ? lease : null);
-        Others = Of(last?.Others, f => f is NodeFact or ParticipationFact or HostedNic or HostedVm or ClaimFact or LeaseFact ? null : f);
+        Findings = Of(last?.Findings, f => f as FindingFact);
+        Others = Of(last?.Others, f => f is NodeFact or ParticipationFact or HostedNic or HostedVm or ClaimFact or LeaseFact or FindingFact ? null : f);
 
         ImmutableArray<T> Of<T>(ImmutableArray<T>? before, Func<object?, T?> of)
             where T : class => Select(before ?? [], old, facts, parts, of);
@@ -50,6 +51,8 @@ internal sealed class OriginFacts
 
     /// <summary>The <see cref="Leases"/> that reserve an address for a NIC.</summary>
     public ImmutableArray<LeaseFact> Reserved { get; }
+
+    public ImmutableArray<FindingFact> Findings { get; }
 
     /// <summary>All other facts. There are never many.</summary>
     public ImmutableArray<object> Others { get; }

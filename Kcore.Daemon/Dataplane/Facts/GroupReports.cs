@@ -57,7 +57,9 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         ];
     }
 
-    internal static IEnumerable<Finding> Of(CatalogSnapshot now, GroupTraffic traffic)
+    internal static IEnumerable<Finding> Of(CatalogSnapshot now, GroupTraffic traffic) => [.. Finding.ClusterWide(OfRules(now)), .. OfTraffic(now, traffic)];
+
+    private static IEnumerable<Finding> OfRules(CatalogSnapshot now)
     {
         if (!now.View.Groups.IsEmpty && OlderNodes.Below(Group.Level, now) is { } older)
         {
@@ -80,7 +82,10 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 yield return new Finding("groups", Severity.Warning, $"group {group.Name} allows connections to group {target}, which does not exist", $"kctl create group {target} --member '{target}-*'");
             }
         }
+    }
 
+    private static IEnumerable<Finding> OfTraffic(CatalogSnapshot now, GroupTraffic traffic)
+    {
         foreach (RefusedConnection refused in Refused(now, traffic).OrderByDescending(r => r.Times).Take(FindingsMax))
         {
             // The numbers are not part of the text, because each new text is an event.

@@ -9,16 +9,16 @@ internal static class FactText
     private const int ReasonBytes = 240;
 
     /// <summary>Cuts a reason to the length that other nodes accept.</summary>
-    public static string? Shortened(string? reason)
+    public static string? Shortened(string? reason, int maxBytes = ReasonBytes)
     {
-        if (reason is null || Encoding.UTF8.GetByteCount(reason) <= ReasonBytes)
+        if (reason is null || Encoding.UTF8.GetByteCount(reason) <= maxBytes)
         {
             return reason;
         }
 
         // Cut no character in half. The last one needs three bytes.
-        int length = Math.Min(reason.Length, ReasonBytes);
-        while (Encoding.UTF8.GetByteCount(reason.AsSpan(0, length)) > ReasonBytes - 3 || char.IsHighSurrogate(reason[length - 1]))
+        int length = Math.Min(reason.Length, maxBytes);
+        while (Encoding.UTF8.GetByteCount(reason.AsSpan(0, length)) > maxBytes - 3 || char.IsHighSurrogate(reason[length - 1]))
         {
             length--;
         }

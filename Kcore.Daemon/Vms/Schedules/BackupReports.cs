@@ -12,7 +12,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
     /// <summary>How long a backup may be missing. A node can need hours for all VMs.</summary>
     private static readonly TimeSpan Late = TimeSpan.FromHours(12);
 
-    public IEnumerable<Finding> Findings => schedules.Current.SelectMany(s => FindingsOf(s, self.Name, time.GetUtcNow()));
+    public IEnumerable<Finding> Findings => Finding.ClusterWide(schedules.Current.SelectMany(s => FindingsOf(s, self.Name, time.GetUtcNow())));
 
     public ImmutableArray<BackupSummary> List() => [.. schedules.Current.Select(Summarise)];
 

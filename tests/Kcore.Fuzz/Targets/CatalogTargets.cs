@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Fuzz.Mutators;
 using Kcore.Gossip;
@@ -56,6 +57,7 @@ internal static class CatalogTargets
             FactKind.Backup,
             new BackupFact("nightly", "web-01", "node-a") { Made = DateTimeOffset.UnixEpoch.AddDays(9), Count = 3, Failed = DateTimeOffset.UnixEpoch.AddDays(10), Failure = "the disk is full" },
             FactCodec.Encode),
+        () => Fact(FactKind.Finding, new FindingFact(3, "log", Severity.Failure, "the disk is full", "df"), FactCodec.Encode),
         () => Fact(FactKind.Pool, new PoolFact(new NetworkUid(5), "prod", 14458, new IPAddress([10, 88, 0, 9]), 253, 7, 246, Resting: 3, Parked: 4), FactCodec.Encode),
         () => Fact(FactKind.Parked, new ParkedFact(new NetworkUid(5), new IPAddress([10, 88, 0, 254]), new NodeId(9), 77), FactCodec.Encode),
         () => Fact(FactKind.Lease, new LeaseFact(new AttachmentId(1), new NetworkUid(2), new IPAddress([10, 88, 0, 2]), Mac, new NodeId(0xB), "web-01", ulong.MaxValue, Orphaned: true), FactCodec.Encode),

@@ -65,7 +65,7 @@ public sealed partial class NeighbourTests
         }
 
         await ReachesAsync(host, "web", peer.Address.ToString());
-        Assert.Equal("Health:    ok", (await host.RunAsync("kctl", "status")).Split('\n')[0]);
+        await SaysAsync(host, "Health:    ok");
     }
 
     /// <summary>Attaches a NIC to a namespace of the same name.</summary>

@@ -115,7 +115,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         NicInfo[] nics = await Cluster.GuestsAsync();
         // Power off the leader. The other nodes must replace it, and it must recover its log.
         StatusReport status = JsonSerializer.Deserialize(
-            await Cluster.Hosts[0].RunAsync("kctl", "status", "-o", "json"), ApiJson.Default.StatusReport)!;
+            (await Cluster.Hosts[0].TryAsync("kctl", "status", "-o", "json")).Stdout, ApiJson.Default.StatusReport)!;
         int index = Cluster.Hosts.ToList().FindIndex(host => host.Name == status.Consensus.Leader);
         Assert.True(index >= 0, $"no leader: {status.Consensus}");
         SystemdHost host = Cluster.Hosts[index];

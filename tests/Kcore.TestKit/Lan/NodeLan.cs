@@ -162,9 +162,14 @@ public sealed class NodeLan : IAsyncDisposable
         await Until.SeenAsync(SettlesWithin, $"{nodes.Count} nodes with {voters} voters whose digest stays", async () =>
         {
             ClusterReport log = await nodes[0].ClusterAsync();
-            string[] digests = [.. (await Task.WhenAll(nodes.Select(n => n.StatusAsync()))).Select(s => s.Digest).Distinct(StringComparer.Ordinal)];
+            StatusReport[] reports = await Task.WhenAll(nodes.Select(n => n.StatusAsync()));
+            string[] digests = [.. reports.Select(s => s.Digest).Distinct(StringComparer.Ordinal)];
+
+            // A finding that is about to be published or withdrawn changes the digest.
+            HashSet<(string?, string)>[] found =
+                [.. reports.Select(s => (s.Findings ?? []).Where(f => f.Node is not null).Select(f => (f.Node, f.Check)).ToHashSet())];
             if (log is not { Source: "leader", Changing: false } || log.Voters.Length != voters || log.Voters.Any(v => v.State != "ok")
-                || digests.Length != 1 || digests[0] != last)
+                || digests.Length != 1 || digests[0] != last || !found.All(found[0].SetEquals))
             {
                 since = Stopwatch.GetTimestamp();
                 last = digests[0];

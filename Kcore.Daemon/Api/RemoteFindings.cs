@@ -1,0 +1,42 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api;
+
+/// <summary>Reads the findings of the other nodes from the catalog, and words them for a user of this node.</summary>
+internal static class RemoteFindings
+{
+    /// <summary>Commands that do the same on every node. All others must run on the node that has the problem.</summary>
+    private static readonly ImmutableArray<string> Anywhere =
+        ["describe vm ", "set vm ", "failover vm ", "node drain ", "cluster set ", "get vms", "get nodes", "get disks", "top"];
+
+    /// <summary>Omits nodes that are dead or have left, because their findings are stale.</summary>
+    public static IEnumerable<FindingInfo> Of(CatalogSnapshot now, NodeId self) =>
+        from member in now.Gossip.Members.Members
+        where member.Id != self && member.Status is MemberStatus.Alive or MemberStatus.Suspect && now.View.Nodes.ContainsKey(member.Id)
+        from fact in FactsOf(now.View.Origins[member.Id])
+        orderby member.Name, fact.Slot
+        select new FindingInfo(fact.Check, fact.Severity.ToString().ToLowerInvariant(), TextOf(fact, member), NextOf(fact, member)) { Node = member.Name };
+
+    /// <summary>An older version publishes no findings, so only the states of its VMs are known.</summary>
+    private static IEnumerable<FindingFact> FactsOf(OriginFacts origin) => origin.Node is { Level: >= FindingFact.Level }
+        ? origin.Findings
+        : origin.Vms.Select(v => v.Fact)
+            .Where(vm => vm is { State: VmState.Failed or VmState.Paused, Reason: not null })
+            .Select(vm => new FindingFact(0, "vms", Severity.Failure, $"VM {vm.Name} is {vm.State}: {vm.Reason}", $"kctl describe vm {vm.Name}"));
+
+    private static string TextOf(FindingFact fact, Member node) =>
+        fact.Text.StartsWith($"node {node.Name} ", StringComparison.Ordinal) ? fact.Text : $"node {node.Name}: {fact.Text}";
+
+    /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
+    private static string? NextOf(FindingFact fact, Member node) =>
+        fact.Next is null || Anywhere.Any(command => fact.Next.StartsWith("kctl " + command, StringComparison.Ordinal))
+            ? fact.Next
+            : $"ssh root@{node.Endpoint.Address} {KctlCommand.Quoted(fact.Next)}";
+}
