@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -339,7 +340,8 @@ internal sealed class VmService(
         finally
         {
             // If a step fails or the caller disconnects, the earlier steps stay, so they need their event too.
-            if (table.Current.Current.Find(vm.Id) is { } now && VmChangeText.Of(vm, now, fields, catalog.Current.Current.NameOf) is { Length: > 0 } text)
+            if (table.Current.Current.Find(vm.Id) is { } now
+                && ChangeText.Of(ChangedSettings.Of(vm, now, fields, catalog.Current.Current.NameOf)) is { Length: > 0 } text)
             {
                 locals.Of(now).Event("VmChanged", $" was changed: {text}");
             }

@@ -2,6 +2,7 @@ using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 
@@ -144,9 +145,10 @@ public sealed class VmRecordTests : IDisposable
             PasswordHash = "!",
         };
         Assert.Equal(
-            "protection off → on, with the copy on node-b; CPUs 2 → 4; machine pc-q35-7.2 → pc-q35-10.0; ISO files none → rescue; boot disk → iso; "
-                + "desired state running → stopped; password removed",
-            VmChangeText.Of(before, after, ["copyOn", "cpu", "restart", "machine", "isos", "boot", "desiredState", "password"], _ => "node-b"));
+            "protection: off → on, with the copy on node-b; CPUs: 2 → 4; machine: pc-q35-7.2 → pc-q35-10.0; ISO files: none → rescue; boot: disk → iso; "
+                + "desired state: running → stopped; password: none → removed",
+            ChangeText.Of(ChangedSettings.Of(
+                before, after, ["copyOn", "cpu", "restart", "machine", "isos", "boot", "desiredState", "password"], _ => "node-b")));
     }
 
     [Fact]

@@ -68,7 +68,10 @@ public sealed class SetCommandTests
         await File.WriteAllTextAsync(file, manifest.Replace("alice@", "bob@", StringComparison.Ordinal));
         await bench.RunAsync($"apply -f {file}");
         Assert.Equal(
-            ["VM web was changed: SSH keys those of the user data → alice@laptop; new password", "VM web was changed: SSH keys alice@laptop → bob@laptop"],
+            [
+                "VM web was changed: SSH keys: those of the user data → alice@laptop; password: none → new",
+                "VM web was changed: SSH keys: alice@laptop → bob@laptop",
+            ],
             await ChangesAsync(bench));
 
         // The guest has not started since the change, so its disk still has the old keys.
@@ -92,8 +95,8 @@ public sealed class SetCommandTests
         Assert.NotEqual(0, (await bench.TryAsync("set vm web --cpus 2 --disk 16M")).ExitCode);
 
         Assert.Equal(
-            "VM web was changed: memory 160 MiB → 256 MiB; disk 16 MiB → 32 MiB; restart on-failure → never; spoofing allowed on none → private; "
-                + "description none → \"Shop\"; labels none → env=prod",
+            "VM web was changed: memory: 160 MiB → 256 MiB; disk: 16 MiB → 32 MiB; restart: on-failure → never; spoofing allowed on: none → private; "
+                + "description: none → \"Shop\"; labels: none → env=prod",
             Assert.Single(await ChangesAsync(bench)));
     }
 

@@ -1,24 +1,25 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Requests;
 
-/// <summary>Describes a change of a VM for its event, with the old and the new values. Pure.</summary>
-internal static class VmChangeText
+/// <summary>Selects the values of a VM that <see cref="ChangeText"/> shows. Its JSON would reveal secrets and internal state. Pure.</summary>
+internal static class ChangedSettings
 {
     /// <summary>Number of characters at its end by which a key without a comment is named.</summary>
     private const int KeyEnd = 8;
 
-    /// <summary>Returns a text such as <c>CPUs 1 → 2; memory 192 MiB → 256 MiB</c>. Empty if none of the fields differs.</summary>
+    /// <summary>Returns the settings that differ.</summary>
     /// <param name="fields">As in <see cref="VmReceipt.Fields"/>. Other commands may have changed other fields meanwhile.</param>
-    public static string Of(VmRecord before, VmRecord after, ImmutableArray<string> fields, Func<NodeId, string> nameOf)
+    public static IEnumerable<ChangedValue> Of(VmRecord before, VmRecord after, ImmutableArray<string> fields, Func<NodeId, string> nameOf)
     {
-        return string.Join("; ", fields.Select(TextOf).OfType<string>());
+        return fields.Select(ChangeOf).OfType<ChangedValue>();
 
-        string? TextOf(string field) => field switch
+        ChangedValue? ChangeOf(string field) => field switch
         {
             "cpu" => Change("CPUs", v => $"{v.Cpus}"),
             "memoryBytes" => Change("memory", v => ByteSize.Text(v.MemoryBytes)),
@@ -33,12 +34,15 @@ internal static class VmChangeText
             "description" => Change("description", v => v.Description is null ? null : $"\"{v.Description}\""),
             "labels" => Change("labels", v => v.Labels),
             "sshKeys" => Change("SSH keys", KeysOf, isRenewed: before.SshKeysRevision != after.SshKeysRevision),
-            "password" when before.PasswordHash != after.PasswordHash => after.PasswordHash == GuestPassword.Removed ? "password removed" : "new password",
+            "password" when before.PasswordHash != after.PasswordHash => new ChangedValue(
+                "password",
+                before.PasswordHash is null or GuestPassword.Removed ? null : "old",
+                after.PasswordHash == GuestPassword.Removed ? "removed" : "new"),
             _ => null,
         };
 
-        string? Change(string name, Func<VmRecord, string?> value, bool isRenewed = false) =>
-            value(before) == value(after) && !isRenewed ? null : $"{name} {OrNone(value(before))} → {OrNone(value(after))}";
+        ChangedValue? Change(string name, Func<VmRecord, string?> value, bool isRenewed = false) =>
+            value(before) == value(after) && !isRenewed ? null : new ChangedValue(name, value(before), value(after));
 
         string ProtectionOf(VmRecord vm) => vm.Protection switch
         {
@@ -47,8 +51,6 @@ internal static class VmChangeText
             _ => "on",
         };
     }
-
-    private static string OrNone(string? text) => string.IsNullOrEmpty(text) ? "none" : text;
 
     private static string KeysOf(VmRecord vm) => vm is { SshKeys.IsEmpty: true, UserData: not null }
         ? "those of the user data"
