@@ -36,9 +36,9 @@ internal static class NicCommands
             "nic",
             "Connect a VM (--vm) or another guest to a network. For a guest that Kcore did not create, such as a VM of another hypervisor or a network "
                 + "namespace, the command creates its network device and assigns an address.",
+            "kctl attach nic --vm db-01 --network private",
             "kctl attach nic web --network private",
-            "kctl attach nic web --network private --netns web --ip 10.250.0.7",
-            "kctl attach nic --vm db-01 --network private") { name, network, vm, netns, ifname, ip, mac, target, spoofing };
+            "kctl attach nic web --network private --netns web --ip 10.250.0.7") { name, vm, network, netns, ifname, ip, mac, target, spoofing };
         return command.Does(open, (parsed, session) =>
         {
             if (VmIn(parsed, vm, "kctl attach nic --help", netns, ifname, target) is { } owner)
@@ -79,9 +79,9 @@ internal static class NicCommands
         var command = new CommandWithExamples(
             "nic",
             "Remove a NIC of a VM (--vm), or the network device of another guest, and release its address (see kctl network reclaim).",
+            "kctl detach nic --vm db-01 private",
             "kctl detach nic web --network private",
-            "kctl detach nic web --network private --keep",
-            "kctl detach nic --vm db-01 private") { name, network, vm, keep };
+            "kctl detach nic web --network private --keep") { name, vm, network, keep };
         return command.Does(open, (parsed, session) =>
         {
             if (VmIn(parsed, vm, "kctl detach nic --help", keep) is { } owner)

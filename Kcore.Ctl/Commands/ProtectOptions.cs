@@ -7,8 +7,7 @@ internal static class ProtectOptions
 {
     public static Option<bool?> Protect() => new("--protect")
     {
-        Description = "keep a copy of all disks on another node, which starts the VM if its node fails. false: keep no copy",
-        HelpName = "BOOL",
+        Description = "keep a copy of all disks on another node, which starts the VM if its node fails. --protect=false keeps no copy",
         Arity = ArgumentArity.ZeroOrOne,
     };
 

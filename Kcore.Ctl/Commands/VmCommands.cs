@@ -52,8 +52,7 @@ internal static class VmCommands
         Option<string?> copyOn = ProtectOptions.CopyOn();
         var spoofing = new Option<bool?>("--allow-spoofing")
         {
-            Description = "allow the guest to use other MAC and IP addresses, as a router needs, at once. false: drop such frames again",
-            HelpName = "BOOL",
+            Description = "allow the guest to use other MAC and IP addresses, as a router needs, at once. --allow-spoofing=false drops such frames again",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var network = new Option<string?>("--network") { Description = "change --allow-spoofing only for the NIC on this network", HelpName = "NETWORK" };

@@ -80,7 +80,7 @@ internal sealed class VmFailover(
         if (locals.Edit(vm, v => v.Protection is { } p ? v with { Protection = p with { IsAlone = false } } : v).Protection is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was changed, moved or deleted meanwhile", next: $"kctl get vm {vm.Name}");
+                ErrorCode.FailedPrecondition, $"another command has switched off the protection of VM '{vm.Name}'", next: $"kctl get vm {vm.Name}");
         }
 
         LocalVm local = locals.Of(vm);

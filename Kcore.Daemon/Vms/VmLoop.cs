@@ -68,7 +68,8 @@ internal sealed class VmLoop(
 
                 // Tells the log if the VM has a row. Ends the hypervisor, releases the addresses, and deletes the files and then the record.
                 VmPhase.Deleting => DeleteAsync(record),
-                _ => throw new StorageException("its record in the database cannot be read; deleting the VM deletes its disk too, unless --keep-disk is given, and keeps its NICs"),
+                _ => throw new StorageException(
+                    "its record in the database cannot be read, so the VM can only be deleted. --keep-disk keeps its disk. Its NICs stay attached"),
             },
             token);
 

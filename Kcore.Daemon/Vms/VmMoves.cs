@@ -99,7 +99,7 @@ internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, L
         };
         VmRecord leaving = locals.BeginPhase(vm, v => v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
         return leaving.Move == move ? move.Attempt : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was started, changed, moved or deleted meanwhile", next: $"kctl get vm {vm.Name}");
+            ErrorCode.FailedPrecondition, $"another command has changed VM '{vm.Name}' before its move began", next: $"kctl get vm {vm.Name}");
     }
 
     /// <summary>Refuses what only stopped VMs can do.</summary>
@@ -107,7 +107,7 @@ internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, L
     {
         string? obstacle =
             vm.Hypervisor == HypervisorKind.CloudHypervisor ? "it runs with Cloud Hypervisor"
-            : now.View.Nodes.GetValueOrDefault(to)?.Level < VmMove.LiveLevel ? $"node {now.NameOf(to)} has an older version of Kcore"
+            : now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.LiveLevel } old ? $"node {old.Name} runs the older version {old.Version}"
             : null;
         if (obstacle is not null)
         {

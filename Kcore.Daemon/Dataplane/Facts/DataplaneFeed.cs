@@ -106,7 +106,7 @@ internal sealed partial class DataplaneFeed(
 
         string? heldBack = gate.HeldBack(facts.Gossip.Members);
 
-        // No other input changes when the host loses the address that stood in the way of IPv6.
+        // While an address of the host conflicts with an IPv6 prefix, rebuild the intent every time. No input signals the removal of that address.
         bool isComplete = _last?.Overlays.All(o => o.Obstacle6 is null or HostSubnets.NoIpv6) == true;
         _last = isComplete && _builtFrom == (facts, link, wanted, seen)
             ? IntentBuilder.Renew(_last!, self, link, facts, wanted, heldBack, UnderlayWatch.MtuOf)

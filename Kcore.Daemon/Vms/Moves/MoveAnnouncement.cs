@@ -24,12 +24,12 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
     {
         VmFiles files = directories.Of(vm.Name);
         MovingSnapshot[] snapshots = [.. SnapshotFiles.Of(files).Select(_snapshots.Describe)];
-        int? level = catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level;
-        if (snapshots.Any(s => level < (s.Disks.IsEmpty ? VmMove.LiveLevel : VmMove.SnapshotDisksLevel)))
+        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer) is { } peer
+            && snapshots.Any(s => peer.Level < (s.Disks.IsEmpty ? VmMove.LiveLevel : VmMove.SnapshotDisksLevel)))
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"node {NameOf(move)} has an older version of Kcore, which cannot take the snapshots of VM '{vm.Name}'",
+                $"node {NameOf(move)} runs version {peer.Version}, which cannot take the snapshots of VM '{vm.Name}'",
                 ["--to can name another node"],
                 $"kctl get snapshots {vm.Name}");
         }

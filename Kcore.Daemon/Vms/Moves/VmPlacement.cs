@@ -86,10 +86,13 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}", ["the target node can get them again"], $"kctl set vm {vm.Name} --eject");
         }
 
-        if (vm.Os is not null && now.View.Nodes.GetValueOrDefault(to)?.Level < VmMove.LiveLevel)
+        if (vm.Os is not null && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.LiveLevel } outdated)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {now.NameOf(to)} has an older version of Kcore, which has no hardware for the system of VM '{vm.Name}'", ["--to can name another node"], "kctl get nodes -o wide");
+                ErrorCode.FailedPrecondition,
+                $"node {outdated.Name} runs version {outdated.Version}, which has no hardware for the system of VM '{vm.Name}'",
+                ["--to can name another node"],
+                "kctl get nodes -o wide");
         }
 
         foreach (VmNic nic in vm.Nics)

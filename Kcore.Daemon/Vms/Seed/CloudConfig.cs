@@ -189,7 +189,7 @@ internal sealed partial class CloudConfig
 
         if (hasEnd)
         {
-            Expect(BlockEnd, "this line does not fit to the list before it; check its indentation");
+            Expect(BlockEnd, "this line is not an item of the list above it; check its indentation");
         }
 
         return new Node(Kind.List, Next.At, IsMergeable: isMergeable);
@@ -203,7 +203,7 @@ internal sealed partial class CloudConfig
             ReadPair(isBlock: true);
         }
 
-        Expect(BlockEnd, "this line does not fit to the settings before it; check its indentation");
+        Expect(BlockEnd, "this line is not aligned with the keys above it; check its indentation");
         return new Node(Kind.Mapping, Next.At, IsMergeable: true);
     }
 
