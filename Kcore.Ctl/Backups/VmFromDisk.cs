@@ -16,6 +16,12 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     /// <summary>The content of <see cref="Routes.Tpm"/>.</summary>
     public byte[] Tpm { get; init; } = [];
 
+    /// <summary>The backup that has the disks, for the event of the new VM.</summary>
+    public string? Backup { get; init; }
+
+    /// <summary>The VM or snapshot that has the disks, for the event of the new VM.</summary>
+    public string? CopyOf { get; init; }
+
     /// <summary>Null is no limit.</summary>
     public SendingPace? Pace { get; init; }
 
@@ -62,6 +68,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
             }
 
             string complete = Paths.With(target, "image", (request.Disks ?? []).FirstOrDefault()?.Image);
+            complete = Paths.With(Paths.With(complete, "backup", Backup), "copyOf", CopyOf);
             session.Client.Post(Paths.With(Paths.With(complete, "instance", Instance), "uuid", Uuid), UefiVariables);
             try
             {

@@ -87,9 +87,10 @@ internal sealed class CreateVm
         {
             request = WithSpoofing(parsed, CopyOf(session, source, request));
             string[] further = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
-            body = new VmFromDisk(
+            var disks = new VmFromDisk(
                 use => RemoteDisk.UseAll(session, Paths.VmOrSnapshot(source) + Routes.Disk, further, (name, disk) => use(name, new ServedContent(disk))),
-                session.Client.Get(Paths.VmOrSnapshot(source) + Routes.UefiVariables)).Create(session, request);
+                session.Client.Get(Paths.VmOrSnapshot(source) + Routes.UefiVariables));
+            body = (disks with { CopyOf = source }).Create(session, request);
         }
         else
         {

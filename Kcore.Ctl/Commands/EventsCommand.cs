@@ -110,9 +110,12 @@ internal static class EventsCommand
 
         DateTimeOffset from = Begin(session, since, count);
         HashSet<(string, long)> written = [];
+
+        // Scripts get every event. A follower gets the steps of a move, because they come before its end.
+        string path = Paths.With(Routes.RecentEvents + "?all=true&limit=1000", "brief", session.IsText && !session.IsWide && !endless ? "true" : null);
         while (true)
         {
-            EventReport report = Replies.Read(session.Client.Get(Routes.RecentEvents + "?all=true&limit=1000"), Replies.Json.EventReport);
+            EventReport report = Replies.Read(session.Client.Get(path), Replies.Json.EventReport);
             EventInfo[] found = [.. report.Events.OrEmpty().Where(e => e.Time >= from && written.Add((e.Reporter, e.Sequence)))];
             foreach (EventInfo e in found.TakeLast(count ?? found.Length))
             {

@@ -60,7 +60,7 @@ internal static class SnapshotCommands
                 new RollbackRequest { Force = parsed.GetValue(force) ? true : null },
                 Replies.Json.RollbackRequest,
                 $"VM '{vm}'",
-                ($"VM '{vm}' may be rolled back all the same", Next: $"kctl get snapshots {vm}")));
+                ("the roll back goes on", Next: "kctl get tasks")));
         });
     }
 

@@ -13,7 +13,7 @@ internal static class TaskCommands
     public static Command BuildGet(Func<ParseResult, Session> open)
     {
         var command = new CommandWithExamples(
-            "tasks", "List the drains, moves, snapshots and downloads that run or have ended lately.", List, $"{List} --watch");
+            "tasks", "List the drains, moves, snapshots, roll backs and downloads that run or have ended lately.", List, $"{List} --watch");
         return command.Does(open, (_, session) => session.PrintReport(
             session.Client.Get(Routes.Tasks),
             Replies.Json.TaskReport,
@@ -27,7 +27,7 @@ internal static class TaskCommands
         Argument<string?> name = NameArgument.Create("the task, as kctl get tasks lists it");
         var command = new CommandWithExamples(
             "task",
-            "Cancel a drain, move, snapshot or download. The VMs that a drain has moved stay where they are.",
+            "Cancel a drain, move, snapshot, roll back or download. The VMs that a drain has moved stay where they are.",
             "kctl cancel task node-a-3fa2c1") { name };
         return command.Does(open, (parsed, session) =>
         {

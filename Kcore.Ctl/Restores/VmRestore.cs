@@ -76,7 +76,7 @@ internal sealed class VmRestore(Session session, BackupPlace place)
         CreateVmRequest was = stored.Request;
         bool isCopy = Copy is not null;
 
-        // The disk has a system. The ISO files from which it was installed may not exist any more.
+        // Leave the CD drives empty. The operating system is installed already, and its ISO files may no longer exist.
         CreateVmRequest request = was with { Name = Copy ?? was.Name, TargetNode = TargetNode, Isos = null, Nics = NicsOf(was.Nics ?? [], Networks, isCopy) };
         RefuseExisting(stored, request);
         StatusReport status = Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport);
@@ -90,7 +90,8 @@ internal sealed class VmRestore(Session session, BackupPlace place)
         bool wouldRun = !IsStopped && request.DesiredState != "stopped";
         request = wouldRun && mayRun ? request : request with { DesiredState = "stopped" };
         (request, Problem? unprotected) = RestoreVm.Protectable(session, request);
-        byte[] receipt = (stored.Source(session, isCopy) with { Pace = Pace, Warn = notes.Warn }).Create(session, request);
+        string backup = $"{was.Name}/{Path.GetFileName(stored.Backup)}";
+        byte[] receipt = (stored.Source(session, isCopy) with { Pace = Pace, Warn = notes.Warn, Backup = backup }).Create(session, request);
         if (unprotected is not null)
         {
             notes.Warn($"VM '{request.Name}' is not protected as before: {unprotected.Message}");

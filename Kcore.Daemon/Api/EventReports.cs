@@ -18,7 +18,10 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
     /// <summary>Nodes that observe the same event record it within this time.</summary>
     private static readonly TimeSpan Spread = TimeSpan.FromMinutes(1);
 
-    /// <param name="query"><c>all=true</c> asks all nodes. <c>limit</c> is the number of events, and <c>vm</c> selects those of one VM.</param>
+    /// <param name="query">
+    /// <c>all=true</c> asks all nodes, and <c>brief=true</c> then leaves out the steps of moves. <c>limit</c> is the number of events, and <c>vm</c> selects
+    /// those of one VM.
+    /// </param>
     /// <param name="caller">The user on whose behalf the nodes are asked.</param>
     /// <param name="token">Ends the survey.</param>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
@@ -40,7 +43,9 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
         string path = string.Create(CultureInfo.InvariantCulture, $"{Routes.RecentEvents}?limit={limit}{(vm is null ? "" : $"&vm={Uri.EscapeDataString(vm)}")}");
         ImmutableArray<NodeReply<EventReport>> replies = await survey.AskAsync(
             catalog.Current.Current.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left), path, ApiJson.Default.EventReport, _ => Task.FromResult(own), caller, token);
-        return new EventReport([.. Merge(replies.SelectMany(r => r.Answer?.Events ?? [])).TakeLast(limit)], [.. replies.Select(r => r.Failure).OfType<string>()]);
+        EventInfo[] merged = [.. Merge(replies.SelectMany(r => r.Answer?.Events ?? []))];
+        IEnumerable<EventInfo> shown = query["brief"] == "true" ? WithoutSteps(merged) : merged;
+        return new EventReport([.. shown.TakeLast(limit)], [.. replies.Select(r => r.Failure).OfType<string>()]);
     }
 
     /// <summary>Orders events of several nodes by time. Of an event that several nodes have observed, such as the death of a node, only the first report remains.</summary>
@@ -57,4 +62,37 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
             }
         }
     }
+
+    /// <summary>Leaves one event of each completed move of a VM: <c>VmMoved</c>, which names the user and both nodes.</summary>
+    /// <param name="events">Ordered by time.</param>
+    public static IEnumerable<EventInfo> WithoutSteps(IReadOnlyList<EventInfo> events)
+    {
+        ILookup<string?, EventInfo> byGuest = events.ToLookup(e => Detail(e, "vm") ?? Detail(e, "nic"), StringComparer.Ordinal);
+        return events.Except(events.Where(e => e.Type == "VmMoved").SelectMany(move => StepsOf(move, byGuest[Detail(move, "vm")])));
+    }
+
+    private static IEnumerable<EventInfo> StepsOf(EventInfo move, IEnumerable<EventInfo> ofGuest)
+    {
+        string? target = Detail(move, "to");
+        bool hasJustArrived = false;
+        foreach (EventInfo e in ofGuest.Where(e => (e.Time - move.Time).Duration() <= Spread))
+        {
+            if (e.Type is "NicHandedOver" or "NicMoved" && Detail(e, "from") == move.Reporter && Detail(e, "to") == target)
+            {
+                yield return e;
+            }
+            else if (e.Reporter == target)
+            {
+                // A start by a user, or after a failure, is not part of the move.
+                if (e.Type == "VmArrived" || (e.Type == "VmStarted" && hasJustArrived && Detail(e, "user") is null))
+                {
+                    yield return e;
+                }
+
+                hasJustArrived = e.Type == "VmArrived";
+            }
+        }
+    }
+
+    private static string? Detail(EventInfo e, string key) => e.Details.GetValueOrDefault(key);
 }

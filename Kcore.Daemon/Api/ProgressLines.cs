@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Threading.Channels;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
@@ -31,38 +30,6 @@ internal sealed class ProgressLines
     /// <summary>Writes the lines of a task until it ends. It goes on if the client disconnects.</summary>
     public static Task FollowAsync(HttpContext context, DaemonTask task) =>
         ServeAsync(context, lines => task.FollowAsync(lines.WriteAsync, context.RequestAborted));
-
-    /// <summary>Performs work and writes its progress. Keeps only the latest report, so that a slow client does not delay the work.</summary>
-    public async Task<T> FollowAsync<T>(Func<Action<TransferProgress>, Task<T>> work)
-    {
-        Channel<TransferProgress> progress = Channel.CreateBounded<TransferProgress>(new BoundedChannelOptions(1) { SingleReader = true, FullMode = BoundedChannelFullMode.DropOldest });
-        Task<T> working = WorkAsync();
-        try
-        {
-            await foreach (TransferProgress latest in progress.Reader.ReadAllAsync(_context.RequestAborted))
-            {
-                await WriteAsync(new VmProgress { Progress = latest });
-            }
-        }
-        finally
-        {
-            await ((Task)working).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        return await working;
-
-        async Task<T> WorkAsync()
-        {
-            try
-            {
-                return await work(p => progress.Writer.TryWrite(p));
-            }
-            finally
-            {
-                progress.Writer.Complete();
-            }
-        }
-    }
 
     public async Task WriteAsync(VmProgress line)
     {

@@ -6,18 +6,20 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.Hosting;
 
 namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of snapshots.</summary>
 internal sealed class SnapshotEndpoints(
     VmRoutes vmRoutes, VmSnapshots snapshots, LocalVms locals, VmReports reports, DiskReader reader, CatalogHub catalog, NodeSurvey survey, LocalNode self,
-    TaskBoard tasks) : IApiEndpoints
+    TaskBoard tasks, IHostApplicationLifetime daemon) : IApiEndpoints
 {
     private const string One = Routes.VmSnapshots + "/{snapshot}";
 
@@ -33,10 +35,7 @@ internal sealed class SnapshotEndpoints(
         vmRoutes.Map(routes.MapPost, One + Routes.Rollback, async (context, vm) =>
         {
             RollbackRequest request = await ApiMessage.Body(context, ApiJson.Default.RollbackRequest);
-            await ProgressLines.ServeAsync(context, async lines => await lines.WriteAsync(new VmProgress
-            {
-                Vm = await lines.FollowAsync(report => snapshots.RollBackAsync(vm, NameIn(context), request.Force == true, report, context.RequestAborted)),
-            }));
+            await ProgressLines.FollowAsync(context, tasks.Start(RollbackOf(vm, NameIn(context), request.Force == true)));
         });
         vmRoutes.Map(routes.MapDelete, One, async (context, vm) =>
         {
@@ -54,6 +53,21 @@ internal sealed class SnapshotEndpoints(
     }
 
     private static string NameIn(HttpContext context) => ApiMessage.Value(context, "snapshot");
+
+    private TaskPlan RollbackOf(string vm, string snapshot, bool force) => new(
+        "rollback",
+        vm,
+        $"roll VM {vm} back to snapshot {snapshot}",
+        async (task, token) =>
+            task.Keep(new VmProgress { Vm = await snapshots.RollBackAsync(vm, snapshot, force, task.Report, token, daemon.ApplicationStopping) }))
+    {
+        Events = ["VmRolledBack"],
+        TooLate = () => locals.Find(vm).Phase != VmPhase.RollingBack ? null : new RefusedException(
+            ErrorCode.FailedPrecondition,
+            $"the disks of VM '{vm}' are already being replaced",
+            ["the present disks become a snapshot, to which the VM can be rolled back"],
+            $"kctl get snapshots {vm}"),
+    };
 
     private async Task<SnapshotReport> ListAsync(HttpContext context)
     {

@@ -37,7 +37,7 @@ internal sealed class VmEndpoints(
             await context.Request.Body.CopyToAsync(uefiVariables, context.RequestAborted);
             writer.Complete(
                 ApiMessage.Value(context, "name"), Query(context, "id"), Query(context, "image"), context.Request.Query["instance"], uefiVariables.ToArray(),
-                context.Request.Query["uuid"]);
+                context.Request.Query["uuid"], new DiskOrigin(context.Request.Query["backup"], context.Request.Query["copyOf"]));
             await ApiMessage.Reply(context, new ChangeReceipt("received", "Disk", ApiMessage.Value(context, "name"), self.Name), ApiJson.Default.ChangeReceipt);
         }));
         routes.MapDelete(Routes.Disks + "/{name}", target.Serve("this disk", context =>
@@ -76,13 +76,7 @@ internal sealed class VmEndpoints(
         MoveVmRequest request = await ApiMessage.Body(context, ApiJson.Default.MoveVmRequest);
         if (node != self.Id)
         {
-            if (request is not { To.Length: > 0, Offline: null, Draining: null })
-            {
-                choice.CheckVersion(node);
-            }
-
-            await proxy.ForwardAsync(context, node, $"VM '{name}'", request, ApiJson.Default.MoveVmRequest);
-            return;
+            proxy.CheckFirstHop(ApiCaller.Of(context), $"VM '{name}'");
         }
 
         await ProgressLines.ServeAsync(context, lines => moves.MoveAsync(

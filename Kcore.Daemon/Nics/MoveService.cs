@@ -77,7 +77,9 @@ internal sealed class MoveService(
         foreach (MoveFact move in known)
         {
             (string network, string from, string to) = (NetworkOf(move, now), now.NameOf(move.Nic.From), now.NameOf(move.Nic.To));
-            events.Add("NicHandedOver", $"NIC {move.Nic.Name} on {network} is handed over from node {from} to node {to}", move.Nic.To.ToString(), network, ("from", from), ("to", to));
+            events.Add(
+                "NicHandedOver", $"NIC {move.Nic.Name} on {network} is handed over from node {from} to node {to}", move.Nic.To.ToString(), network,
+                ("nic", move.Nic.Name), ("from", from), ("to", to));
         }
     }
 

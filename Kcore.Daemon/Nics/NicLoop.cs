@@ -152,6 +152,7 @@ internal sealed partial class NicLoop(
                 self.Id.ToString(),
                 taken.NetworkName,
                 ("mac", DerivedNames.MacText(move.Nic.Mac)),
+                ("nic", move.Nic.Name),
                 ("from", from),
                 ("to", self.Name));
         }

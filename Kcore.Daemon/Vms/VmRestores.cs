@@ -73,7 +73,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
             }
 
             Unpack(uefiVariables, snapshot.FirmwareVariables);
-            snapshots.Commit(vm, local, snapshot, time.GetUtcNow());
+            snapshots.Commit(vm, local, snapshot, time.GetUtcNow(), isRestored: true);
             return snapshot.Name;
         }
     }

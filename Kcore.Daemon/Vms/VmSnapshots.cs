@@ -58,12 +58,12 @@ internal sealed class VmSnapshots(
     }
 
     /// <summary>Gives the flushed files of a snapshot their final name. Call this within <see cref="AloneAsync"/>.</summary>
-    public void Commit(VmRecord vm, LocalVm local, SnapshotFiles snapshot, DateTimeOffset date)
+    public void Commit(VmRecord vm, LocalVm local, SnapshotFiles snapshot, DateTimeOffset date, bool isRestored = false)
     {
         SnapshotFiles.Date(snapshot.Unfinished, date);
         Change(vm, () => Host.Files.Move(snapshot.Unfinished, snapshot.Disk));
         Host.Files.FlushDirectory(snapshot.Vm.Directory);
-        local.Event("VmSnapshotCreated", $" has a new snapshot {snapshot.Name}");
+        local.Event("VmSnapshotCreated", $" has a new snapshot {snapshot.Name}{(isRestored ? ", restored from a backup" : "")}");
     }
 
     public async Task DeleteAsync(string name, string snapshot, CancellationToken token)
@@ -81,7 +81,10 @@ internal sealed class VmSnapshots(
     }
 
     /// <summary>Gives a VM the disks that it had at a snapshot, which stays. The present disks become a snapshot, too.</summary>
-    public async Task<VmReceipt> RollBackAsync(string name, string snapshot, bool force, Action<TransferProgress> report, CancellationToken token)
+    /// <param name="cancelled">Cancels the roll back while the snapshot is copied. Has no effect afterwards.</param>
+    /// <param name="token">Ends the wait for the replacement of the disks, which goes on.</param>
+    public async Task<VmReceipt> RollBackAsync(
+        string name, string snapshot, bool force, Action<TransferProgress> report, CancellationToken cancelled, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
         VmFiles files = directories.Of(name);
@@ -102,7 +105,7 @@ internal sealed class VmSnapshots(
                 $"kctl create vm {name}-2 --from {name}/{snapshot}");
         }
 
-        (string before, ImmutableArray<string> warnings) = await AloneAsync(vm, async (_, ended) =>
+        (string before, ImmutableArray<string> warnings) = await AloneAsync(vm, async (local, ended) =>
         {
             // A disk that was missing may be back, for example with its file system. It must not be taken for one of the snapshot.
             VmRecord present = locals.Edit(vm, _files.WithUnknown);
@@ -117,13 +120,15 @@ internal sealed class VmSnapshots(
                 _snapshots.Write(kept, new SnapshotList([.. disks.Replaced.Where(d => Host.Files.Exists(_files.PathOf(name, d)))], [.. disks.Next]));
             }
 
+            local.RollbackTarget = snapshot;
+
             // A NIC that was attached meanwhile may have the port of a disk that returns.
             locals.BeginPhase(vm, v => v.Disks == present.Disks && v.FreePorts.SequenceEqual(present.FreePorts)
                 ? v with { Phase = VmPhase.RollingBack, RollbackSnapshot = kept.Name }
                 : throw new RefusedException(
                     ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile", ["the command can be repeated"], $"kctl describe vm {name}"));
             return (kept.Name, boot.AddRange(disks.Warnings));
-        }, token);
+        }, cancelled);
         VmReceipt receipt = await vms.RolledBackAsync(vm, token);
         return receipt with { Verb = "rolled back", Snapshot = before, Warnings = [.. receipt.Warnings, .. warnings] };
     }
@@ -138,7 +143,7 @@ internal sealed class VmSnapshots(
             LocalVm local = locals.Of(vm);
             T? result = default;
             bool isDone = await local.WhileAsync(v => v.Phase == VmPhase.Ready, async t => result = await work(local, t), token);
-            return isDone ? result! : throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was moved or deleted meanwhile", next: $"kctl get vm {vm.Name}");
+            return isDone ? result! : throw Interrupted(vm);
         }
         catch (IOException e) when (DiskSpace.IsFull(e))
         {
@@ -152,6 +157,18 @@ internal sealed class VmSnapshots(
         {
             Tidy(vm);
         }
+    }
+
+    private RefusedException Interrupted(VmRecord vm)
+    {
+        string cause = table.Current.Current.Find(vm.Id)?.Phase switch
+        {
+            VmPhase.Leaving => "is being moved",
+            VmPhase.Deleting => "is being deleted",
+            null or VmPhase.Standby => $"is no longer on node {self.Name}",
+            _ => "was changed by another command",
+        };
+        return new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' {cause}", next: $"kctl get vm {vm.Name}");
     }
 
     /// <summary>Changes the names of files, unless the VM is moved, rolled back or deleted. Such a step needs to know all snapshots.</summary>

@@ -45,6 +45,16 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     public Task ForwardAsync<T>(HttpContext context, NodeId target, string subject, T body, JsonTypeInfo<T> type) =>
         ForwardAsync(context, target, subject, ContentOf(JsonSerializer.SerializeToUtf8Bytes(body, type), "application/json"));
 
+    /// <summary>Refuses to forward a request twice. Two nodes that each consider the other one the owner would forward it forever.</summary>
+    /// <exception cref="RefusedException">Unavailable.</exception>
+    public void CheckFirstHop(ApiCaller? caller, string subject)
+    {
+        if (caller?.ForwardedBy is not null)
+        {
+            throw new RefusedException(ErrorCode.Unavailable, $"node {self} no longer has {subject}", ["nothing was changed", "the command can be repeated"]);
+        }
+    }
+
     /// <summary>Sends a request that this daemon creates itself.</summary>
     /// <param name="target">The node that answers.</param>
     /// <param name="method">GET, POST, PATCH or DELETE.</param>
@@ -132,12 +142,7 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     private async Task ForwardAsync(HttpContext context, NodeId target, string subject, HttpContent? body)
     {
         ApiCaller? caller = ApiCaller.Of(context);
-        if (caller?.ForwardedBy is not null)
-        {
-            // Never forward twice: two nodes that each consider the other one the owner would forward the request forever.
-            throw new RefusedException(ErrorCode.Unavailable, $"node {self} no longer has {subject}", ["nothing was changed", "the command can be repeated"]);
-        }
-
+        CheckFirstHop(caller, subject);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         try
         {

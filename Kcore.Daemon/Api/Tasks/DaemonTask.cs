@@ -15,7 +15,9 @@ internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> c
 {
     private readonly Published<Course> _course = new(new Course([], null, null, null));
     private readonly Lock _writing = new();
-    private volatile bool _isCancelled;
+
+    /// <summary>Number of cancellations that the work has not refused.</summary>
+    private int _cancellations;
 
     public string Id => begun.Id;
 
@@ -30,11 +32,13 @@ internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> c
         { Failure: null } end => begun with { State = "done", EndedAt = end.EndedAt },
         var end => begun with
         {
-            State = _isCancelled ? "cancelled" : "failed",
+            State = IsCancelled ? "cancelled" : "failed",
             EndedAt = end.EndedAt,
             Problem = (end.Failure as RefusedException)?.Problem ?? new Problem(ErrorCode.Internal, end.Failure.Message, [], "journalctl -u kcored"),
         },
     };
+
+    private bool IsCancelled => Volatile.Read(ref _cancellations) > 0;
 
     /// <summary>Reports progress. Clients may miss the line if another one follows soon.</summary>
     public void Report(VmProgress line) => Change(now => now with { Latest = line });
@@ -62,7 +66,7 @@ internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> c
             latest = now.Latest;
             if (now.Failure is { } failure)
             {
-                IsRefused = now is { Kept.IsEmpty: true, Latest: null, Failure: RefusedException } && !_isCancelled;
+                IsRefused = now is { Kept.IsEmpty: true, Latest: null, Failure: RefusedException } && !IsCancelled;
                 ExceptionDispatchInfo.Throw(failure);
             }
 
@@ -79,12 +83,24 @@ internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> c
     /// <exception cref="RefusedException">The work cannot be cancelled any more.</exception>
     public async Task CancelAsync(CancellationToken token)
     {
-        if (IsRunning)
+        if (!IsRunning)
         {
-            _isCancelled = true;
-            await cancel(token);
-            await EndedAsync(token);
+            return;
         }
+
+        // Count it first, because the work may end before the call returns.
+        Interlocked.Increment(ref _cancellations);
+        try
+        {
+            await cancel(token);
+        }
+        catch (RefusedException)
+        {
+            Interlocked.Decrement(ref _cancellations);
+            throw;
+        }
+
+        await EndedAsync(token);
     }
 
     public Task EndedAsync(CancellationToken token) => _course.WhenAsync(c => c.EndedAt is not null, token);

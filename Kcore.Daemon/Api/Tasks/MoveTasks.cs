@@ -9,7 +9,7 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Tasks;
 
-/// <summary>Moves the VMs of any node for a task.</summary>
+/// <summary>Moves the VMs of any node, for a request or a drain.</summary>
 internal interface IVmMover
 {
     /// <summary>Moves a VM, and waits for the end of the move. A request that names the present node of the VM cancels its move.</summary>
@@ -46,6 +46,7 @@ internal sealed class MoveTasks(
         (task, token) => moves.MoveAsync(locals.Find(vm), request, line => Write(task, line), token))
     {
         IsIdempotent = true,
+        Events = ["VmMoved", "VmMoveFailed"],
         Cancel = token => moves.MoveAsync(locals.Find(vm), new MoveVmRequest { To = self.Id.ToString() }, _ => Task.CompletedTask, token),
     };
 

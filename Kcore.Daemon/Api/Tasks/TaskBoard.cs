@@ -14,6 +14,12 @@ internal sealed record TaskPlan(string Kind, string Subject, string Text, Func<D
     /// <summary>Makes the work end. For work that goes on even if nobody waits for it.</summary>
     public Func<CancellationToken, Task>? Cancel { get; init; }
 
+    /// <summary>Returns why it is too late to cancel the work, or null.</summary>
+    public Func<RefusedException?>? TooLate { get; init; }
+
+    /// <summary>The types of the events that the loop of the VM records for the work. They name the user of the task.</summary>
+    public ImmutableArray<string> Events { get; init; } = [];
+
     /// <summary>Whether a running task with the same text is used instead of a new one.</summary>
     public bool IsIdempotent { get; init; }
 }
@@ -60,10 +66,11 @@ internal sealed partial class TaskBoard(string node, EventActors actors, TimePro
             }
 
             var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            Func<CancellationToken, Task> cancel = plan.Cancel ?? (_ => Task.FromResult(cancelled.TrySetResult()));
             string id = $"{node}-{(int)(Uid.NewRandom() & 0xffffff):x6}";
             var task = new DaemonTask(
                 new TaskInfo(id, plan.Kind, plan.Subject, plan.Text, node, EventActors.Current?.Name, "running", time.GetUtcNow()),
-                plan.Cancel ?? (_ => Task.FromResult(cancelled.TrySetResult())));
+                token => plan.TooLate?.Invoke() is { } refusal ? throw refusal : cancel(token));
             _tasks = _tasks.RemoveAll(t => t.IsRefused);
             _tasks = _tasks.RemoveRange([.. _tasks.Where(t => !t.IsRunning).SkipLast(EndedMax)]).Add(task);
             _ = WorkAsync(task, plan, cancelled.Task);
@@ -80,7 +87,7 @@ internal sealed partial class TaskBoard(string node, EventActors actors, TimePro
 
     private async Task WorkAsync(DaemonTask task, TaskPlan plan, Task cancelled)
     {
-        using IDisposable onBehalf = actors.Begin(EventActors.Current, plan.Subject, plan.Kind == "move" ? ["VmMoved", "VmMoveFailed"] : []);
+        using IDisposable onBehalf = actors.Begin(EventActors.Current, plan.Subject, plan.Events);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         Exception? failure = null;
         try

@@ -84,7 +84,7 @@ internal sealed class DiskWriter(
     /// <param name="uefiVariables">As from <see cref="UefiVariables.Pack"/>.</param>
     /// <param name="uuid">The UUID of the VM. Null for a copy, and for a VM that had none.</param>
     /// <exception cref="RefusedException">NotFound: this node has received no disk with this id, or another VM has its name by now.</exception>
-    public void Complete(string vm, string id, string image, string? instance, byte[] uefiVariables, string? uuid = null)
+    public void Complete(string vm, string id, string image, string? instance, byte[] uefiVariables, string? uuid = null, DiskOrigin? origin = null)
     {
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
         if (!IsReceived(vm, files, id) || Host.Files.Exists(files.Disk) || DiskLabel.Read(files.Label) is not { } label)
@@ -109,7 +109,7 @@ internal sealed class DiskWriter(
             throw new RefusedException(ErrorCode.InvalidArgument, $"the UEFI variables of VM '{vm}' are damaged: {e.Message}");
         }
 
-        (label with { CreatedAt = time.GetUtcNow(), Image = image, IsRestored = true, Uuid = known }).Write(files.Label);
+        (label with { CreatedAt = time.GetUtcNow(), Image = image, IsRestored = true, Uuid = known, Origin = origin }).Write(files.Label);
         NewDisks.Commit(DataDisksIn(label).Append(VmDisk.ForBoot(0)).Select(d => _store.Of(vm, d)));
     }
 

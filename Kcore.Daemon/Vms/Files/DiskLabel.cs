@@ -23,6 +23,11 @@ internal enum DiskRole
     Arriving,
 }
 
+/// <summary>Where a client has read the disks that it has sent for a new VM. Older clients name neither source.</summary>
+/// <param name="Backup">The file of the backup, within the directory of its VM.</param>
+/// <param name="CopyOf">A VM, or VM/SNAPSHOT.</param>
+internal sealed record DiskOrigin(string? Backup = null, string? CopyOf = null);
+
 /// <summary>
 /// States to which VM a disk belongs, and what it holds. The label is stored beside the disk, so it stays true if the database or the file system goes back
 /// in time.
@@ -53,6 +58,9 @@ internal sealed record DiskLabel(
 
     /// <summary>The UUID that the guest on the disk knows (<see cref="VmRecord.Identity"/>). Null if it knows none.</summary>
     public Guid? Uuid { get; init; }
+
+    /// <summary>For the event of the creation. Null unless <see cref="IsRestored"/> is true.</summary>
+    public DiskOrigin? Origin { get; init; }
 
     /// <summary>The part of the id that names of kept disks contain.</summary>
     public string ShortId => Vm[..ShownDigits];

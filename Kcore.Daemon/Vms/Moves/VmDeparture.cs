@@ -387,7 +387,7 @@ internal sealed class VmDeparture(
             disposal.Discard(vm, new DiskWarrant.Moved(move.History), $"it is not the disk that has moved to node {NameOf(move)}");
         }
 
-        local.Event("VmMoved", $" moved from node {self.Name} to node {NameOf(move)}");
+        local.Event("VmMoved", $" moved from node {self.Name} to node {NameOf(move)}", ("from", self.Name), ("to", NameOf(move)));
         if (staysAsCopy)
         {
             var protection = new VmProtection(move.Peer, move.Attempt);

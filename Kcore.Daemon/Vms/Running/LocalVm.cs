@@ -34,6 +34,9 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     /// <summary>Whether the guest is paused for a moment, and somebody else continues it.</summary>
     public bool IsHeld { get => Volatile.Read(ref _isHeld); private set => Volatile.Write(ref _isHeld, value); }
 
+    /// <summary>The snapshot of the latest roll back, for its event. Null if the daemon has restarted since the request.</summary>
+    public string? RollbackTarget { get; set; }
+
     /// <summary>Notes the end of a hypervisor, which begins the next step at once.</summary>
     public ProcessEnds Ends { get; } = new();
 
@@ -170,7 +173,8 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
 
     /// <param name="type">The type of the event.</param>
     /// <param name="what">The text after the name of the VM.</param>
-    public void Event(string type, string what) => events.Add(type, $"VM {first.Name}{what}", self.Id.ToString(), null, ("vm", first.Name));
+    public void Event(string type, string what, params ReadOnlySpan<(string Key, string Value)> details) =>
+        events.Add(type, $"VM {first.Name}{what}", self.Id.ToString(), null, [("vm", first.Name), .. details]);
 
     private VmRecord? Find(VmSet set) => set.Find(first.Name) is { } record && record.Id == first.Id ? record : null;
 

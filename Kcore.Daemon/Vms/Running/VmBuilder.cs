@@ -38,11 +38,19 @@ internal sealed class VmBuilder(
         disks.CheckMounted(table.Current.Current);
         try
         {
+            // The last step of the creation replaces the label.
+            DiskOrigin? origin = DiskLabel.Read(directories.Of(vm.Name).Label)?.Origin;
+
             // A deletion does not wait for a download.
             if (await local.WhileAsync(r => r.Phase == VmPhase.Creating, t => MakeAsync(vm, local, t), token))
             {
                 table.Change(vm, r => r.Phase == VmPhase.Creating ? r with { Phase = VmPhase.Ready } : r);
-                local.Event("VmCreated", $" was created on node {self.Name}");
+                local.Event("VmCreated", origin switch
+                {
+                    { Backup: { } backup } => $" was restored on node {self.Name} from backup {backup}",
+                    { CopyOf: { } original } => $" was copied from {original} to node {self.Name}",
+                    _ => $" was created on node {self.Name}",
+                });
             }
         }
         catch (RefusedException e)
@@ -124,7 +132,7 @@ internal sealed class VmBuilder(
 
         if (host.Tpm is null && Host.Files.Exists(files.Tpm))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, and the program for it is not installed", next: "apt-get install swtpm");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed", next: "apt-get install swtpm");
         }
 
         var launch = new VmLaunch(
@@ -269,7 +277,7 @@ internal sealed class VmBuilder(
             _store.Create(vm.Name, disk);
         }
 
-        // A VM that continues with an older disk owns it only when nothing can be refused any more, because a refused creation deletes what the VM owns.
+        // Claim the disk last. A refused creation deletes the disks that the VM owns, and a disk of an earlier VM must survive that.
         disks.Claim(vm);
     }
 

@@ -49,7 +49,14 @@ internal sealed class VmRollback(VmTable table, VmDirectories directories, VmRun
                 IsRestarting = v.IsWanted,
             }
             : v);
-        local.Event("VmRolledBack", $" has the disk of a snapshot; the disk as it was before is the snapshot {vm.RollbackSnapshot}");
+        string[] facts =
+        [
+            $" was rolled back to {(local.RollbackTarget is { } target ? $"snapshot {target}" : "a snapshot")}",
+            .. RollbackDisks.Shrinking(VmDisk.Boot, vm.DiskBytes ?? bytes, bytes),
+            .. vm.Disks.SelectMany(old => disks.Where(d => d.Name == old.Name).SelectMany(d => RollbackDisks.Shrinking(d.Name, old.Bytes, d.Bytes))),
+            $"its previous state is snapshot {before.Name}",
+        ];
+        local.Event("VmRolledBack", string.Join("; ", facts));
         return TimeSpan.Zero;
     }
 }

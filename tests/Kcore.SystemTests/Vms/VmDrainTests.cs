@@ -39,6 +39,9 @@ public sealed class VmDrainTests(VmNodes nodes, ITestOutputHelper output) : VmTe
             await Until.SeenAsync("the event of the move names the user", async () =>
                 (await Nodes.B.EventsAsync()).LastOrDefault(e => e.Type == "VmMoved" && e.Details["vm"] == "drained-1") is var moved
                 && moved?.Details.GetValueOrDefault("userNode") == Nodes.A.Name && moved.Details["user"] == "root" ? null : $"{moved}");
+            string events = (await Nodes.C.KctlAsync("events", "--all-nodes")).OrThrow().Stdout;
+            Assert.Matches($@"VM drained-1 moved from node {Nodes.B.Name} to node \S+ \(by ", events);
+            Assert.DoesNotMatch("(VmArrived|NicMoved|NicHandedOver) .* drained-1 ", events);
 
             (await Nodes.A.KctlAsync("move", "vm", "chosen", "--to", (await PlacesAsync(["chosen"]))["chosen"] == Nodes.A.Name ? Nodes.C.Name : Nodes.A.Name)).OrThrow();
             Output.WriteLine((await Nodes.C.KctlAsync("node", "drain", Nodes.B.Name, "--undo", "--move")).OrThrow().Stdout);

@@ -195,7 +195,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             promises.ExpectRollBack(daemon.Process.Machine, snapshot.Vm, ContentOf(daemon, snapshot));
         }
 
-        await daemon.Get<VmSnapshots>().RollBackAsync(snapshot.Vm.Name, snapshot.Name, force: true, _ => { }, token);
+        await daemon.Get<VmSnapshots>().RollBackAsync(snapshot.Vm.Name, snapshot.Name, force: true, _ => { }, token, token);
     }
 
     private static (string Node, FileContent Content)[] ContentOf(SimulatedDaemon daemon, SnapshotFiles snapshot) =>

@@ -88,4 +88,18 @@ public sealed class TaskBoardTests : IDisposable
         await _board.Start(Endless).CancelAsync(default);
         Assert.Equal(all[^TaskBoard.EndedMax..].Select(t => t.Id), _board.List().SkipLast(1).Select(t => t.Id));
     }
+
+    [Fact]
+    public async Task A_task_that_fails_after_a_refused_cancellation_is_listed_as_failed()
+    {
+        var work = new TaskCompletionSource();
+        DaemonTask task = _board.Start(
+            Endless with { Work = (_, _) => work.Task, Cancel = _ => throw new RefusedException(ErrorCode.FailedPrecondition, "too late") });
+        await Assert.ThrowsAsync<RefusedException>(() => task.CancelAsync(default));
+
+        work.SetException(new RefusedException(ErrorCode.Unavailable, "the other node went away"));
+        await task.EndedAsync(default);
+
+        Assert.Equal("failed", task.Info.State);
+    }
 }

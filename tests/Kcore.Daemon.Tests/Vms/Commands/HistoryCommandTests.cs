@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -23,11 +24,8 @@ public sealed class HistoryCommandTests
         await bench.RunAsync($"set network {VmBench.Network} --publish 8080:db:80");
         await bench.RunAsync("delete vm db");
 
-        string[] lines = [];
-        await Until.SeenAsync("the last event is stored", async () =>
-            (lines = (await bench.RunAsync("events")).Stdout.Split('\n')).Any(l => l.Contains("VmDeleted", StringComparison.Ordinal)) ? null : "not yet");
-        string[] expected =
-        [
+        await HasEventsAsync(
+            bench,
             "VM db was created on node node-a",
             "VM db was (shut down|killed) on request",
             @"VM db has a larger disk data: 8(\.0)? MiB → 16(\.0)? MiB",
@@ -35,9 +33,31 @@ public sealed class HistoryCommandTests
             @"group 'closed': allow: \[any:22\] → \[.*any:80\]",
             "backup 'nightly': at: 01:00 → 02:30; keepWeekly: none → 4",
             "network 'private' changed: publish: .* → .*8080.*",
-            "VM db was deleted",
-        ];
-        Assert.All(expected, text => Assert.Matches($@"(?m){text} \(by (\S+ as )?root on node-a\)$", string.Join('\n', lines)));
+            "VM db was deleted");
+    }
+
+    [SkippableFact]
+    public async Task Events_name_the_source_of_a_copy_a_restore_and_a_roll_back()
+    {
+        await using VmBench bench = await VmBench.StartAsync("node-a");
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("attach disk db --size 8M --name data");
+        await bench.RunAsync("snapshot vm db --name one");
+        await bench.RunAsync("set disk db data --size 16M");
+        await bench.RunAsync("set vm db --disk 32M");
+        await bench.RunAsync("rollback vm db/one");
+        await bench.RunAsync("create vm copy --from db/one --stopped");
+        await bench.RunAsync($"backup vm db --to {share} --new");
+        await bench.RunAsync($"restore vm db --from {share} --as old --stopped");
+
+        await HasEventsAsync(
+            bench,
+            "VM db was rolled back to snapshot one; disk 'disk0' has 16 MiB again instead of 32 MiB; disk 'data' has 8.0 MiB again instead of 16 MiB; "
+                + @"its previous state is snapshot before-rollback-\w+",
+            "VmCreated .* VM copy was copied from db/one to node node-a",
+            @"VmCreated .* VM old was restored on node node-a from backup db/\S+");
+        Assert.Contains(" CREATED ", (await bench.RunAsync("get snapshots -o wide")).Stdout, StringComparison.Ordinal);
     }
 
     [SkippableFact]
@@ -78,4 +98,13 @@ public sealed class HistoryCommandTests
         Assert.Contains("'mial-01' matches no guest", warnings, StringComparison.Ordinal);
         Assert.DoesNotContain("'mail-*' matches no guest", warnings, StringComparison.Ordinal);
     }
+
+    /// <summary>Waits until each pattern matches an event that names the user.</summary>
+    private static Task HasEventsAsync(VmBench bench, params string[] patterns) => Until.SeenAsync("the events are stored", async () =>
+    {
+        string events = (await bench.RunAsync("events")).Stdout;
+        string? missing = patterns.FirstOrDefault(
+            p => !Regex.IsMatch(events, $@"{p} \(by (\S+ as )?root on node-a\)$", RegexOptions.Multiline, Until.Patience));
+        return missing is null ? null : $"{missing} is not in:\n{events}";
+    });
 }

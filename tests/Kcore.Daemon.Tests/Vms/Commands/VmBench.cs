@@ -57,6 +57,8 @@ internal sealed class VmBench : IAsyncDisposable
 
     public string Socket => _options.Node.Socket;
 
+    public IServiceProvider Services => _daemon!.Services;
+
     /// <summary>Starts a node that has the network <see cref="Network"/>. Skips the test if this machine cannot run it.</summary>
     public static async Task<VmBench> StartAsync(string? node = null)
     {
