@@ -66,6 +66,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(CreateBackupRequest))]
 [JsonSerializable(typeof(RunBackupRequest))]
 [JsonSerializable(typeof(RestoreBackupRequest))]
+[JsonSerializable(typeof(CopyVmRequest))]
 [JsonSerializable(typeof(ImmutableArray<SingleBackup>))]
 [JsonSerializable(typeof(ImmutableArray<BackupSummary>))]
 [JsonSerializable(typeof(CreateGroupRequest))]

@@ -52,6 +52,7 @@ namespace Kcore.Contracts;
 /// <see cref="StopVmRequest"/> → <see cref="VmReceipt"/></item>
 /// <item><c>POST /v1/vms/{name}/failover?force=true</c> → <see cref="VmReceipt"/></item>
 /// <item><c>POST /v1/vms/{name}/move</c> <see cref="MoveVmRequest"/> → lines of <see cref="VmProgress"/></item>
+/// <item><c>POST /v1/vms/{name}/copy</c> <see cref="CopyVmRequest"/> → lines of <see cref="VmProgress"/></item>
 /// <item><c>DELETE /v1/vms/{name}[?force=true][&amp;keepDisk=true]</c> → <see cref="VmReceipt"/></item>
 /// <item><c>GET /v1/snapshots[?vm=NAME]</c> → <see cref="SnapshotReport"/> with the snapshots of all VMs. With <c>local=true</c>, only those of the serving node</item>
 /// <item><c>POST /v1/vms/{name}/snapshots</c> <see cref="SnapshotRequest"/> → lines of <see cref="VmProgress"/>; <c>DELETE /v1/vms/{name}/snapshots/{snapshot}</c> →
@@ -80,7 +81,7 @@ namespace Kcore.Contracts;
 /// <item><c>GET /v1/tasks[?local=true]</c> → <see cref="TaskReport"/>; <c>GET /v1/tasks/{id}</c> → lines of <see cref="VmProgress"/> until the task ends;
 /// <c>DELETE /v1/tasks/{id}</c> cancels it and waits for its end → <see cref="TaskInfo"/></item>
 /// <item><c>GET /v1/usage[?all=true]</c> → <see cref="UsageReport"/> of the serving node, or of all nodes</item>
-/// <item><c>GET /v1/usage/history[?guest=NAME][&amp;targetNode=N]</c> → <see cref="UsageSeries"/> of the last hour</item>
+/// <item><c>GET /v1/usage/history[?guest=NAME][&amp;range=hour|day|week][&amp;targetNode=N]</c> → <see cref="UsageSeries"/></item>
 /// <item><c>GET /metrics</c> → metrics in the text format of Prometheus</item>
 /// <item><c>GET /v1/version</c> → <see cref="VersionInfo"/></item>
 /// </list>
@@ -189,6 +190,9 @@ public static class Routes
 
     /// <inheritdoc cref="Run"/>
     public const string Restore = "/restore";
+
+    /// <summary>Below a VM: creates another VM with its disks and settings.</summary>
+    public const string Copy = "/copy";
 
     /// <summary>Suffix of a backup schedule's path. The name of a VM follows.</summary>
     public const string BackupVms = "/vms";

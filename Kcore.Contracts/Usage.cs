@@ -27,10 +27,10 @@ public sealed record NodeUsage(
 /// <param name="State"><c>broken</c> or <c>too-small</c>.</param>
 public sealed record PathProblem(string To, string State);
 
-/// <summary>The figures of the last hour.</summary>
+/// <summary>The figures of the last hour, day or week.</summary>
 /// <param name="Guest">Null for the node itself.</param>
 /// <param name="IntervalSeconds">Time between two points.</param>
-/// <param name="Points">The oldest one comes first. Each is the average since the previous one.</param>
+/// <param name="Points">The oldest one comes first. Each is the average since the previous one. Without a measurement, its processors are null.</param>
 public sealed record UsageSeries(string Node, string? Guest, int IntervalSeconds, ImmutableArray<GuestUsage> Points);
 
 /// <param name="Name">Name of the VM, or of the NIC of another guest.</param>

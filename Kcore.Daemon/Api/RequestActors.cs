@@ -4,12 +4,13 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Schedules;
 using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Api;
 
 /// <summary>Lets the events that a request causes name its user.</summary>
-internal sealed class RequestActors(LocalNode self, EventLog events)
+internal sealed class RequestActors(LocalNode self, EventLog events, OwnKctl kctl)
 {
     /// <summary>The login id of a process that descends from no login, such as a service (proc(5)).</summary>
     private const uint NoLogin = uint.MaxValue;
@@ -45,7 +46,7 @@ internal sealed class RequestActors(LocalNode self, EventLog events)
         _ => [],
     };
 
-    private EventActor Local(ApiCaller caller, string client) => new(
+    private EventActor Local(ApiCaller caller, string client) => kctl.ActorOf(caller.ProcessId) ?? new(
         SystemUser.NameOf(caller.UserId),
         LoginOf(caller.ProcessId) is var login && login != NoLogin && login != caller.UserId ? SystemUser.NameOf(login) : null,
         self.Name,

@@ -34,7 +34,9 @@ internal sealed class StatusEndpoints(
         routes.MapGet(Routes.Usage, Serve(
             ApiJson.Default.UsageReport, (context, token) => context.Request.Query["all"] == "true" ? usage.AllAsync(ApiCaller.Of(context), token) : usage.OwnAsync(token)));
         routes.MapGet(Routes.UsageHistory, target.Serve("these figures", context => Reply(
-            context, history.Report(context.Request.Query["guest"] is [{ Length: > 0 } guest] ? guest : null), ApiJson.Default.UsageSeries)));
+            context,
+            history.Report(context.Request.Query["guest"] is [{ Length: > 0 } guest] ? guest : null, context.Request.Query["range"]),
+            ApiJson.Default.UsageSeries)));
     }
 
     private async Task DigestAsync(HttpContext context)

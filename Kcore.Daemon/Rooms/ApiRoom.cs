@@ -55,6 +55,7 @@ internal static class ApiRoom
             .AddSingleton<UsageMeter>()
             .AddSingleton<UsageReports>()
             .AddSingleton<EventReports>()
+            .AddSingleton<UsageArchive>()
             .AddUpkeep<UsageHistory>()
             .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))
             .AddLoop<FindingFacts>((facts, token) => facts.RunAsync(token))
@@ -82,6 +83,7 @@ internal static class ApiRoom
             .AddSingleton<IApiEndpoints, VmNicEndpoints>()
             .AddSingleton<IApiEndpoints, BackupEndpoints>()
             .AddSingleton<IApiEndpoints, RestoreEndpoints>()
+            .AddSingleton<IApiEndpoints, CopyVmEndpoints>()
             .AddSingleton<IApiEndpoints, GroupEndpoints>()
             .AddHostedService<SocketAccess>()
             .Configure<KestrelServerOptions>(kestrel =>

@@ -148,6 +148,12 @@ internal sealed class StateDatabase : IDisposable
                 network BLOB NOT NULL, address INTEGER NOT NULL, grant_index INTEGER NOT NULL, holder BLOB NOT NULL,
                 use INTEGER NOT NULL, attachment BLOB NOT NULL, PRIMARY KEY (network, address)) WITHOUT ROWID
             """);
+        Execute(
+            """
+            CREATE TABLE IF NOT EXISTS usage (
+                slot INTEGER NOT NULL, guest TEXT NOT NULL, cpu REAL NOT NULL, memory INTEGER NOT NULL,
+                received REAL NOT NULL, sent REAL NOT NULL, dropped REAL NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID
+            """);
     }
 
     private void Execute(string sql)

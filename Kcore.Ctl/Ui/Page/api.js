@@ -77,6 +77,16 @@ export async function long(path, body, report) {
   return last;
 }
 
+/** Asks for a task, and returns when it has begun. Closes the connection then, because a browser has only six. */
+export async function begin(path, body) {
+  const begun = new AbortController();
+  await lines(path, { method: "POST", body: JSON.stringify(body), headers: { "Content-Type": "application/json" }, signal: begun.signal }, step => {
+    if (step.problem) throw new Refused(step.problem);
+    begun.abort();
+  }).catch(error => { if (error.name !== "AbortError") throw error; });
+  dispatchEvent(new Event("changed"));
+}
+
 /** The part of a transfer that is done, and the remaining time at its average speed. */
 function amount({ doneBytes, totalBytes }, begun) {
   if (!totalBytes) return size(doneBytes);

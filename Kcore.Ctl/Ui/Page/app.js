@@ -98,7 +98,7 @@ async function refresh() {
     if (["overview", "nodes", "vms", "events"].includes(page) && begun - detailsAt >= nodes.length * MILLISECONDS_PER_NODE) {
       detailsAt = begun;
       const hasEvents = page === "overview" || page === "events";
-      const [usage, { events }] = await Promise.all([get("/v1/usage?all=true"), hasEvents ? get("/v1/events/recent?all=true&limit=500") : data]);
+      const [usage, { events }] = await Promise.all([get("/v1/usage?all=true"), hasEvents ? get("/v1/events/recent?all=true&limit=500&brief=true") : data]);
       Object.assign(data, { usage, events });
       draw();
     }

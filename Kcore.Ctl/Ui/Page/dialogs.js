@@ -3,7 +3,6 @@ import { Refused, each, get, send, long, name as escape } from "./api.js";
 import { bytesOf, choice, confirmLoss, field, hint, open, showWarnings, sizeField, sizeText } from "./dialog.js";
 import { imageFields, imageList, imageOf } from "./images.js";
 import { copied } from "./parts.js";
-import { nodesWithRoom } from "./room.js";
 
 /** The node chooses the size of a new disk, if the user does not. */
 export const sizes = (cpu, memoryBytes, diskBytes) => h("div", { class: "pair" },
@@ -65,22 +64,6 @@ export function stopVms(names, action) {
   ], ""), verb, async form => {
     await each(names, name => send("POST", `/v1/vms/${escape(name)}/${action}`, form.force ? { force: true } : {}));
   });
-}
-
-export function moveVm(data, vm, nics, isOn) {
-  const bound = nics.find(nic => data.networks.some(n => n.name === nic.network && n.type === "nat")), shared = data.networks.find(n => n.type === "vxlan");
-  if (bound) {
-    return open(`${vm.name} cannot move`, [
-      h("p", null, `Its network ${bound.network} exists on one node only.`),
-      h("p", null, shared ? `Attach a NIC on ${shared.name}` : "Create a vxlan network and attach a NIC on it", `, then detach the NIC on ${bound.network}.`),
-    ]);
-  }
-  const nodes = nodesWithRoom(data).filter(n => n.value !== vm.node);
-  open(`Move ${vm.name} to another node`, [
-    choice("Node", "to", [{ value: "", label: "the one with the most free memory" }, ...nodes], ""),
-    isOn && choice("While it moves", "offline", [{ value: "", label: "it continues" }, { value: "true", label: "it is shut down, and starts there" }], ""),
-    h("p", { class: "quiet" }, "The VM keeps its disk and its addresses."),
-  ], "Move", async (form, report) => { await long(`/v1/vms/${escape(vm.name)}/move`, { ...form.to ? { to: form.to } : {}, ...form.offline ? { offline: true } : {} }, report); });
 }
 
 export async function addNode() {

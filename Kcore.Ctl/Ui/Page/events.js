@@ -80,7 +80,7 @@ export const eventsOfNode = (node, redraw) => latest(`targetNode=${escape(node)}
  * Asks all nodes, because each of them keeps the events of the time in which it had the VM.
  * @type {(vm: string, redraw: () => void) => Kcore.EventInfo[]}
  */
-export const eventsOfVm = (vm, redraw) => latest(`all=true&vm=${escape(vm)}`, redraw);
+export const eventsOfVm = (vm, redraw) => latest(`all=true&brief=true&vm=${escape(vm)}`, redraw);
 
 /**
  * The page with the events of all nodes.

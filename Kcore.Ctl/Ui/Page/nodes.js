@@ -3,7 +3,7 @@
 import { h, bar, percent, size, state } from "./dom.js";
 import { send, name as escape } from "./api.js";
 import { count } from "./data.js";
-import { history } from "./chart.js";
+import { loadOf } from "./chart.js";
 import { choice, open, showWarnings } from "./dialog.js";
 import { removeNode } from "./dialogs.js";
 import { eventsOfNode, recentEvents } from "./events.js";
@@ -108,7 +108,6 @@ export function node(data, name, redraw) {
   /** @type {Kcore.NodeDetail | undefined} */
   const more = read(`/v1/nodes/${escape(name)}`, redraw).value;
   const usage = data.usage.nodes.find(n => n.node === name), own = data.vms.filter(vm => vm.node === name), isAlive = found.status === "alive";
-  const figures = isAlive && read(`/v1/usage/history?targetNode=${escape(name)}`, redraw).value;
   return [
     head(name,
       isAlive && button(found.drained ? "End the drain" : "Drain", () => drain(data, name, found.drained)),
@@ -122,7 +121,7 @@ export function node(data, name, redraw) {
         ["Disk", usage && freeOf(usage.usedDiskBytes, usage.diskBytes)],
         ["Warnings", more?.warnings?.map(text => h("div", { class: "warn" }, text))],
       ])),
-      figures && usage && history(figures, usage.processors, usage.memoryBytes)),
+      isAlive && usage && loadOf({ node: name }, { cpu: usage.processors, memoryBytes: usage.memoryBytes }, redraw)),
     h("h2", null, "Virtual machines"), vmTable(data, own, redraw, `vms-${name}`),
     h("h2", null, "NICs"), nicTable(data, data.nics.filter(n => n.node === name), redraw, `nics-${name}`),
     isAlive && recentEvents(data, eventsOfNode(name, redraw)),

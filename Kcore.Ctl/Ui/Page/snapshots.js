@@ -4,7 +4,9 @@ import { h, size } from "./dom.js";
 import { long, send, name as escape } from "./api.js";
 import { confirmLoss, field, open } from "./dialog.js";
 import { card, list, quiet } from "./list.js";
-import { ago, button } from "./parts.js";
+import { ago, button, link, read } from "./parts.js";
+
+/** @import { Data } from "./data.js" */
 
 /**
  * Names the disks that have grown since a snapshot, because a roll back makes them small again.
@@ -21,11 +23,28 @@ function shrinking(snapshot, disks) {
 }
 
 /**
+ * Names what a failover has left on the former node. The names of these kept disks contain the id of the VM.
+ * @param {Data} data
+ * @param {Kcore.VmSummary} vm
+ * @param {() => void} redraw
+ */
+function leftBehind(data, vm, redraw) {
+  /** @type {Kcore.DiskReport | undefined} */
+  const report = read("/v1/disks", redraw, data.nodes.length).value;
+  const kept = report?.disks.filter(d => !d.vm && d.name.split("-").some(part => `vm-${part}` === vm.id)) ?? [];
+  return kept.length > 0 && h("p", null,
+    "Earlier snapshots and disks of this VM are now ", h("a", { href: "#/disks" }, "kept disks"), ". You can attach them, but cannot roll back to them: ",
+    kept.map((d, i) => [i > 0 && ", ", `${d.name} on node `, link("nodes", d.node)]));
+}
+
+/**
+ * @param {Data} data
  * @param {Kcore.VmSummary} vm
  * @param {string} path The route of the VM.
  * @param {Kcore.VmDetail} more
+ * @param {() => void} redraw
  */
-export function snapshotsOf(vm, path, { snapshots, disks, copy }) {
+export function snapshotsOf(data, vm, path, { snapshots, disks, copy }, redraw) {
   const take = () => open(`Snapshot of ${vm.name}`, field("Name", "name", { maxlength: 63, placeholder: "chosen from the time", autofocus: true }),
     "Take the snapshot", (form, report) => long(`${path}/snapshots`, { name: form.name || undefined }, report));
 
@@ -47,5 +66,5 @@ export function snapshotsOf(vm, path, { snapshots, disks, copy }) {
         button("Delete", () => remove(s), { id: `delete-${s.name}`, class: "button danger" }),
       ],
     })), "There are no snapshots. A snapshot keeps the disks as they are now, on the same node."),
-    copy && quiet("Snapshots are not copied. After a failover, they stay on the former node, and the page \"Disks\" lists them as kept disks."));
+    copy && (leftBehind(data, vm, redraw) || quiet("Snapshots are not copied. After a failover, they stay on the former node as kept disks.")));
 }

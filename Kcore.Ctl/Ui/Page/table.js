@@ -17,8 +17,9 @@ function keep(name, text) {
  * A table with a filter and columns that can be sorted. It shows a part of long lists, so that the browser stays fast.
  * @template Row
  * @param {string} id
- * @param {{ title: string, value: (row: Row) => unknown, cell?: (row: Row) => unknown, number?: boolean, text?: boolean, isGroup?: boolean }[]} columns
- * `value` is used to sort and to filter. `isGroup` adds a button for each value
+ * @param {{ title: string, value: (row: Row) => unknown, cell?: (row: Row) => unknown, order?: (row: Row) => number,
+ *   number?: boolean, text?: boolean, isGroup?: boolean }[]} columns
+ * `value` is used to filter, and to sort unless there is an `order`. `isGroup` adds a button for each value
  * @param {Row[]} rows
  * @param {() => void} redraw called after the user has changed the filter or the order
  * @param {string} empty
@@ -32,7 +33,7 @@ export function table(id, columns, rows, redraw, empty, choice) {
     const text = columns.map(c => c.value(row)).join(" ").toLowerCase();
     return words.every(word => text.includes(word));
   });
-  const key = sorter.value, sign = descending ? -1 : 1;
+  const key = sorter.order ?? sorter.value, sign = descending ? -1 : 1;
   const sorted = found.map(row => [key(row), row]).sort(([a], [b]) => sign * compare(a, b)).map(([, row]) => row);
   if (view.chosen.size > 0) {
     // A new object can have the name of a chosen one that was deleted.

@@ -64,5 +64,5 @@ export function tasks(data, redraw) {
     { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },
     { title: "User", value: r => r.user ?? "", cell: r => r.user },
     { title: "Ended", value: r => r.endedAt ?? "", cell: r => r.endedAt && clock(r.endedAt) },
-  ], report?.tasks ?? [], redraw, "There are no tasks. Drains, moves, snapshots and downloads appear here.")];
+  ], report?.tasks ?? [], redraw, "There are no tasks. Drains, moves, copies, snapshots and downloads appear here.")];
 }

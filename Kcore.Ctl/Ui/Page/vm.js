@@ -3,17 +3,19 @@
 import { h, age, size, state } from "./dom.js";
 import { send, name as escape } from "./api.js";
 import { backupsOf } from "./backups.js";
-import { history } from "./chart.js";
+import { loadOf } from "./chart.js";
+import { copyVm } from "./copy.js";
 import { isOff, isOn, namesOf } from "./data.js";
-import { open } from "./dialog.js";
-import { changeIsos, changeVm, ejectIsos, moveVm, stopVms } from "./dialogs.js";
+import { changeIsos, changeVm, ejectIsos, stopVms } from "./dialogs.js";
 import { disksOf } from "./disks.js";
 import { eventsOfVm, recentEvents } from "./events.js";
 import { editLabels, labelLinks } from "./labels.js";
 import { changeLogin } from "./login.js";
+import { moveVm } from "./move.js";
 import { nicsOf } from "./nics.js";
 import { button, copied, details, head, link, read } from "./parts.js";
 import { reachOf } from "./reach.js";
+import { renameVm } from "./rename.js";
 import { snapshotsOf } from "./snapshots.js";
 import { progressText } from "./tasks.js";
 import { deleteVms, memoryOf, processorsOf } from "./vms.js";
@@ -71,16 +73,6 @@ const facts = (summary, more, path) => h("section", { class: "card", id: "facts"
 ]));
 
 /**
- * The API has no request for a copy, because kctl transfers the disks.
- * @param {string} name
- * @param {Kcore.VmSummary} summary
- */
-const explainCopy = (name, summary) => open(`Copy ${summary.name}`, [
-  h("p", null, "Run this command on the node that gets the copy. The copy has the disks and settings of the VM, and addresses of its own."),
-  copied(`kctl create vm ${summary.name}-copy --from ${name}`),
-]);
-
-/**
  * @param {Data} data
  * @param {string} address The name of the VM, with its node after an `@` if several nodes have one with this name.
  * @param {() => void} redraw
@@ -88,11 +80,10 @@ const explainCopy = (name, summary) => open(`Copy ${summary.name}`, [
 export function vm(data, address, redraw) {
   const [plain = "", node] = address.split("@"), summary = data.vms.find(v => v.name === plain && (!node || v.node === node));
   if (!summary) return [head(address), h("p", null, "There is no such virtual machine."), backupsOf(data, plain, redraw)];
-  const name = namesOf(data.vms)(summary), path = `/v1/vms/${escape(name)}`, runs = isOn(summary), { cpu, memoryBytes } = summary.untilRestart ?? summary;
+  const name = namesOf(data.vms)(summary), path = `/v1/vms/${escape(name)}`, runs = isOn(summary);
 
   /** @type {Kcore.VmDetail | undefined} */
   const more = read(path, redraw).value;
-  const figures = runs && read(`/v1/usage/history?guest=${escape(plain)}&targetNode=${escape(summary.node)}`, redraw).value;
   const events = eventsOfVm(plain, redraw);
   return [
     head(plain,
@@ -103,13 +94,14 @@ export function vm(data, address, redraw) {
       summary.state !== "Unknown" && [
         button("Change", () => changeVm(summary, path, more, runs), { disabled: !more }),
         more?.spec && button("ISO files", () => changeIsos(summary, path, more.spec)),
-        data.nodes.length > 1 && button("Move", () => moveVm(data, { ...summary, name }, more?.nics ?? [], runs)),
-        button("Copy", () => explainCopy(name, summary)),
+        data.nodes.length > 1 && button("Move", () => moveVm(data, summary, more?.nics ?? [])),
+        button("Copy", () => copyVm(data, summary, path, more?.snapshots ?? []), { disabled: !more }),
+        button("Rename", () => renameVm(summary, path)),
       ],
       button("Delete", () => deleteVms(data, [summary], true), { class: "button danger" })),
-    h("div", { class: "columns" }, facts(summary, more, path), figures && history(figures, cpu, memoryBytes)),
+    h("div", { class: "columns" }, facts(summary, more, path), runs && loadOf(summary, summary.untilRestart ?? summary, redraw)),
     h("div", { class: "columns" }, nicsOf(data, summary, path, more?.nics), reachOf(data, summary, redraw)),
-    h("div", { class: "columns" }, disksOf(summary, name, path, redraw), more && snapshotsOf(summary, path, more)),
+    h("div", { class: "columns" }, disksOf(summary, name, path, redraw), more && snapshotsOf(data, summary, path, more, redraw)),
     backupsOf(data, plain, redraw),
     events.length > 0 && recentEvents(data, events),
   ];

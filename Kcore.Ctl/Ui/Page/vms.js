@@ -1,11 +1,12 @@
 // The list of VMs, and their deletion.
 
-import { h, percent, size, state } from "./dom.js";
+import { h, age, percent, size, state } from "./dom.js";
 import { each, get, send, name as escape } from "./api.js";
 import { count, isOff, isOn, namesOf } from "./data.js";
 import { open } from "./dialog.js";
 import { stopVms } from "./dialogs.js";
 import { labelLinks, labelTexts } from "./labels.js";
+import { moveVms } from "./move.js";
 import { ago, button, incomplete, link, read } from "./parts.js";
 import { table } from "./table.js";
 
@@ -26,6 +27,9 @@ export const processorsOf = vm => afterRestart(vm, ({ cpu }) => String(cpu));
 
 /** @param {Kcore.VmSummary} vm */
 export const memoryOf = vm => afterRestart(vm, ({ memoryBytes }) => size(memoryBytes));
+
+/** @param {Kcore.VmSummary} vm */
+const uptimeOf = vm => vm.startedAt && isOn(vm) ? age(vm.startedAt) : null;
 
 /**
  * Asks before VMs are deleted, and names what is lost and what is kept.
@@ -92,6 +96,10 @@ export function vmTable(data, vms, redraw, id = "vms") {
       title: "State", value: r => r.state, isGroup: true,
       cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, r.reason)],
     },
+    {
+      title: "Uptime", value: r => uptimeOf(r) ?? "", cell: uptimeOf, number: true,
+      order: r => isOn(r) && r.startedAt ? Date.now() - Date.parse(r.startedAt) : 0,
+    },
     { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },
     { title: "Address", value: r => r.address ?? "", cell: r => r.address },
     { title: "Processors", value: r => r.cpu, cell: processorsOf, number: true },
@@ -106,10 +114,11 @@ export function vmTable(data, vms, redraw, id = "vms") {
   ], vms, redraw, "There are no virtual machines.", {
     key: fullName,
     actions: chosen => {
-      const off = chosen.filter(isOff).map(fullName), on = chosen.filter(isOn).map(fullName);
+      const off = chosen.filter(isOff).map(fullName), on = chosen.filter(isOn).map(fullName), movable = chosen.filter(vm => isOn(vm) || isOff(vm));
       return [
         off.length > 0 && button("Start", () => each(off, (/** @type {string} */ name) => send("POST", `/v1/vms/${escape(name)}/start`))),
         on.length > 0 && button("Shut down", () => stopVms(on, "stop")),
+        movable.length > 0 && data.nodes.length > 1 && button("Move", () => moveVms(data, movable)),
         button("Delete", () => deleteVms(data, chosen, false), { class: "button danger" }),
       ];
     },

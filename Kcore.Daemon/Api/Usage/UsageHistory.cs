@@ -5,10 +5,17 @@ using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Api.Usage;
 
-/// <summary>Keeps the figures of this host and its guests of the last hour. The memory is bounded: older points and further guests are not kept.</summary>
-internal sealed class UsageHistory(LocalNode self, UsageMeter meter, TimeProvider time, ILogger logger) : HostUpkeep("the history of the usage", time, logger)
+/// <summary>
+/// Measures this host and its guests, and keeps the last hour in memory. The memory is bounded: older points and further guests are not kept.
+/// The figures of the host and its running VMs also go to the <see cref="UsageArchive"/>.
+/// </summary>
+internal sealed class UsageHistory(LocalNode self, UsageMeter meter, UsageArchive archive, TimeProvider time, ILogger logger)
+    : HostUpkeep("the history of the usage", time, logger)
 {
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(15);
+
+    /// <summary>The name of the points of the host. No guest can have it.</summary>
+    private const string HostName = "";
 
     private const int PointsMax = 240;
 
@@ -41,26 +48,32 @@ internal sealed class UsageHistory(LocalNode self, UsageMeter meter, TimeProvide
             {
                 _points.Dequeue();
             }
+
+            archive.Add(Time.GetUtcNow(), point.Guests.Where(g => g.Cpu is not null).Take(GuestsMax).Append(PointOf(point, guest: null)));
         }
     }
 
     /// <param name="guest">Null returns the figures of the host. Its traffic is that of all its guests.</param>
-    public UsageSeries Report(string? guest)
+    /// <param name="range"><c>hour</c>, <c>day</c> or <c>week</c>. Null means the hour.</param>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public UsageSeries Report(string? guest, string? range)
     {
-        NodeUsage[] points;
         lock (_turn)
         {
-            points = [.. _points];
+            return range?.Trim().ToUpperInvariant() switch
+            {
+                null or "" or "HOUR" => new UsageSeries(self.Name, guest, (int)Interval.TotalSeconds, [.. _points.Select(p => PointOf(p, guest))]),
+                "DAY" => Archived(guest, TimeSpan.FromDays(1), UsageArchive.Slot),
+                "WEEK" => Archived(guest, UsageArchive.Retention, TimeSpan.FromHours(1)),
+                _ => throw new RefusedException(ErrorCode.InvalidArgument, $"range '{range}' is not hour, day or week"),
+            };
         }
-
-        return new UsageSeries(
-            self.Name,
-            guest,
-            (int)Interval.TotalSeconds,
-            [
-                .. points.Select(p => guest is null
-                    ? new GuestUsage("", p.Cpu, p.UsedMemoryBytes, p.Guests.Sum(g => g.Received), p.Guests.Sum(g => g.Sent), p.Guests.Sum(g => g.Dropped))
-                    : p.Guests.FirstOrDefault(g => g.Name == guest) ?? new GuestUsage(guest, null, null, 0, 0, 0)),
-            ]);
     }
+
+    private UsageSeries Archived(string? guest, TimeSpan range, TimeSpan interval) =>
+        new(self.Name, guest, (int)interval.TotalSeconds, archive.Read(guest ?? HostName, Time.GetUtcNow(), range, interval));
+
+    private static GuestUsage PointOf(NodeUsage all, string? guest) => guest is null
+        ? new GuestUsage(HostName, all.Cpu, all.UsedMemoryBytes, all.Guests.Sum(g => g.Received), all.Guests.Sum(g => g.Sent), all.Guests.Sum(g => g.Dropped))
+        : all.Guests.FirstOrDefault(g => g.Name == guest) ?? new GuestUsage(guest, null, null, 0, 0, 0);
 }

@@ -35,8 +35,13 @@ internal static class ImageProgram
 
     /// <param name="read">Reads the output to its end, and reports progress by <see cref="TimeLimit.Restart"/> whenever data arrives.</param>
     /// <exception cref="IOException">The program cannot be started, or made no progress for too long.</exception>
+    public static Task<ProgramEnd> RunAsync(
+        string[] command, TimeSpan silenceMax, Func<Stream, TimeLimit, Task> read, TimeProvider time, CancellationToken token) =>
+        RunAsync(command, silenceMax, (_, output, silence) => read(output, silence), time, token);
+
+    /// <summary>Also passes the id of the process to <paramref name="read"/>.</summary>
     public static async Task<ProgramEnd> RunAsync(
-        string[] command, TimeSpan silenceMax, Func<Stream, TimeLimit, Task> read, TimeProvider time, CancellationToken token)
+        string[] command, TimeSpan silenceMax, Func<int, Stream, TimeLimit, Task> read, TimeProvider time, CancellationToken token)
     {
         ProcessStartInfo start = new(command[0], command[1..])
         {
@@ -62,7 +67,7 @@ internal static class ImageProgram
         try
         {
             process.StandardInput.Close();
-            await read(process.StandardOutput.BaseStream, silence);
+            await read(process.Id, process.StandardOutput.BaseStream, silence);
             string error = await complaint;
             await process.WaitForExitAsync(silence.Token);
             return new ProgramEnd(process.ExitCode, error);

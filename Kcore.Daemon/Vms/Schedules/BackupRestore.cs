@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -57,11 +56,5 @@ internal sealed class BackupRestore(BackupSchedules schedules, OwnKctl kctl)
 
     private static string[] Flag(string name, bool? isSet) => isSet == true ? [name] : [];
 
-    private async Task<T> RunAsync<T>(string[] words, JsonTypeInfo<T> type, CancellationToken token)
-    {
-        KctlEnd end = await kctl.RunAsync(words, token);
-        return end.Code == 0 && JsonSerializer.Deserialize(end.Output, type) is { } result
-            ? result
-            : throw new RefusedException(end.Problem.Code, end.Problem.Message, end.Problem.Details, end.Problem.Next);
-    }
+    private async Task<T> RunAsync<T>(string[] words, JsonTypeInfo<T> type, CancellationToken token) => (await kctl.RunAsync(words, token)).Read(type);
 }

@@ -298,7 +298,8 @@ public sealed class PageTests
             browser.Cancel();
         }
 
-        foreach ((string page, string action) in ((string, string)[])[("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("disks", "Delete")])
+        foreach ((string page, string action) in ((string, string)[])[
+            ("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("vms/vm-000-00", "Copy"), ("disks", "Delete")])
         {
             browser.Go(page);
             browser.Press(action);

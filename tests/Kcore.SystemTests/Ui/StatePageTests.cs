@@ -23,7 +23,7 @@ public sealed class StatePageTests
             {"node":"host-000","degraded":["node host-002 is dead","VM mail on node host-003 is Failed: use --target-node"],
              "findings":[{"severity":"failure","text":"node host-002 is dead"},{"severity":"warning","text":"a backup has failed"}]}
             """;
-        cluster.Replaced["/v1/events/recent?all=true&limit=500"] = """
+        cluster.Replaced["/v1/events/recent?all=true&limit=500&brief=true"] = """
             {"events":[{"sequence":1,"time":"2026-01-02T03:04:05Z","type":"ProblemFound","reporter":"host-000","message":"no quorum","details":{}},
                        {"sequence":2,"time":"2026-01-02T03:05:05Z","type":"ProblemSolved","reporter":"host-000","message":"no quorum","details":{}},
                        {"sequence":3,"time":"2026-01-02T03:06:05Z","type":"VmFailed","reporter":"host-003","message":"VM mail failed","details":{}}]}
@@ -49,7 +49,7 @@ public sealed class StatePageTests
         Browser.Require();
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(4, 1);
         cluster.Replaced["/v1/vms"] = Vms;
-        cluster.Replaced["/v1/events/recent?limit=10&all=true&vm=vm-000-00"] = """
+        cluster.Replaced["/v1/events/recent?limit=10&all=true&brief=true&vm=vm-000-00"] = """
             {"events":[{"time":"2026-01-02T03:04:05Z","type":"VmTakenOver","reporter":"host-003","message":"VM vm-000-00 was taken over",
                         "details":{"user":"root","userNode":"host-000","via":"page"}}]}
             """;
@@ -75,7 +75,10 @@ public sealed class StatePageTests
         await browser.SeesAsync("The disk disk0 shrinks from 10 GiB to 5.0 GiB.");
         browser.Cancel();
         browser.Press("Copy");
-        await browser.SeesAsync("kctl create vm vm-000-00-copy --from vm-000-00");
+        browser.Fill("snapshot", "before-upgrade");
+        browser.Submit();
+        await ChangedAsync(cluster, """POST /v1/vms/vm-000-00/copy {"name":"vm-000-00-copy","snapshot":"before-upgrade","targetNode":"host-000"}""");
+        await browser.SeesInAsync("main h1", "vm-000-00-copy");
         browser.Go("vms/off");
         await browser.SeesAsync("not while it is stopped");
         await browser.SeesAsync("Snapshots are not copied.");

@@ -1,0 +1,16 @@
+using Kcore.Contracts;
+
+namespace Kcore.Daemon.Api.Usage;
+
+/// <summary>The running average of the figures of one guest, or of a node. Pure.</summary>
+/// <param name="Count">Number of measurements. The other values are their sums.</param>
+internal readonly record struct UsageAverage(int Count, double Cpu, long MemoryBytes, double Received, double Sent, double Dropped)
+{
+    public UsageAverage With(GuestUsage point) => new(
+        Count + 1, Cpu + (point.Cpu ?? 0), MemoryBytes + (point.MemoryBytes ?? 0), Received + point.Received, Sent + point.Sent, Dropped + point.Dropped);
+
+    /// <summary>Without a measurement, the point has no processors and no memory, like that of a stopped VM.</summary>
+    public GuestUsage ToPoint(string name) => Count == 0
+        ? new GuestUsage(name, null, null, 0, 0, 0)
+        : new GuestUsage(name, Cpu / Count, MemoryBytes / Count, Received / Count, Sent / Count, Dropped / Count);
+}
