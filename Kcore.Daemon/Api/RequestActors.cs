@@ -42,7 +42,6 @@ internal sealed class RequestActors(LocalNode self, EventLog events, OwnKctl kct
         (false, ["start"]) => ["VmStarted"],
         (false, ["stop"]) => ["VmStopped", "VmKilled"],
         (false, ["restart"]) => ["VmStopped", "VmKilled", "VmStarted"],
-        (false, [.., "rollback"]) => ["VmRolledBack"],
         _ => [],
     };
 

@@ -73,7 +73,7 @@ export function table(id, columns, rows, redraw, empty, choice) {
       h("tbody", null, sorted.slice(0, view.length).map(row => h("tr", null,
         choice && h("td", { class: "choose" }, choose(`Choose ${choice.key(row)}`, chosen.includes(row), [row])), columns.map((column, i) =>
         h("td", { "data-title": column.title, class: i === 0 ? "first" : column.number ? "number" : column.text ? "text" : null },
-          (column.cell ?? column.value)(row) ?? "–"))))))),
+          (column.cell ?? column.value)(row) ?? h("span", { class: "none" }, "–")))))))),
     sorted.length > view.length && h("button", { class: "button", type: "button", onclick: () => { view.length += 5 * PAGE; redraw(); } }, `Show more of ${sorted.length}`));
 }
 

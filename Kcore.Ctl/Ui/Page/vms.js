@@ -94,7 +94,7 @@ export function vmTable(data, vms, redraw, id = "vms") {
     },
     {
       title: "State", value: r => r.state, isGroup: true,
-      cell: r => [state(r.state), r.reason && h("div", { class: "quiet", title: r.reason }, r.reason)],
+      cell: r => [state(r.state), r.reason && h("div", { class: "quiet reason", title: r.reason }, r.reason)],
     },
     {
       title: "Uptime", value: r => uptimeOf(r) ?? "", cell: uptimeOf, number: true,
