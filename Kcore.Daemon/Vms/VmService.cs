@@ -333,9 +333,11 @@ internal sealed class VmService(
 
         try
         {
-            return difference.Changed.IsEmpty
+            VmReceipt receipt = difference.Changed.IsEmpty
                 ? Receipt("updated", vm, fields)
                 : await ChangeAsync(locals.Find(vm.Name), difference, token) with { Fields = fields };
+            bool isNewlyProtected = vm.Protection is null && (protect ?? copyOn is not null);
+            return isNewlyProtected ? receipt with { Warnings = [.. receipt.Warnings, .. UncopiedSnapshots(vm)] } : receipt;
         }
         finally
         {
@@ -358,6 +360,10 @@ internal sealed class VmService(
 
         return await protection.ChangeAsync(vm, protect, copyOn, dryRun, token);
     }
+
+    private ImmutableArray<string> UncopiedSnapshots(VmRecord vm) => SnapshotFiles.Of(directories.Of(vm.Name)).Length == 0
+        ? []
+        : [$"snapshots are not copied: after a failover, VM '{vm.Name}' has none, and node {self.Name} keeps them as disks (kctl get disks)"];
 
     private static void CheckProtected(VmRecord vm, HostCapabilities host)
     {

@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Vms.Running;
 internal sealed partial class VmSupervision(
     LocalVm local, VmTable table,
     VmJobs jobs, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
-    IRunPermit protection, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
+    IRunPermit protection, ICatalog catalog, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
 
@@ -94,7 +94,16 @@ internal sealed partial class VmSupervision(
         switch (step)
         {
             case VmStep.Start:
-                await StartAsync(vm, token);
+                try
+                {
+                    await StartAsync(vm, token);
+                }
+                catch (VmStartException) when (NewOwnerOf(vm) is { } owner)
+                {
+                    // This node has returned after a failover. It has already lost the NICs, and is about to give up the VM.
+                    local.Report(s => s with { State = VmState.Starting, Reason = $"node {owner} has taken it over" });
+                }
+
                 return Soon;
             case VmStep.Stop:
                 await StopAsync(vm, run.Process!, token);
@@ -241,6 +250,15 @@ internal sealed partial class VmSupervision(
         await runner.StartAsync(vm, _files, start, token);
         _lastEnd = GuestEnd.Unknown;
         local.Report(s => s with { State = VmState.Starting, Reason = null, Progress = null });
+    }
+
+    /// <summary>Returns the name of the node that has taken over a protected VM, or null.</summary>
+    private string? NewOwnerOf(VmRecord vm)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        return vm.Protection is { IsAlone: false } && now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Owner != self.Id
+            ? now.NameOf(row.Owner)
+            : null;
     }
 
     private async Task StopAsync(VmRecord vm, RunningProcess process, CancellationToken token)
