@@ -245,7 +245,7 @@ public sealed class OutputTests
               node-bb  10.0.0.2         dead
             VMs:       5, 1 failed, 4 running
             """,
-            Kctl.Against(_ => Reply(report), "status").Output,
+            Kctl.Against(_ => Reply(report), "status").Out,
             StringComparison.Ordinal);
     }
 
