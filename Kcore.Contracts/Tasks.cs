@@ -4,7 +4,7 @@ namespace Kcore.Contracts;
 
 /// <summary>One row of <c>kctl get tasks</c>: long work of a daemon, which goes on when its client is gone.</summary>
 /// <param name="Id">The name of the node, a hyphen, and 6 hexadecimal digits.</param>
-/// <param name="Kind"><c>drain</c>, <c>move</c>, <c>snapshot</c>, <c>rollback</c> or <c>pull</c>.</param>
+/// <param name="Kind"><c>drain</c>, <c>move</c>, <c>copy</c>, <c>snapshot</c>, <c>rollback</c> or <c>pull</c>.</param>
 /// <param name="Subject">The name of the node, VM or image.</param>
 /// <param name="Text">What the task does, such as <c>move VM web-01 to node node-b</c>.</param>
 /// <param name="Node">The node whose daemon does the work.</param>
