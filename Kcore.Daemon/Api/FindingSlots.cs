@@ -45,7 +45,7 @@ internal sealed class FindingSlots
             .. wanted.Select(fact => known.GetValueOrDefault(KeyOf(fact)) switch
             {
                 null => fact with { Slot = free.Dequeue() },
-                var old when isRefreshing || old.Next != fact.Next => fact with { Slot = old.Slot },
+                var old when isRefreshing || old.Remedy != fact.Remedy => fact with { Slot = old.Slot },
                 var old => old,
             }),
         ];
@@ -57,14 +57,14 @@ internal sealed class FindingSlots
         const int Shown = FindingFact.Slots - 1;
         return facts.Length <= FindingFact.Slots
             ? facts
-            : [.. facts[..Shown], facts[Shown] with { Text = $"{facts.Length - Shown} more findings are shown only on that node", Next = "kctl doctor" }];
+            : [.. facts[..Shown], facts[Shown] with { Text = $"{facts.Length - Shown} more findings are shown only on that node", Remedy = "kctl doctor" }];
     }
 
     /// <summary>A command that is too long is replaced, because a part of it could do harm.</summary>
     private static FindingFact FactOf(Finding finding)
     {
         string? command = Checks.NextOf(finding);
-        bool fits = Encoding.UTF8.GetByteCount(command ?? "") <= FindingFact.NextBytes;
+        bool fits = Encoding.UTF8.GetByteCount(command ?? "") <= FindingFact.RemedyBytes;
         return new FindingFact(0, finding.Check, finding.Severity, FactText.Shortened(finding.Text, FindingFact.TextBytes)!, fits ? command : "kctl doctor");
     }
 

@@ -35,8 +35,10 @@ internal static class RemoteFindings
         fact.Text.StartsWith($"node {node.Name} ", StringComparison.Ordinal) ? fact.Text : $"node {node.Name}: {fact.Text}";
 
     /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
-    private static string? NextOf(FindingFact fact, Member node) =>
-        fact.Next is null || Anywhere.Any(command => fact.Next.StartsWith("kctl " + command, StringComparison.Ordinal))
-            ? fact.Next
-            : $"ssh root@{node.Endpoint.Address} {KctlCommand.Quoted(fact.Next)}";
+    private static string? NextOf(FindingFact fact, Member node) => fact switch
+    {
+        { Remedy: { } next } when Anywhere.Any(command => next.StartsWith("kctl " + command, StringComparison.Ordinal)) => next,
+        { Remedy: { } local } => $"ssh root@{node.Endpoint.Address} {KctlCommand.Quoted(local)}",
+        _ => null,
+    };
 }

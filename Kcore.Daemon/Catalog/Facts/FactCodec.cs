@@ -200,7 +200,7 @@ internal static partial class FactCodec
         f.Text(2, v?.Check),
         f.Flag(3, v?.Severity == Severity.Failure) ? Severity.Failure : Severity.Warning,
         f.Text(4, v?.Text, FindingFact.TextBytes),
-        f.OptionalText(5, v?.Next, FindingFact.NextBytes));
+        f.OptionalText(5, v?.Remedy, FindingFact.RemedyBytes));
 
     /// <summary>A time in milliseconds.</summary>
     private static DateTimeOffset? Time(ref MapFields f, ulong key, DateTimeOffset? value) =>

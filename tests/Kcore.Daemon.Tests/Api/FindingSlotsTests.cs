@@ -60,7 +60,7 @@ public sealed class FindingSlotsTests
 
         FindingFact fact = Assert.Single(_published);
         Assert.True(FactCodec.TryDecode(TestFacts.Entry(TestFacts.A, "g0", FactKind.Finding, FactCodec.Encode(fact)), out FindingFact? read));
-        Assert.Equal((fact, "kctl doctor"), (read, read.Next));
+        Assert.Equal((fact, "kctl doctor"), (read, read.Remedy));
     }
 
     private static Finding Warning(string text) => new("host", Severity.Warning, text);
