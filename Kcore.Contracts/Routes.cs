@@ -126,6 +126,9 @@ public static class Routes
     public const string Restart = "/restart";
 
     /// <inheritdoc cref="Start"/>
+    public const string Rename = "/rename";
+
+    /// <inheritdoc cref="Start"/>
     public const string Failover = "/failover";
 
     /// <inheritdoc cref="Start"/>

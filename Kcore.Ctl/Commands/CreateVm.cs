@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Contracts;
-using Kcore.Ctl.Backups;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
@@ -85,12 +84,8 @@ internal sealed class CreateVm
         byte[] body;
         if (parsed.GetValue(_from) is { } source)
         {
-            request = WithSpoofing(parsed, CopyOf(session, source, request));
-            string[] further = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
-            var disks = new VmFromDisk(
-                use => RemoteDisk.UseAll(session, Paths.VmOrSnapshot(source) + Routes.Disk, further, (name, disk) => use(name, new ServedContent(disk))),
-                session.Client.Get(Paths.VmOrSnapshot(source) + Routes.UefiVariables));
-            body = (disks with { CopyOf = source }).Create(session, request);
+            request = WithSpoofing(parsed, VmCopy.RequestFor(session, source, request));
+            body = VmCopy.Create(session, source, request);
         }
         else
         {
@@ -195,40 +190,6 @@ internal sealed class CreateVm
             CopyOn = parsed.GetValue(_copyOn),
             TargetNode = parsed.GetValue(_target),
             AnyNode = parsed.GetValue(_anyNode) ? true : null,
-        };
-    }
-
-    /// <summary>Returns the request for a copy: what the user has given, and the settings of the original for the rest. Addresses and MACs are never copied.</summary>
-    /// <param name="source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
-    private static CreateVmRequest CopyOf(Session session, string source, CreateVmRequest given)
-    {
-        if (given.TargetNode is not null || given.AnyNode is not null)
-        {
-            throw CommandFailure.Invalid("a copy is created on this node; it can move afterwards", $"kctl move vm {given.Name}");
-        }
-
-        string original = source.Split('/')[0];
-        CreateVmRequest known = Replies.Read(session.Client.Get(Paths.Vm(original)), Replies.Json.VmDetail).Spec
-            ?? throw CommandFailure.Invalid($"the node of VM '{original}' has an older version, which cannot describe the VM", $"kctl describe vm {original}");
-        return given with
-        {
-            Description = given.Description ?? known.Description,
-            Labels = known.Labels?.SetItems(given.Labels ?? LabelText.None) ?? given.Labels,
-            Cpu = given.Cpu ?? known.Cpu,
-            MemoryBytes = given.MemoryBytes ?? known.MemoryBytes,
-            StorageSizeBytes = given.StorageSizeBytes ?? known.StorageSizeBytes,
-            Nics = given.Nics ?? [.. (known.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })],
-            Disks = source == original ? known.Disks : [.. (known.Disks ?? []).Where(d => d.Name is null), .. RemoteDisk.FurtherOf(session, source)],
-            Os = given.Os ?? known.Os,
-            Firmware = given.Firmware ?? known.Firmware,
-            SshKeys = given.SshKeys ?? known.SshKeys,
-
-            // The disk may still have the keys that were replaced, and so may the user data.
-            SshKeysRevision = given.UserData is null ? known.SshKeysRevision : null,
-            PasswordHash = given.Password is null ? known.PasswordHash : null,
-            UserData = given.UserData ?? known.UserData,
-            Restart = given.Restart ?? known.Restart,
-            Hypervisor = given.Hypervisor ?? known.Hypervisor,
         };
     }
 

@@ -98,10 +98,11 @@ internal sealed class ManifestCheck(Session session, bool updates)
     {
         ImmutableArray<string> planned = [.. (vm.Request.Nics ?? []).Select(n => n.Network).OfType<string>().Where(missing.Contains)];
         string path = Paths.With(Paths.With(Routes.Vms, "dryRun", "true"), "update", _update);
+        path = planned.Aggregate(Paths.With(path, "plannedDisk", vm.From is null ? null : "true"), (p, network) => Paths.With(p, "plannedNetwork", network));
+        CreateVmRequest request = vm.Request with { Name = vm.RenamedFrom ?? vm.Name };
         try
         {
-            return LongRequest.Run(
-                session, planned.Aggregate(path, (p, network) => Paths.With(p, "plannedNetwork", network)), vm.Request, Replies.Json.CreateVmRequest, $"VM '{vm.Name}'", ("nothing was changed", "kctl get vms"));
+            return LongRequest.Run(session, path, request, Replies.Json.CreateVmRequest, $"VM '{vm.Name}'", ("nothing was changed", "kctl get vms"));
         }
         catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound && planned.Any(n => failure.Problem.Message.StartsWith($"network '{n}'", StringComparison.Ordinal)))
         {

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Manifests;
@@ -33,9 +34,9 @@ internal sealed class ManifestRun(Session session)
     /// </summary>
     public ImmutableArray<Outcome> Create(ImmutableArray<Manifest> manifests)
     {
-        ImmutableArray<Manifest> ordered = [.. InOrder(manifests)];
+        ImmutableArray<Manifest> ordered = ManifestOrigins.Resolve(session, [.. InOrder(manifests)], Updates);
         _vms = [.. manifests.OfType<Manifest.Vm>().Select(vm => vm.Name)];
-        if (!IsDry && ordered.Length == 1)
+        if (!IsDry && ordered is [not Manifest.Vm { RenamedFrom: not null }])
         {
             return InTurn(ordered, Create);
         }
@@ -122,9 +123,15 @@ internal sealed class ManifestRun(Session session)
     private Outcome Create(Manifest manifest)
     {
         string? update = Updates ? "true" : null;
+        if (manifest is Manifest.Vm { RenamedFrom: { } former })
+        {
+            VmReceipts.Warn(session, VmReceipts.Read(RenameVm.Send(session, former, manifest.Name)));
+        }
+
         return Changed(manifest, manifest switch
         {
             Manifest.Network { Request: var network } => session.Client.Post(Paths.With(Routes.Networks, "update", update), network, Replies.Json.CreateNetworkRequest),
+            Manifest.Vm { From: { } source, Request: var copy } => VmCopy.Create(session, source, copy),
             Manifest.Vm { Request: var vm } => CreateVm.Send(session, Paths.With(Routes.Vms, "update", update), vm),
             Manifest.Backup { Request: var backup } => session.Client.Post(Paths.With(Routes.Backups, "update", update), backup, Replies.Json.CreateBackupRequest),
             Manifest.Group { Request: var group } => session.Client.Post(Paths.With(Routes.Groups, "update", update), group, Replies.Json.CreateGroupRequest),
@@ -158,6 +165,12 @@ internal sealed class ManifestRun(Session session)
         }
 
         VmReceipt receipt = VmReceipts.Read(body);
+        if (manifest is Manifest.Vm { RenamedFrom: not null })
+        {
+            receipt = receipt with { Verb = "updated", Fields = ["name", .. receipt.Fields.OrEmpty()] };
+            body = JsonSerializer.SerializeToUtf8Bytes(receipt, Replies.Json.VmReceipt);
+        }
+
         VmReceipts.Warn(session, receipt);
         string verb = (IsDry, receipt.Verb) switch
         {

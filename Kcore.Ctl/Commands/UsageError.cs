@@ -8,7 +8,7 @@ namespace Kcore.Ctl.Commands;
 internal static class UsageError
 {
     /// <summary>Commands that delete or interrupt something.</summary>
-    private static readonly string[] Interrupting = ["delete", "detach", "failover", "move", "restart", "rollback", "set", "stop", "unreserve"];
+    private static readonly string[] Interrupting = ["delete", "detach", "failover", "move", "rename", "restart", "rollback", "set", "stop", "unreserve"];
 
     /// <param name="args">The words that <paramref name="parsed"/> is the result of.</param>
     public static CommandFailure Explain(ParseResult parsed, IReadOnlyList<string> args)
@@ -49,7 +49,7 @@ internal static class UsageError
     private static CommandFailure? CopyInstead(IReadOnlyList<string> args)
     {
         string[] words = [.. args.TakeWhile(word => !UnknownWords.IsOption(word)).Where((word, i) => i > 1 || ForeignWords.Kind(word) != "vm")];
-        if (words is not [("clone" or "copy" or "cp" or "duplicate" or "rename") and var verb, .. var names]
+        if (words is not [("clone" or "copy" or "cp" or "duplicate") and var verb, .. var names]
             || names.Take(1).Any(n => ForeignWords.Kind(n) is not null))
         {
             return null;
@@ -58,9 +58,7 @@ internal static class UsageError
         string original = names.ElementAtOrDefault(0) ?? "web-01";
         string copy = names.ElementAtOrDefault(1) ?? $"{original.Split('/')[0]}-2";
         string next = $"kctl create vm {CommandText.Quoted(copy)} --from {CommandText.Quoted(original)}";
-        return verb == "rename"
-            ? CommandFailure.Invalid("a VM cannot be renamed", next, "a copy can have the new name, but it gets other addresses and SSH host keys")
-            : CommandFailure.Suggest($"there is no command 'kctl {verb}'", next);
+        return CommandFailure.Suggest($"there is no command 'kctl {verb}'", next);
     }
 
     /// <summary>Creates the error for an object without a verb, such as <c>kctl network</c>. Null if the group is no kind of object.</summary>

@@ -42,6 +42,12 @@ internal abstract record Manifest
         public override string Name => Request.Name;
 
         public override string Kind => "VM";
+
+        /// <summary>The VM or snapshot of which this VM is a copy.</summary>
+        public string? From { get; init; }
+
+        /// <summary>The name that the VM may still have.</summary>
+        public string? RenamedFrom { get; init; }
     }
 
     internal sealed record Backup(CreateBackupRequest Request) : Manifest

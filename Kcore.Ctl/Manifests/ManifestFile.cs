@@ -73,7 +73,7 @@ internal static class ManifestFile
             "NETWORK" => new Manifest.Network(NetworkManifest.Read(name, spec)) { Place = place },
             "GROUP" => new Manifest.Group(GroupManifest.Read(name, spec)) { Place = place },
             "BACKUP" => new Manifest.Backup(BackupManifest.Read(name, spec)) { Place = place },
-            _ => new Manifest.Vm(VmManifest.Read(name, spec) with { Labels = labels }) { Place = place },
+            _ => VmManifest.Read(name, labels, spec, place),
         };
     }
 }

@@ -6,7 +6,16 @@ namespace Kcore.Ctl.Manifests;
 /// <summary>Reads manifests of <c>kind: VM</c>. The fields correspond to the flags of <c>kctl create vm</c>. The daemon validates the values.</summary>
 internal static class VmManifest
 {
-    public static CreateVmRequest Read(string name, Fields spec)
+    public static Manifest.Vm Read(string name, ImmutableSortedDictionary<string, string>? labels, Fields spec, string place)
+    {
+        string? from = spec.Text("from"), renamedFrom = spec.Text("renamedFrom");
+        CreateVmRequest request = Request(name, spec) with { Labels = labels };
+        return from is not null && request.Disks is not null
+            ? throw spec.WrongAt("from", "and disks exclude each other: a copy has the disks of its original")
+            : new Manifest.Vm(request) { Place = place, From = from, RenamedFrom = renamedFrom };
+    }
+
+    private static CreateVmRequest Request(string name, Fields spec)
     {
         var request = new CreateVmRequest
         {

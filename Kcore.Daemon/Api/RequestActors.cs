@@ -39,6 +39,7 @@ internal sealed class RequestActors(LocalNode self, EventLog events, OwnKctl kct
         (true, ["disks", _]) => ["VmDiskDetached"],
         (true, ["nics", _]) => ["VmNicDetached"],
         (false, ["nics"]) => ["VmNicAttached"],
+        (false, ["rename"]) => ["VmRenamed"],
         (false, ["start"]) => ["VmStarted"],
         (false, ["stop"]) => ["VmStopped", "VmKilled"],
         (false, ["restart"]) => ["VmStopped", "VmKilled", "VmStarted"],

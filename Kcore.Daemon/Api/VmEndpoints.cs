@@ -23,7 +23,7 @@ namespace Kcore.Daemon.Api;
 internal sealed class VmEndpoints(
     LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, LocalVms locals, IVmMover moves, VmDirectories directories,
     VmPrechecks prechecks, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader,
-    DiskWriter writer, NodeProxy proxy, EventLog events) : IApiEndpoints
+    DiskWriter writer, NodeProxy proxy, EventLog events, VmChanges settings, VmPower power, VmRename rename) : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -49,13 +49,17 @@ internal sealed class VmEndpoints(
         vmRoutes.Map(routes.MapPatch, "", async (context, name) =>
         {
             SetVmRequest request = await ApiMessage.Body(context, ApiJson.Default.SetVmRequest);
-            await ReplyAsync(context, await vms.SetAsync(name, request, ApiCaller.Of(context)?.ForPaths, context.RequestAborted));
+            await ReplyAsync(context, await settings.SetAsync(name, request, ApiCaller.Of(context)?.ForPaths, context.RequestAborted));
         });
         vmRoutes.Map(routes.MapGet, Routes.Ping, async (context, name) => await ApiMessage.Reply(context, await reports.PingAsync(locals.Find(name), context.RequestAborted), ApiJson.Default.VmPing));
-        vmRoutes.Map(routes.MapPost, Routes.Start, async (context, name) => await ReplyAsync(context, await vms.StartAsync(name, context.RequestAborted)));
-        vmRoutes.Map(routes.MapPost, Routes.Stop, async (context, name) => await ReplyAsync(context, await vms.StopAsync(name, await StopOf(context), context.RequestAborted)));
-        vmRoutes.Map(routes.MapPost, Routes.Restart, async (context, name) => await ReplyAsync(context, await vms.RestartAsync(name, await StopOf(context), context.RequestAborted)));
+        vmRoutes.Map(routes.MapPost, Routes.Start, async (context, name) => await ReplyAsync(context, await power.StartAsync(name, context.RequestAborted)));
+        vmRoutes.Map(routes.MapPost, Routes.Stop, async (context, name) =>
+            await ReplyAsync(context, await power.StopAsync(name, await StopOf(context), context.RequestAborted)));
+        vmRoutes.Map(routes.MapPost, Routes.Restart, async (context, name) =>
+            await ReplyAsync(context, await power.RestartAsync(name, await StopOf(context), context.RequestAborted)));
         routes.MapPost(Routes.Vms + "/{name}" + Routes.Move, MoveAsync);
+        vmRoutes.Map(routes.MapPost, Routes.Rename, async (context, name) =>
+            await ReplyAsync(context, await rename.RunAsync(name, await ApiMessage.Body(context, ApiJson.Default.RenameVmRequest), context.RequestAborted)));
         vmRoutes.Map(routes.MapGet, Routes.Console, (context, name) => consoles.AttachAsync(context, locals.Find(name).Name));
         vmRoutes.Map(routes.MapGet, Routes.Screen, (context, name) => consoles.ScreenAsync(context, locals.Find(name)));
         vmRoutes.Map(routes.MapGet, Routes.Disk, (context, name) => reader.ServeAsync(
@@ -118,7 +122,7 @@ internal sealed class VmEndpoints(
         bool isMoving = present == self.Id && wanted is not null && wanted != self.Id;
 
         ImmutableArray<VmNic> checkable = dryRun ? Checkable(context, request) : request.Nics;
-        if (IsSet(context, "update") && await vms.UpdateAsync(body, request, dryRun || isMoving, context.RequestAborted) is { } compared)
+        if (IsSet(context, "update") && await settings.UpdateAsync(body, request, dryRun || isMoving, context.RequestAborted) is { } compared)
         {
             if (dryRun && !isMoving)
             {
@@ -182,7 +186,7 @@ internal sealed class VmEndpoints(
     }
 
     /// <summary>Moves a VM whose manifest names another node. All other changes are made there, because a change may start or stop the VM.</summary>
-    /// <param name="body">The request for the VM, which <see cref="VmService"/> has compared with the VM.</param>
+    /// <param name="body">The request for the VM, which <see cref="VmChanges"/> has compared with the VM.</param>
     /// <param name="changes">The result of this comparison.</param>
     private async Task<VmReceipt> MoveAsync(CreateVmRequest body, NodeId to, VmReceipt changes, bool dryRun, ProgressLines lines, ApiCaller? caller, CancellationToken token)
     {

@@ -68,6 +68,10 @@ internal interface IFileSystem
 
     void Move(string from, string to, bool overwrite = false);
 
+    /// <summary>Renames a directory in one step.</summary>
+    /// <exception cref="IOException">The new name exists.</exception>
+    void MoveDirectory(string from, string to);
+
     /// <summary>Gives a file a second name. Returns false if this is impossible, for example on another file system.</summary>
     bool TryLink(string from, string to);
 

@@ -81,6 +81,8 @@ internal sealed class LinuxFileSystem : IFileSystem
 
     public void Move(string from, string to, bool overwrite = false) => File.Move(from, to, overwrite);
 
+    public void MoveDirectory(string from, string to) => Directory.Move(from, to);
+
     public bool TryLink(string from, string to) => Link(from, to) == 0;
 
     public bool IsSameFile(string one, string other) =>

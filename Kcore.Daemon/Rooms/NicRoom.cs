@@ -17,6 +17,7 @@ internal static class NicRoom
         .AddSingleton<ReserveStore>()
         .AddSingleton<INics>(p => p.GetRequiredService<NicService>())
         .AddSingleton<NicService>()
+        .AddSingleton<NicRenames>()
         .AddSingleton<MoveService>()
         .AddSingleton<NicFaults>()
         .AddSingleton<ReserveHelp>()

@@ -82,6 +82,9 @@ internal static class VmRoom
                 return writer;
             })
             .AddSingleton<VmService>()
+            .AddSingleton<VmChanges>()
+            .AddSingleton<VmPower>()
+            .AddSingleton<VmRename>()
             .AddSingleton<DiskService>()
             .AddSingleton<VmNicService>()
             .AddSingleton<SnapshotCopy>()

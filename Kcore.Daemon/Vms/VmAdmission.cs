@@ -1,9 +1,12 @@
+using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
@@ -18,28 +21,12 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
     /// <exception cref="RefusedException">The request cannot succeed. The error has the cause and a remedy.</exception>
     public void Check(VmRequest request)
     {
-        CatalogSnapshot now = catalog.Current.Current;
         if (identity.Duty != Duty.Serving)
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is drained and takes no new VMs", ["--target-node can name another node"], $"kctl node drain {self.Name} --undo");
         }
 
-        GuestName.CheckHostName(request.Name);
-        if (table.Current.Current.Find(request.Name) is not null)
-        {
-            throw Exists(request.Name, self.Name);
-        }
-
-        if (now.View.Vms.FirstOrDefault(v => v.Fact.Name == request.Name && v.Node != self.Id) is { } elsewhere)
-        {
-            throw Exists(request.Name, now.NameOf(elsewhere.Node));
-        }
-
-        if (now.View.Vms.FirstOrDefault(v => GuestName.IsSimilar(v.Fact.Name, request.Name)) is { } similar)
-        {
-            throw GuestName.Taken(request.Name, similar.Fact.Name, $"on node {now.NameOf(similar.Node)}", $"kctl describe vm {similar.Fact.Name}");
-        }
-
+        CheckName(request.Name);
         foreach (VmNic nic in request.Nics)
         {
             CheckNic(request.Name, nic.Network, "created");
@@ -83,6 +70,56 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
         }
     }
 
+    /// <exception cref="RefusedException">The VM or one of its NICs cannot get the name.</exception>
+    public void CheckRename(VmRecord vm, string name)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        if (OlderNodes.Below(LedgerCommand.RenameLease.Level, now) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' cannot be renamed, because node {older.Name} runs version {older.Version}",
+                [$"it is possible after an upgrade of kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+
+        CheckName(name, vm.Id);
+        if (!quorum.Current.HasQuorum && vm.Nics.Any(nic => now.View.Find(nic.Network, self.Id).Home is null))
+        {
+            throw quorum.NoQuorum($"VM '{vm.Name}' was not renamed, because the cluster's log has the name of its address", "");
+        }
+
+        foreach (VmNic nic in vm.Nics)
+        {
+            CheckNic(name, nic.Network, "renamed");
+        }
+    }
+
+    /// <summary>Returns null while the cluster has an older node, because the VM could not move there.</summary>
+    public MachineIdentity? NewIdentity() => OlderNodes.Below(MachineIdentity.Level, catalog.Current.Current) is null ? MachineIdentity.New() : null;
+
+    /// <summary>Returns a warning if <see cref="NewIdentity"/> has none for the VM.</summary>
+    public ImmutableArray<string> OlderHardware(VmRecord vm) =>
+        vm.Identity is null && OlderNodes.Below(MachineIdentity.Level, catalog.Current.Current) is { } older
+            ? [$"VM '{vm.Name}' has no UUID and no balloon device, because node {older.Name} runs version {older.Version}; "
+                + $"after its upgrade: kctl set vm {vm.Name} --machine {HardwareChoice.Newest}"]
+            : [];
+
+    public static void CheckProtected(VmRecord vm, HostCapabilities host)
+    {
+        if (vm.Protection is not null && GuestHardware.HasTpm(vm.Os, host))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot be protected, because its TPM exists only on its node", ["kctl create backup backs the VM up regularly"], "kctl create backup --help");
+        }
+
+        if (vm is { Protection: not null, Hypervisor: HypervisorKind.CloudHypervisor })
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot be protected, because it runs with Cloud Hypervisor", ["a VM that was created with --hypervisor qemu can be protected"], $"kctl describe vm {vm.Name}");
+        }
+    }
+
     /// <summary>Checks a network for an existing VM.</summary>
     /// <exception cref="RefusedException">The VM cannot have a NIC on this network.</exception>
     public void CheckNic(VmRecord vm, string network)
@@ -102,6 +139,27 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
                 $"VM '{vm.Name}' is protected, and node {now.NameOf(peer)} with its copy has no network '{network}'",
                 ["kctl set vm --copy-on chooses another node"],
                 $"kctl describe network {network}");
+        }
+    }
+
+    /// <param name="renamed">The VM that gets the name. Its present name may be similar.</param>
+    private void CheckName(string name, UInt128? renamed = null)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        GuestName.CheckHostName(name);
+        if (table.Current.Current.Find(name) is not null)
+        {
+            throw Exists(name, self.Name);
+        }
+
+        if (now.View.Vms.FirstOrDefault(v => v.Fact.Name == name && v.Node != self.Id) is { } elsewhere)
+        {
+            throw Exists(name, now.NameOf(elsewhere.Node));
+        }
+
+        if (now.View.Vms.FirstOrDefault(v => v.Fact.Id != renamed && GuestName.IsSimilar(v.Fact.Name, name)) is { } similar)
+        {
+            throw GuestName.Taken(name, similar.Fact.Name, $"on node {now.NameOf(similar.Node)}", $"kctl describe vm {similar.Fact.Name}");
         }
     }
 

@@ -17,14 +17,14 @@ namespace Kcore.Daemon.Vms;
 ///                        │          │
 ///                        └──────────┴──► Deleting
 ///
-/// from another node ──► Arriving ──► Ready ◄──► RollingBack
+/// from another node ──► Arriving ──► Ready ◄──► RollingBack, Renaming
 ///
 /// copy of a protected VM ──► Standby ◄──► Ready
 /// </code>
 /// </summary>
 internal sealed class VmLoop(
     VmTable table, VmBuilder builder, Func<LocalVm, VmSupervision> supervise, VmDeparture departure, VmArrivals arrivals, VmRollback rollback,
-    VmStandby standby, VmOwnership ownership, LocalVms locals,
+    VmRename rename, VmStandby standby, VmOwnership ownership, LocalVms locals,
     VmJobs jobs, ProtectedVms protectedVms, TimeProvider time, ILogger logger)
     : Upkeep<LocalVm>("the virtual machines", time, logger)
 {
@@ -59,6 +59,9 @@ internal sealed class VmLoop(
 
                 // Ends the hypervisor and replaces the disk by that of a snapshot.
                 VmPhase.RollingBack => rollback.TurnAsync(record, step, token),
+
+                // Gives NICs, directories and record the new name. Another step of this loop continues with that record.
+                VmPhase.Renaming => rename.TurnAsync(record, step, token),
 
                 // Receives the disk. The other node decides when the VM belongs to this one.
                 VmPhase.Arriving => arrivals.TurnAsync(record, token),

@@ -75,6 +75,8 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         };
     }
 
+    public VmReceipt Receipt(string verb, VmRecord vm, ImmutableArray<string> fields) => new(verb, Summarise(vm), fields, []);
+
     public VmDetail Describe(VmRecord vm)
     {
         VmStatus status = locals.Of(vm).Status.Current;

@@ -14,7 +14,7 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>Makes and deletes snapshots of this node's VMs, and rolls VMs back to them, at the request of users.</summary>
 internal sealed class VmSnapshots(
-    LocalNode self, VmJobs jobs, VmTable table, LocalVms locals, VmService vms, VmDirectories directories, SnapshotCopy copy, TimeProvider time)
+    LocalNode self, VmJobs jobs, VmTable table, LocalVms locals, VmPower vms, VmDirectories directories, SnapshotCopy copy, TimeProvider time)
 {
     private readonly DiskStore _files = new(directories);
     private readonly SnapshotDisks _snapshots = new(directories);

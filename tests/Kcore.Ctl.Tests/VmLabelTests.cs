@@ -114,14 +114,6 @@ public sealed class VmLabelTests
     }
 
     [Fact]
-    public void A_rename_is_refused_with_the_command_for_a_copy()
-    {
-        string error = Kctl.Run("/nowhere", "rename", "vm", "web-01", "www").Error;
-        Assert.Contains("a VM cannot be renamed", error, StringComparison.Ordinal);
-        Assert.EndsWith("Next: kctl create vm www --from web-01\n", error, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public void Hosts_are_nodes() =>
         Assert.Equal(Kctl.Against(_ => Reply(Samples.Nodes), "get", "nodes"), Kctl.Against(_ => Reply(Samples.Nodes), "get", "hosts"));
 

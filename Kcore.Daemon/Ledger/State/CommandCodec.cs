@@ -75,6 +75,7 @@ public static class CommandCodec
         Of<TakeOver>(71, 4, "taking over protected VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen), MovesFields(ref f, c?.Moves))),
         Of<EndCopy>(72, EndCopy.Level, "rows that outlast the protection of a VM", static (ref f, c) =>
             new(f.Id(c?.Vm), f.U64(c?.Seen), (CopyEnding)f.U8((byte?)c?.Ending))),
+        Of<RenameLease>(73, RenameLease.Level, "renaming VMs", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Text(c?.NicName))),
     ];
 
     /// <exception cref="ArgumentException">An address is not IPv4, a MAC not six bytes, or a bound is exceeded.</exception>

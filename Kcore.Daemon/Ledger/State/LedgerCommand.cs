@@ -156,6 +156,13 @@ public abstract record LedgerCommand
     /// <summary>Reverts <see cref="MarkOrphaned"/>, because the node has the NIC again. Idempotent.</summary>
     public sealed record Adopt(AttachmentId Attachment, NodeId NodeUid) : LedgerCommand;
 
+    /// <summary>Changes the name in a lease, which decides who may request the address after its release. Idempotent.</summary>
+    public sealed record RenameLease(AttachmentId Attachment, NodeId NodeUid, string NicName) : LedgerCommand
+    {
+        /// <summary>The feature level that all nodes need.</summary>
+        public const int Level = 13;
+    }
+
     /// <summary>Releases an orphaned lease on request of an operator. Idempotent. Refused if the lease is not orphaned.</summary>
     public sealed record ReleaseOrphan(AttachmentId Attachment) : LedgerCommand;
 

@@ -79,6 +79,12 @@ public sealed partial class LedgerState
         return new Outcome(LedgerResult.Done.Instance, [.. parked, new LedgerChange.PoolRemoved(delete.Network)]);
     }
 
+    // A NIC without a lease needs no change, because the command that adds the lease has the present name.
+    private Outcome Apply(ulong index, LedgerCommand.RenameLease rename) =>
+        _tables.Leases.TryGetValue(rename.Attachment, out LeaseFact? lease) && lease.Node == rename.NodeUid && lease.NicName != rename.NicName
+            ? Change(Announce(Mark(lease with { NicName = rename.NicName }, lease.Orphaned, index)))
+            : Unchanged;
+
     private Outcome Apply(ulong index, LedgerCommand.Allocate allocate)
     {
         if (_tables.Leases.TryGetValue(allocate.Attachment, out LeaseFact? held))

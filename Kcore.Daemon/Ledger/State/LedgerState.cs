@@ -138,6 +138,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
             LedgerCommand.AdvanceClock advance => Apply(index, advance),
             LedgerCommand.Reclaim reclaim => Apply(index, reclaim),
             LedgerCommand.MarkOrphaned mark => Apply(index, mark),
+            LedgerCommand.RenameLease rename => Apply(index, rename),
             LedgerCommand.Adopt adopt => Apply(index, adopt),
             LedgerCommand.ReleaseOrphan release => Apply(index, release),
             LedgerCommand.GrantReserve grant => Apply(index, grant),

@@ -56,6 +56,15 @@ internal sealed class VmArrivals(
             throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is drained and takes no VMs", ["--to can name another node"], $"kctl node drain {self.Name} --undo");
         }
 
+        if (table.Current.Current.Find(vm.Id) is { } former && former.Name != vm.Name)
+        {
+            throw new RefusedException(
+                ErrorCode.Unavailable,
+                $"node {self.Name} still has files of VM '{vm.Name}' under its former name '{former.Name}'",
+                ["the command can be repeated when the node has removed them"],
+                "kctl status");
+        }
+
         HostCapabilities host = await hypervisors.CapabilitiesAsync(token);
         if (host.Architecture != architecture)
         {

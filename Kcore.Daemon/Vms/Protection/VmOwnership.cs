@@ -89,7 +89,7 @@ internal sealed class VmOwnership(
         }
 
         NodeId peer = choose(answer.Snapshot);
-        if (row is not { IsComplete: false, Ending: CopyEnding.None } || row.Copy != peer)
+        if (row is not { IsComplete: false, Ending: CopyEnding.None } || row.Copy != peer || row.Name != vm.Name)
         {
             var wanted = new ProtectionFact(vm.Id, vm.Name, self.Id, peer, IsComplete: false, IsClaimed: false);
             await ProposeAsync(new LedgerCommand.PutProtection(wanted, row?.ChangedIndex ?? answer.LogIndex), token);

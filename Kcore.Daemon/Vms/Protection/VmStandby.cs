@@ -60,6 +60,9 @@ internal sealed class VmStandby(
                 return await PromoteAsync(vm, local, token);
             case CopyStep.Drop:
             case not CopyStep.Drop when now.View.Removals.ContainsKey(row!.Owner):
+
+            // The VM was renamed, and gets a new copy under its new name.
+            case CopyStep.Rest when row is { IsComplete: false } && row.Name != vm.Name:
                 return await ReviewAsync(vm, row, isNeeded: false, token);
             case CopyStep.Claim:
                 await ProposeAsync(ProtectionRules.Command(CopyStep.Claim, row!, []), token);

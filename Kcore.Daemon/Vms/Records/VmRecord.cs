@@ -30,6 +30,9 @@ internal enum VmPhase
 
     /// <summary>The VM is on another node, and this node keeps a copy of its disk (<see cref="Protection.VmStandby"/>).</summary>
     Standby = 7,
+
+    /// <summary>The NICs and the directories are getting the name <see cref="VmRecord.NewName"/>.</summary>
+    Renaming = 8,
 }
 
 /// <summary>Whether to restart a VM whose hypervisor has ended. The numbers are stored, so they must not change.</summary>
@@ -59,6 +62,9 @@ internal sealed record VmRecord
     public required UInt128 Id { get; init; }
 
     public required string Name { get; init; }
+
+    /// <summary>Null unless the phase is <see cref="VmPhase.Renaming"/>.</summary>
+    public string? NewName { get; init; }
 
     public string? Description { get; init; }
 

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Collections.Immutable;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Storage;
+using Microsoft.Data.Sqlite;
 
 namespace Kcore.Daemon.Vms.Records;
 
@@ -12,7 +13,13 @@ internal sealed class VmTable(StateDatabase database) : RecordTable<VmSet>(datab
     public VmRecord? Change(Func<VmSet, VmRecord?> decide) => Change(
         decide,
         (now, vm) => new VmSet(now.Records.SetItem(vm.Name, vm)),
-        (c, vm) => SqlStatement.Run(c, "INSERT INTO vm (id, body) VALUES ($0, $1) ON CONFLICT (id) DO UPDATE SET body=excluded.body", Uid.Bytes(vm.Id), VmJson.Write(vm)));
+        Put);
+
+    /// <summary>Ends the phase <see cref="VmPhase.Renaming"/>.</summary>
+    public void Rename(VmRecord vm) => Change(
+        now => now.Find(vm.Id) is { Phase: VmPhase.Renaming, NewName: { } name } old ? old with { Name = name, NewName = null, Phase = VmPhase.Ready } : null,
+        (now, renamed) => new VmSet(now.Records.Remove(vm.Name).Add(renamed.Name, renamed)),
+        Put);
 
     /// <summary>Changes one VM. Does nothing if the VM was deleted, even if a new one has the same name.</summary>
     public VmRecord? Change(VmRecord vm, Func<VmRecord, VmRecord> change) => Change(now => now.Find(vm.Name) is { } present && present.Id == vm.Id ? change(present) : null);
@@ -23,6 +30,9 @@ internal sealed class VmTable(StateDatabase database) : RecordTable<VmSet>(datab
         (now, gone) => new VmSet(now.Records.Remove(gone.Name)),
         (c, gone) => SqlStatement.Run(c, "DELETE FROM vm WHERE id=$0", Uid.Bytes(gone.Id)));
 
+    private static void Put(SqliteConnection connection, VmRecord vm) => SqlStatement.Run(
+        connection, "INSERT INTO vm (id, body) VALUES ($0, $1) ON CONFLICT (id) DO UPDATE SET body=excluded.body", Uid.Bytes(vm.Id), VmJson.Write(vm));
+
     private static VmSet Read(StateDatabase database) => new(
         Read(database, "vm", (id, body) => VmJson.Read(body) ?? VmJson.ReadName(BinaryPrimitives.ReadUInt128BigEndian(id), body))
             .OrderBy(r => r.Phase == VmPhase.Unreadable)
@@ -32,7 +42,8 @@ internal sealed class VmTable(StateDatabase database) : RecordTable<VmSet>(datab
 
 internal sealed record VmSet(ImmutableSortedDictionary<string, VmRecord> Records)
 {
-    public VmRecord? Find(string name) => Records.GetValueOrDefault(name);
+    /// <summary>Finds a VM that is being renamed under both names, so that no other VM takes one of its directories.</summary>
+    public VmRecord? Find(string name) => Records.GetValueOrDefault(name) ?? Records.Values.FirstOrDefault(v => v.NewName == name);
 
     public VmRecord? Find(UInt128 id) => Records.Values.FirstOrDefault(v => v.Id == id);
 }

@@ -30,6 +30,9 @@ internal enum Job
     /// <summary>Stores the beginning of a move or a roll back. From then on, the phase keeps other commands out.</summary>
     BeginPhase,
 
+    /// <summary>Stores the beginning of a rename. All other jobs use paths with the name of the VM.</summary>
+    Rename,
+
     /// <summary>Receives a boot disk from a backup. The VM has no record yet.</summary>
     Restore,
 
@@ -65,6 +68,8 @@ internal static class JobRules
 
     public static Overlap Of(Job running, Job next) => (running, next) switch
     {
+        (Job.Rename, _) or (_, Job.Rename) => Overlap.Refuse,
+
         // QEMU aborts if a disk grows while a backup exports its dirty bitmap.
         (Job.Read or Job.Resize, Job.Read or Job.Resize) => Overlap.Wait,
         (Job.ServeFile, Job.ServeFile) or (Job.Change, Job.Change) => Overlap.Queue,

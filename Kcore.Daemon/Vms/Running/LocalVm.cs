@@ -13,7 +13,7 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>The present state of a VM of this node. The phases in <see cref="VmLoop"/> report it, and the API reads it.</summary>
-/// <param name="first">The record when the daemon began with this VM. Its id and its name never change.</param>
+/// <param name="first">The record when the daemon began with this VM. A renamed VM gets another object, so id and name never change.</param>
 internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(2);
@@ -122,6 +122,25 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         }
     }
 
+    /// <summary>Waits for a change of the VM on behalf of a user.</summary>
+    /// <exception cref="RefusedException">Unavailable: the time is over, and the change goes on.</exception>
+    public async Task<T> WithinAsync<T>(Func<CancellationToken, Task<T>> wait, TimeSpan timeout, CancellationToken token)
+    {
+        using var limit = new TimeLimit(timeout, time, token);
+        try
+        {
+            return await wait(limit.Token);
+        }
+        catch (OperationCanceledException) when (!token.IsCancellationRequested)
+        {
+            throw new RefusedException(
+                ErrorCode.Unavailable,
+                $"VM '{first.Name}' is still {Status.Current.State} after {timeout.TotalSeconds:0} s; it goes on by itself",
+                Status.Current.Reason is { } reason ? [reason] : [],
+                $"kctl describe vm {first.Name}");
+        }
+    }
+
     /// <summary>Returns the control connection, and opens it if there is none or it has ended.</summary>
     /// <param name="prepare">Runs on a new connection before <see cref="Monitor"/> shows it to others.</param>
     /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
@@ -176,7 +195,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     public void Event(string type, string what, params ReadOnlySpan<(string Key, string Value)> details) =>
         events.Add(type, $"VM {first.Name}{what}", self.Id.ToString(), null, [("vm", first.Name), .. details]);
 
-    private VmRecord? Find(VmSet set) => set.Find(first.Name) is { } record && record.Id == first.Id ? record : null;
+    private VmRecord? Find(VmSet set) => set.Records.GetValueOrDefault(first.Name) is { } record && record.Id == first.Id ? record : null;
 
     private void Fail(Exception e)
     {
@@ -200,6 +219,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         VmPhase.Ready => VmState.Starting,
         VmPhase.Leaving or VmPhase.Arriving or VmPhase.Standby => VmState.Moving,
         VmPhase.RollingBack => VmState.Stopping,
+        VmPhase.Renaming => VmState.Stopped,
         _ => VmState.Creating,
     };
 

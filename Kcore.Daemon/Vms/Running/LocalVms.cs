@@ -14,19 +14,19 @@ namespace Kcore.Daemon.Vms.Running;
 internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, LocalNode self, EventLog events, TimeProvider time, ILogger logger)
 {
     private readonly Lock _turn = new();
-    private ImmutableDictionary<UInt128, LocalVm> _vms = ImmutableDictionary<UInt128, LocalVm>.Empty;
+    private ImmutableDictionary<(UInt128 Id, string Name), LocalVm> _vms = ImmutableDictionary<(UInt128, string), LocalVm>.Empty;
 
     /// <summary>Returns the state of a VM. It is not kept for a VM that is not in the table, for example that of a dry run, because nothing would remove it.</summary>
     public LocalVm Of(VmRecord record)
     {
         lock (_turn)
         {
-            if (!_vms.TryGetValue(record.Id, out LocalVm? vm))
+            if (!_vms.TryGetValue((record.Id, record.Name), out LocalVm? vm))
             {
                 vm = new LocalVm(record, table, self, events, time, logger);
                 if (table.Current.Current.Find(record.Name)?.Id == record.Id)
                 {
-                    _vms = _vms.Add(record.Id, vm);
+                    _vms = _vms.Add((record.Id, record.Name), vm);
                 }
             }
 
@@ -39,7 +39,7 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     {
         lock (_turn)
         {
-            _vms = _vms.Remove(vm.First.Id);
+            _vms = _vms.Remove((vm.First.Id, vm.First.Name));
         }
     }
 
@@ -74,13 +74,15 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
         : throw new RefusedException(
             ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}", ["the command can be repeated when it is"], $"kctl describe vm {vm.Name}");
 
-    /// <summary>Refuses to change a VM that is moving to another node, because the change would be lost.</summary>
+    /// <summary>Refuses to change a VM that is moving, because the change would be lost, or whose files have two names.</summary>
     public VmRecord CheckStays(VmRecord vm) => vm is { Phase: VmPhase.Leaving, Move: { } move }
         ? throw new RefusedException(
             ErrorCode.FailedPrecondition,
             $"VM '{vm.Name}' is being moved to node {catalog.Current.Current.NameOf(move.Peer)}",
             ["the command can be repeated after the move", $"kctl move vm {vm.Name} --to {self.Name} cancels it"],
             $"kctl describe vm {vm.Name}")
+        : vm.Phase == VmPhase.Renaming ? throw new RefusedException(
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is being renamed to {vm.NewName}", next: $"kctl describe vm {vm.Name}")
         : vm;
 
     private static RefusedException Gone(string name) => new(ErrorCode.NotFound, $"VM '{name}' does not exist", next: "kctl get vms");

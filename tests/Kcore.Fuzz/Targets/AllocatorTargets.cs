@@ -37,6 +37,7 @@ internal static class AllocatorTargets
         new LedgerCommand.EndCopy(Uid(30), 20, CopyEnding.Unprotected),
         new LedgerCommand.TakeOver(Uid(30), 20, [new MoveId(Uid(20))]),
         new LedgerCommand.EndProtection(Uid(32), 20),
+        new LedgerCommand.RenameLease(new AttachmentId(Uid(5)), new NodeId(RaftTargets.Id(2).NodeUid), "www"),
         new LedgerCommand.MarkOrphaned(new AttachmentId(Uid(5)), new NodeId(RaftTargets.Id(2).NodeUid)),
         new LedgerCommand.Adopt(new AttachmentId(Uid(5)), new NodeId(RaftTargets.Id(2).NodeUid)),
         new LedgerCommand.ReleaseOrphan(new AttachmentId(Uid(5))),

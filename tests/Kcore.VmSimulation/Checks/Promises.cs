@@ -18,6 +18,9 @@ internal sealed class Wish(string vm)
 {
     public string Vm => vm;
 
+    /// <summary>Returns <see cref="Vm"/> for any name of the VM. A rename only changes what follows a hyphen.</summary>
+    public static string FirstNameOf(string name) => name.Split('-')[0];
+
     /// <summary>Whether its creation was confirmed.</summary>
     public bool Exists { get; set; }
 
@@ -73,7 +76,10 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         _rollBacks[(machine, vm)] = (machine.Find(vm.Disk), disks);
 
     public IEnumerable<(SimulatedNode Node, VmRecord Vm)> HoldersOf(string name) =>
-        from node in cluster.Nodes let vm = node.Daemon?.Table.Current.Current.Find(name) where vm is { IsHere: true } select (node, vm);
+        from node in cluster.Nodes
+        from vm in node.Daemon?.Table.Current.Current.Records.Values ?? []
+        where vm.IsHere && Wish.FirstNameOf(vm.Name) == name
+        select (node, vm);
 
     public void Check()
     {
@@ -101,7 +107,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
             _workedAt[node] = node.Hears(node) ? Scheduler.Now : _workedAt.GetValueOrDefault(node);
             foreach (SimulatedQemu guest in node.Machine.Hypervisors.Where(qemu => qemu.Runs))
             {
-                Demand(running.Add(guest.Vm) ? null : "a second guest runs", guest.Vm, node);
+                Demand(running.Add(Wish.FirstNameOf(guest.Vm)) ? null : "a second guest runs", guest.Vm, node);
                 foreach (GraphNode disk in guest.Blocks.Disks)
                 {
                     Demand(writes.FaultOf(guest.Vm, disk.Name, disk.File.Content), guest.Vm, node);

@@ -40,7 +40,7 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
         {
             scheduler.Note($"guest {vm} has flushed write {number} to {disk.Name} at {at >> 10} KiB");
             allowed.RemoveWhere(earlier => earlier < number);
-            _precious[number] = (vm, disk.Name, at);
+            _precious[number] = KeyOf(vm, disk.Name, at);
             FlushedWrites++;
         }
     }
@@ -67,7 +67,7 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
     }
 
     /// <summary>Accepts that a user has given a disk another content.</summary>
-    public void Rebase(string vm, string node, FileContent content) => Array.ForEach(Places, at => _allowed[(vm, node, at)] = [NumberAt(content, at)]);
+    public void Rebase(string vm, string node, FileContent content) => Array.ForEach(Places, at => _allowed[KeyOf(vm, node, at)] = [NumberAt(content, at)]);
 
     /// <summary>Accepts the loss of the writes in a file that a user deletes, unless the VM still needs them.</summary>
     public void GiveUp(FileContent content)
@@ -92,8 +92,10 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
         ];
     }
 
+    private static (string Vm, string Node, long At) KeyOf(string vm, string node, long at) => (Wish.FirstNameOf(vm), node, at);
+
     private static long NumberAt(FileContent content, long at) => content.Pages.TryGetValue(at, out byte[]? page) ? BitConverter.ToInt64(page) : 0;
 
     private HashSet<long> Allowed(string vm, string node, long at) =>
-        _allowed.TryGetValue((vm, node, at), out HashSet<long>? known) ? known : _allowed[(vm, node, at)] = [0];
+        _allowed.TryGetValue(KeyOf(vm, node, at), out HashSet<long>? known) ? known : _allowed[KeyOf(vm, node, at)] = [0];
 }

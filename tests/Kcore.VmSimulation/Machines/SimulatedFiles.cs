@@ -68,6 +68,15 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
         Note($"renames {from} to", to);
     }
 
+    public void MoveDirectory(string from, string to)
+    {
+        Volume volume = Get(from).Volume;
+        CheckNew(to, overwrite: false);
+        var moved = volume.Names.Where(name => name.Key == from || name.Key.StartsWith(from + "/", StringComparison.Ordinal)).ToList();
+        volume.Names = volume.Names.RemoveRange(moved.Select(n => n.Key)).AddRange(moved.Select(n => KeyValuePair.Create(to + n.Key[from.Length..], n.Value)));
+        Note($"renames {from} to", to);
+    }
+
     public bool TryLink(string from, string to)
     {
         if (Find(from) is not { } file || Find(to) is not null || file.Volume != VolumeOf(to) || !DirectoryExists(Path.GetDirectoryName(to)!))

@@ -53,7 +53,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton<IOwnFacts>(View).AddSingleton<IVmDestination>(peers).AddSingleton<ICopyHost>(peers)
             .AddSingleton<IDiskPrograms>(programs).AddSingleton<ICapabilityProbe>(programs)
             .AddSingleton((IProgramSupervisor?)node.Machine.Systemd ?? new SimulatedChildren(Process))
-            .AddSingleton<AttachmentTable>().AddSingleton<DataplaneReports>().AddSingleton<NicLoop>().AddSingleton<MoveService>()
+            .AddSingleton<AttachmentTable>().AddSingleton<DataplaneReports>().AddSingleton<NicLoop>().AddSingleton<MoveService>().AddSingleton<NicRenames>()
             .AddSingleton<SimulatedNics>().AddSingleton<INics>(services => services.GetRequiredService<SimulatedNics>())
             .BuildServiceProvider();
         Table = Get<VmTable>();

@@ -91,11 +91,11 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
                 await WhileAsync();
                 break;
             case Fault.KillHypervisor when guest is not null:
-                promises.Wishes.Find(wish => wish.Vm == guest.Vm)!.Kills++;
+                promises.Wishes.Find(wish => wish.Vm == Wish.FirstNameOf(guest.Vm))!.Kills++;
                 guest.Process.Exit();
                 break;
             case Fault.GuestPowersOff when guest is not null:
-                promises.Wishes.Find(wish => wish.Vm == guest.Vm)!.MayBeOff = true;
+                promises.Wishes.Find(wish => wish.Vm == Wish.FirstNameOf(guest.Vm))!.MayBeOff = true;
                 guest.PressPowerButton();
                 break;
             case Fault.FullDisk or Fault.FailingDisk:

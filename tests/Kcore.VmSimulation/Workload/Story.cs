@@ -26,6 +26,7 @@ internal sealed class Story : IDisposable
         ([Command.Stop, Command.Start], [Fault.Crash, Fault.Hang, Fault.PowerCut]),
         ([Command.Drain], [Fault.Reboot, Fault.RestartDaemon]),
         ([Command.Snapshot, Command.RollBack, Command.AttachDisk, Command.DetachDisk, Command.DeleteSnapshot, Command.Move], [Fault.PowerCut, Fault.FullDisk]),
+        ([Command.Rename, Command.Rename, Command.AttachDisk, Command.Move], [Fault.PowerCut, Fault.Crash, Fault.Split]),
     ];
 
     private readonly SimulatedCluster _cluster;
@@ -110,7 +111,8 @@ internal sealed class Story : IDisposable
     /// <summary>Causes a fault, mostly on a node that has the VM or its copy.</summary>
     private void Strike(Faults faults, Wish wish)
     {
-        SimulatedNode[] involved = [.. _cluster.Nodes.Where(node => node.Daemon?.Table.Current.Current.Find(wish.Vm) is not null)];
+        SimulatedNode[] involved =
+            [.. _cluster.Nodes.Where(node => node.Daemon?.Table.Current.Current.Records.Keys.Any(name => Wish.FirstNameOf(name) == wish.Vm) == true)];
         Scheduler.Observe(faults.CauseAsync(Scheduler.Pick(_mix.Faults), Scheduler.Pick([.. involved, .. involved, Scheduler.Pick(_cluster.Nodes)])));
     }
 

@@ -38,6 +38,7 @@ internal enum Command
     AttachDisk,
     DetachDisk,
     GrowDisk,
+    Rename,
 }
 
 /// <summary>Gives commands to the services of the daemons, as their endpoints do. Any command may be refused.</summary>
@@ -64,7 +65,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             bool hasSnapshot = !node.Daemon!.Process.Run(() => SnapshotFiles.Of(Machine.Directories.Of(vm.Name))).IsEmpty;
             command = command is Command.RollBack or Command.DeleteSnapshot && !hasSnapshot ? Command.Snapshot : command;
             wish.MayBeDeleted |= command == Command.Delete;
-            wish.MayBeOff |= command is Command.Stop or Command.Delete;
+            wish.MayBeOff |= command is Command.Stop or Command.Delete or Command.Rename;
             Send(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, token));
         }
     }
@@ -107,7 +108,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
 
     private Task PerformAsync(Command command, SimulatedNode node, SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
     {
-        (VmService vms, DiskService disks, string name) = (daemon.Get<VmService>(), daemon.Get<DiskService>(), vm.Name);
+        (VmChanges vms, VmPower power, DiskService disks, string name) = (daemon.Get<VmChanges>(), daemon.Get<VmPower>(), daemon.Get<DiskService>(), vm.Name);
         string other = Scheduler.Pick([.. cluster.Nodes.Where(n => n != node)]).Name;
         VmDisk disk = Scheduler.Pick(vm.AllDisks);
         SnapshotFiles? snapshot = SnapshotFiles.Of(Machine.Directories.Of(name)) is [_, ..] snapshots ? Scheduler.Pick(snapshots) : null;
@@ -115,10 +116,11 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         return command switch
         {
             Command.Create => CreateAsync(daemon, NewWish(), Scheduler.OneIn(2), DiskBytes, token),
-            Command.Start => vms.StartAsync(name, token),
-            Command.Stop => vms.StopAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
-            Command.Restart => vms.RestartAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
-            Command.Delete => vms.DeleteAsync(name, force: true, keepDisk: Scheduler.OneIn(3), token),
+            Command.Start => power.StartAsync(name, token),
+            Command.Stop => power.StopAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
+            Command.Restart => power.RestartAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
+            Command.Rename => RenameAsync(daemon, vm, token),
+            Command.Delete => daemon.Get<VmService>().DeleteAsync(name, force: true, keepDisk: Scheduler.OneIn(3), token),
             Command.Protect => vms.SetAsync(name, new SetVmRequest { Protect = true, CopyOn = Scheduler.OneIn(3) ? other : null }, null, token),
             Command.Unprotect => vms.SetAsync(name, new SetVmRequest { Protect = false }, null, token),
             Command.Failover => daemon.Get<VmFailover>().RunAsync(daemon.Get<LocalVms>().FindReady(name), force: false),
@@ -153,6 +155,17 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         };
         await daemon.Get<VmService>().CreateAsync(VmRequest.Check(request, null), dryRun: false, Ignore, token);
         wish.Exists = daemon.Process.IsAlive && daemon.Table.Current.Current.Find(wish.Vm) is { Phase: VmPhase.Ready };
+    }
+
+    /// <summary>Takes the steps that the refusals of a rename ask for. Afterwards, the VM runs and is protected.</summary>
+    private async Task RenameAsync(SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
+    {
+        string name = $"{Wish.FirstNameOf(vm.Name)}-{Scheduler.Random.Next(3)}";
+        await daemon.Get<VmPower>().StopAsync(vm.Name, new StopVmRequest { Force = true }, token);
+        await daemon.Get<VmChanges>().SetAsync(vm.Name, new SetVmRequest { Protect = false }, null, token);
+        await daemon.Get<VmRename>().RunAsync(vm.Name, new RenameVmRequest(name), token);
+        await daemon.Get<VmChanges>().SetAsync(name, new SetVmRequest { Protect = true }, null, token);
+        await daemon.Get<VmPower>().StartAsync(name, token);
     }
 
     private async Task RestoreAsync(SimulatedDaemon daemon, string original, CancellationToken token)

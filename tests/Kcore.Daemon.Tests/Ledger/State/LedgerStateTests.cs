@@ -270,6 +270,7 @@ public sealed class LedgerStateTests
             new LedgerCommand.PutProtection(new Kcore.Daemon.Catalog.Facts.ProtectionFact(Commands.Id(5), "web-01", new NodeId(Commands.Id(9)), new NodeId(Commands.Id(8)), true, false), 7),
             new LedgerCommand.PutProtection(new Kcore.Daemon.Catalog.Facts.ProtectionFact(Commands.Id(5), "web-01", new NodeId(Commands.Id(9)), new NodeId(Commands.Id(8)), false, true), ulong.MaxValue),
             new LedgerCommand.EndProtection(Commands.Id(5), 7),
+            new LedgerCommand.RenameLease(new AttachmentId(Commands.Id(1)), new NodeId(Commands.Id(9)), "www"),
             new LedgerCommand.EndCopy(Commands.Id(5), 7, CopyEnding.Deleted),
             new LedgerCommand.TakeOver(Commands.Id(5), 7, []),
             new LedgerCommand.TakeOver(Commands.Id(5), 7, [.. Enumerable.Range(1, CommandCodec.MovesMax).Select(i => new MoveId(Commands.Id((uint)i)))]),
@@ -332,7 +333,7 @@ public sealed class LedgerStateTests
 
     [Theory]
     [InlineData(new byte[] { 1, 200 })]
-    [InlineData(new byte[] { 1, 73, 7, 7 })]
+    [InlineData(new byte[] { 1, 200, 7, 7 })]
     [InlineData(new byte[] { 2, 7, 1, 2, 3 })]
     [InlineData(new byte[] { 255 })]
     public void What_a_newer_version_wrote_is_neither_executed_nor_skipped(byte[] command)

@@ -1,0 +1,32 @@
+using System.CommandLine;
+using Kcore.Contracts;
+using Kcore.Ctl.Client;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary><c>kctl rename vm</c>.</summary>
+internal static class RenameVm
+{
+    /// <summary>Longer than the limits of the daemon, so that its errors arrive.</summary>
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(150);
+
+    public static Command Build(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create("the VM");
+        var newName = new Argument<string?>("NEW") { Description = "its new name", Arity = ArgumentArity.ZeroOrOne };
+        var command = new CommandWithExamples("vm", "Rename a stopped VM. It keeps its disks, snapshots and addresses.", "kctl rename vm web-01 www")
+        {
+            name, newName,
+        };
+        return command.Does(open, (parsed, session) =>
+        {
+            string vm = parsed.Required(name);
+            string wanted = parsed.GetValue(newName) ?? throw CommandFailure.Invalid("the new name is required", "kctl rename vm --help");
+            VmReceipts.Print(session, Send(session, vm, wanted));
+        });
+    }
+
+    /// <returns>The <see cref="VmReceipt"/> in the JSON of the daemon.</returns>
+    public static byte[] Send(Session session, string vm, string newName) =>
+        session.Client.Post(Paths.Vm(vm) + Routes.Rename, new RenameVmRequest(newName), Replies.Json.RenameVmRequest, Limit);
+}

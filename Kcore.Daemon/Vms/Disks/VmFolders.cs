@@ -1,0 +1,58 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Disks;
+
+/// <summary>Renames the directories that a VM has in all storages. No file is deleted or replaced.</summary>
+internal sealed class VmFolders(VmDirectories directories)
+{
+    private readonly DiskStore _store = new(directories);
+    private readonly SnapshotDisks _snapshots = new(directories);
+
+    /// <exception cref="RefusedException">FailedPrecondition: a disk is missing, or an earlier VM with the new name has left files.</exception>
+    public void CheckRename(VmRecord vm, string name)
+    {
+        CheckComplete(vm);
+        if (_store.FoldersOf(name).FirstOrDefault(f => Host.Files.FilesIn(f) is [_, ..] || Host.Files.DirectoriesIn(f) is [_, ..]) is { } used)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"{used} has files of an earlier VM '{name}'", ["another name is possible"], $"ls -l {used}");
+        }
+    }
+
+    /// <summary>Idempotent, so a call after a crash renames the rest.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition: a file system is not mounted, so the call must be repeated.</exception>
+    public void Rename(VmRecord vm, string name)
+    {
+        foreach ((string from, string to) in _store.FoldersOf(vm.Name).Zip(_store.FoldersOf(name)))
+        {
+            if (Host.Files.DirectoryExists(from))
+            {
+                OwnFiles.DeleteEmpty(to);
+                Host.Files.MoveDirectory(from, to);
+            }
+
+            if (Host.Files.DirectoryExists(to))
+            {
+                Host.Files.FlushDirectory(Path.GetDirectoryName(to)!);
+            }
+        }
+
+        CheckComplete(vm with { Name = name });
+    }
+
+    private void CheckComplete(VmRecord vm)
+    {
+        IEnumerable<Disk> all = _store.AttachedOf(vm).Concat(SnapshotFiles.Of(directories.Of(vm.Name)).SelectMany(_snapshots.SetOf));
+        if (all.FirstOrDefault(disk => !disk.Exists) is { } missing)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"{missing.Path} is missing, so its file system is probably not mounted",
+                next: $"df {_store.RootOf(missing.Spec.Storage)}");
+        }
+    }
+}

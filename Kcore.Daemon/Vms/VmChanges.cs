@@ -1,0 +1,213 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Seed;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>Changes the settings of this node's VMs, for <c>kctl set vm</c> and for manifests.</summary>
+internal sealed class VmChanges(
+    ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmReports reports, DiskService diskService, IsoDrives drives,
+    HypervisorHost hypervisors, ProtectionService protection, VmJobs jobs, VmNics nics, VmDirectories directories, LocalNode self)
+{
+    /// <summary>How long a change waits until the files for the next start have it.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
+
+    /// <summary>Changes an existing VM to match a request, for manifests.</summary>
+    /// <returns>Null if the VM does not exist.</returns>
+    public async Task<VmReceipt?> UpdateAsync(CreateVmRequest asked, VmRequest request, bool dryRun, CancellationToken token)
+    {
+        if (table.Current.Current.Find(request.Name) is not { } vm)
+        {
+            return null;
+        }
+
+        if (vm.Phase == VmPhase.Unreadable)
+        {
+            locals.CheckReady(vm);
+        }
+
+        request = request with { Nics = [.. request.Nics.Select(nic => AsRecorded(vm, nic))] };
+        VmComparison difference = VmComparison.Of(vm, asked, request);
+        if (difference.Immutable.Length > 0)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                $"VM '{vm.Name}' exists with other values of fields that cannot change: {string.Join(", ", difference.Immutable)}",
+                ["another name creates another VM"],
+                $"kctl get vm {vm.Name} -o yaml");
+        }
+
+        admission.CheckSpoofing(vm.Name, request.Nics, vm.Nics);
+        admission.CheckVersions(difference.Apply(vm), vm);
+        if (difference.Changed.Contains("isos") && !dryRun)
+        {
+            difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) });
+        }
+
+        return await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun, token);
+    }
+
+    /// <param name="caller">The user whose permissions apply when a path is opened. Null if the caller may not use paths.</param>
+    public async Task<VmReceipt> SetAsync(string name, SetVmRequest request, PathCaller? caller, CancellationToken token)
+    {
+        VmRecord vm = locals.Find(name);
+        int? cpus = VmRequest.CheckCpus(request.Cpu);
+        long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: $"kctl set vm {name} --memory 2G"), disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: $"kctl describe vm {name}");
+        VmRestart? restart = VmRequest.CheckRestart(request.Restart);
+        string? machine = request.Machine is null ? null : HardwareChoice.CheckMachine(name, request.Machine, await hypervisors.CapabilitiesAsync(token));
+        ImmutableArray<VmImage>? isos = VmRequest.CheckIsos(request.Isos, caller);
+        bool? bootsFromIso = VmRequest.CheckBoot(request.Boot, vm.Os is not null || isos is { IsEmpty: false });
+        bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
+        MachineIdentity? identity = asksNewest ? admission.NewIdentity() : null;
+        ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
+        ImmutableArray<string>? keys = VmRequest.CheckNewKeys(request.SshKeys);
+        string? passwordHash = request.Password is null ? null : GuestPassword.Hash(request.Password);
+        VmComparison Compare() =>
+            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing)
+                .AndNotes(vm, request).AndLogin(vm, keys, passwordHash);
+        VmComparison difference = Compare();
+        admission.CheckSpoofing(name, difference.Apply(vm).Nics, vm.Nics);
+        admission.CheckVersions(difference.Apply(vm), vm);
+        if (difference.Changed.Contains("isos"))
+        {
+            isos = await FetchAsync(vm, isos!.Value, token);
+            difference = Compare();
+        }
+
+        VmReceipt receipt = await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun: false, token);
+        return asksNewest ? receipt with { Warnings = [.. receipt.Warnings, .. admission.OlderHardware(vm)] } : receipt;
+    }
+
+    /// <summary>Leaves out addresses that a NIC has without having requested them. The description of a backup names them, and is no change.</summary>
+    private VmNic AsRecorded(VmRecord vm, VmNic nic) => reports.Describe(vm).Nics.FirstOrDefault(n => n.Network == nic.Network) is not { } present ? nic
+        : nic with
+        {
+            Mac = nic.Mac is { } mac && DerivedNames.MacText(mac) == present.Mac ? null : nic.Mac,
+            Address = nic.Address?.ToString() == present.Address?.Split('/')[0] ? null : nic.Address,
+        };
+
+    /// <summary>Makes the changes of a request, and records them as one event.</summary>
+    private async Task<VmReceipt> ApplyAsync(VmRecord vm, VmComparison difference, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
+    {
+        using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
+        ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
+        if (dryRun || fields.IsEmpty)
+        {
+            return reports.Receipt(fields.IsEmpty ? "unchanged" : "updated", vm, fields);
+        }
+
+        try
+        {
+            VmReceipt receipt = difference.Changed.IsEmpty
+                ? reports.Receipt("updated", vm, fields)
+                : await ChangeAsync(locals.Find(vm.Name), difference, token) with { Fields = fields };
+            bool isNewlyProtected = vm.Protection is null && (protect ?? copyOn is not null);
+            return isNewlyProtected ? receipt with { Warnings = [.. receipt.Warnings, .. UncopiedSnapshots(vm)] } : receipt;
+        }
+        finally
+        {
+            // If a step fails or the caller disconnects, the earlier steps stay, so they need their event too.
+            if (table.Current.Current.Find(vm.Id) is { } now
+                && ChangeText.Of(ChangedSettings.Of(vm, now, fields, catalog.Current.Current.NameOf)) is { Length: > 0 } text)
+            {
+                locals.Of(now).Event("VmChanged", $" was changed: {text}");
+            }
+        }
+    }
+
+    private async Task<ImmutableArray<string>> ProtectAsync(VmRecord vm, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
+    {
+        if (protect == true || copyOn is not null)
+        {
+            VmDisk.CheckWritable(vm, "be protected");
+            VmAdmission.CheckProtected(vm with { Protection = new VmProtection(null, 0) }, await hypervisors.CapabilitiesAsync(token));
+        }
+
+        return await protection.ChangeAsync(vm, protect, copyOn, dryRun, token);
+    }
+
+    private async Task<VmReceipt> ChangeAsync(VmRecord vm, VmComparison difference, CancellationToken token)
+    {
+        VmRecord changed = difference.Apply(locals.CheckReady(vm));
+        LocalVm local = locals.Of(vm);
+        string? warning = null;
+        if (changed.DiskBytes is { } bytes && bytes != vm.DiskBytes)
+        {
+            VmBuilder.CheckGrowth(vm, bytes);
+            warning = await diskService.GrowAsync(vm, vm.AllDisks[0], bytes, token) is not { } cause ? null
+                : $"the running guest cannot be told of its larger disk ({cause}); it sees it after: kctl restart vm {vm.Name}";
+        }
+
+        VmRecord stored = locals.Edit(vm, difference.Apply);
+        nics.ApplySpoofing(stored);
+        if (difference.Changed.Contains("isos") && local.Monitor is QmpMonitor guest)
+        {
+            warning ??= await InsertAsync(stored, vm.Isos, guest, token);
+        }
+
+        string? doubt = stored.Image.IsNone && difference.Changed.Any(field => field is "sshKeys" or "password")
+            ? $"the system of VM '{vm.Name}' is not from a cloud image, so it gets keys and passwords only if it has cloud-init"
+            : null;
+        VmReceipt receipt = reports.Receipt("updated", stored, difference.Changed) with { Warnings = [.. new[] { warning, doubt }.OfType<string>()] };
+
+        // A booting host starts the VM from files, so report success only when the change is in them.
+        try
+        {
+            await local.WithinAsync(t => local.Status.WhenAsync(s => stored.Equals(s.Prepared) || s.NextStartProblem is not null || s.State == VmState.Failed, t), Grace, token);
+            drives.DeleteUnused(stored, vm.Isos);
+            return receipt;
+        }
+        catch (RefusedException)
+        {
+            return receipt with { Warnings = [.. receipt.Warnings, $"the next start of VM {vm.Name} is not prepared yet, so a reboot may start it as it was"] };
+        }
+    }
+
+    /// <summary>Gets the ISO files for the CD drives of a VM.</summary>
+    /// <exception cref="RefusedException">A file cannot be used, or the VM cannot have CD drives.</exception>
+    private async Task<ImmutableArray<VmImage>> FetchAsync(VmRecord vm, ImmutableArray<VmImage> isos, CancellationToken token)
+    {
+        GuestHardware.CheckDevices(locals.CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: $"kctl describe vm {vm.Name}");
+        var fetched = ImmutableArray.CreateBuilder<VmImage>(isos.Length);
+        foreach (VmImage iso in isos)
+        {
+            fetched.Add(drives.Find(vm, iso) ?? (await drives.FetchAsync(vm.Name, [iso], progress: null, token))[0]);
+        }
+
+        return fetched.ToImmutable();
+    }
+
+    /// <summary>Changes the content of the CD drives of a running guest.</summary>
+    /// <returns>A warning if the guest does not see the change.</returns>
+    private async Task<string?> InsertAsync(VmRecord vm, ImmutableArray<VmImage> before, QmpMonitor guest, CancellationToken token)
+    {
+        try
+        {
+            await drives.InsertAsync(vm, before, guest, token);
+            return null;
+        }
+        catch (IOException e)
+        {
+            return $"the running guest does not see the change of its CD drives ({e.Message}); it does after: kctl restart vm {vm.Name}";
+        }
+    }
+
+    /// <returns>Null if the size of the disk stays the same.</returns>
+    private async Task<IDisposable?> ReserveForResizeAsync(VmRecord vm, VmComparison difference, CancellationToken token) =>
+        difference.Changed.Contains("storageSizeBytes") ? await jobs.BeginAsync(locals.CheckReady(vm).Name, Job.Resize, token) : null;
+
+    private ImmutableArray<string> UncopiedSnapshots(VmRecord vm) => SnapshotFiles.Of(directories.Of(vm.Name)).Length == 0
+        ? []
+        : [$"snapshots are not copied: after a failover, VM '{vm.Name}' has none, and node {self.Name} keeps them as disks (kctl get disks)"];
+}
