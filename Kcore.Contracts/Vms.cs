@@ -54,6 +54,9 @@ public sealed record CreateVmRequest
     /// <summary><c>uefi</c>, <c>bios</c> or <c>secure-boot</c>. If null, it follows from the image.</summary>
     public string? Firmware { get; init; }
 
+    /// <summary>The hardware of an imported VM. With it, a missing <see cref="Os"/> means <c>linux</c>. Null lets Kcore choose the hardware.</summary>
+    public VmHardware? Hardware { get; init; }
+
     /// <summary>
     /// Public keys, one per entry, in the format of authorized_keys. Null means the keys in <c>/etc/kcore/authorized_keys</c> on the VM's node.
     /// </summary>
@@ -104,8 +107,14 @@ public sealed record VmNicRequest
     /// <summary>Null means <c>default</c>.</summary>
     public string? Network { get; init; }
 
-    /// <summary>Null means <c>virtio</c>, the only supported value.</summary>
+    /// <summary>
+    /// <c>virtio</c>. With <see cref="CreateVmRequest.Hardware"/> also <c>e1000</c>, <c>e1000e</c>, <c>rtl8139</c>, <c>vmxnet3</c>, <c>pcnet</c> or
+    /// <c>ne2k_pci</c>. If null, it follows from the operating system.
+    /// </summary>
     public string? Model { get; init; }
+
+    /// <summary>Only with <see cref="CreateVmRequest.Hardware"/>, and in the form that <see cref="VmHardware"/> describes. Null takes a free one.</summary>
+    public string? PciAddress { get; init; }
 
     /// <summary>If null, the MAC address is derived from the VM's name.</summary>
     public string? MacAddress { get; init; }
