@@ -19,6 +19,9 @@ public sealed record CreateVmRequest
     /// <summary>Number of virtual processors. Null means 2.</summary>
     public int? Cpu { get; init; }
 
+    /// <summary>The processor with KVM: <c>host</c>, a model of QEMU, or <c>common</c> for the best model of all nodes. Null means <c>common</c>.</summary>
+    public string? CpuType { get; init; }
+
     /// <summary>Memory of the VM in bytes. Null means 2 GiB.</summary>
     [JsonConverter(typeof(ByteSizeConverter))]
     public long? MemoryBytes { get; init; }
@@ -84,6 +87,12 @@ public sealed record CreateVmRequest
     /// Whether the VM restarts after its hypervisor ended unexpectedly: <c>on-failure</c>, <c>always</c> or <c>never</c>. Null means <c>on-failure</c>.
     /// </summary>
     public string? Restart { get; init; }
+
+    /// <summary>Name of a VM on any node. Each start waits until that VM answers a ping. An empty text means none.</summary>
+    public string? After { get; init; }
+
+    /// <summary>How long a start waits for <see cref="After"/>, 1 to 3600. Null means 300 for a new VM.</summary>
+    public int? AfterTimeoutSeconds { get; init; }
 
     /// <summary><c>cloud-hypervisor</c> or <c>qemu</c>. If null, the node chooses.</summary>
     public string? Hypervisor { get; init; }
@@ -176,6 +185,15 @@ public sealed record SetVmRequest
     public long? StorageSizeBytes { get; init; }
 
     public string? Restart { get; init; }
+
+    /// <summary>As <see cref="CreateVmRequest.CpuType"/>, from the next start. <c>common</c> chooses again.</summary>
+    public string? CpuType { get; init; }
+
+    /// <inheritdoc cref="CreateVmRequest.After"/>
+    public string? After { get; init; }
+
+    /// <inheritdoc cref="CreateVmRequest.AfterTimeoutSeconds"/>
+    public int? AfterTimeoutSeconds { get; init; }
 
     /// <summary>What the CD drives contain from now on. An empty list ejects everything.</summary>
     public ImmutableArray<VmDiskRequest>? Isos { get; init; }
@@ -291,6 +309,9 @@ public sealed record VmDetail
 
     /// <summary><c>cloud-hypervisor</c>, <c>qemu</c> or <c>qemu (no KVM)</c>, followed by the version if it is known.</summary>
     public required string Hypervisor { get; init; }
+
+    /// <summary>The processor from the next start on: <c>host</c> or a model of QEMU. Null if it is emulated, and from older nodes.</summary>
+    public string? CpuType { get; init; }
 
     /// <summary>Number of automatic restarts after an unexpected end. The count begins again when a user starts the VM.</summary>
     public required int Restarts { get; init; }

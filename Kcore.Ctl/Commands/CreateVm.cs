@@ -34,6 +34,7 @@ internal sealed class CreateVm
     private readonly Option<string[]> _publish = new("--publish") { Description = "forward a port of the hosts to the VM: HOSTPORT:GUESTPORT[/udp]; repeatable. Needs --network", HelpName = "PORTS" };
     private readonly Option<string?> _target = new("--target-node") { Description = "the node that runs the VM (default: this one)", HelpName = "NODE" };
     private readonly Option<string?> _restart = new("--restart") { Description = "on-failure (default): start the VM again after a crash of the hypervisor; always: also after its guest has shut itself down; never: do not start it again", HelpName = "WHEN" };
+    private readonly StartOptions _start = new();
     private readonly Option<bool> _stopped = new("--stopped") { Description = "create the VM without starting it" };
     private readonly Option<string?> _hypervisor = new("--hypervisor") { Description = "cloud-hypervisor or qemu (default: the installed one)", HelpName = "NAME" };
     private readonly Option<bool?> _protect = ProtectOptions.Protect();
@@ -59,10 +60,11 @@ internal sealed class CreateVm
         };
         command.AddGroup("Usual options", flags._image, flags._networks, flags._keys, flags._cpus, flags._memory, flags._disk, flags._wait, flags._timeout);
         command.AddGroup("Description and login", flags._description, flags._labels, flags._password, flags._userData);
-        command.AddGroup("Node and protection", flags._target, flags._anyNode, flags._protect, flags._copyOn, flags._restart, flags._stopped);
+        command.AddGroup("Node and protection", flags._target, flags._anyNode, flags._protect, flags._copyOn);
+        command.AddGroup("Start", flags._restart, flags._stopped, flags._start.After, flags._start.AfterTimeout);
         command.AddGroup("Addresses and ports", flags._ips, flags._macs, flags._publish, flags._spoofing);
         command.AddGroup("Other sources of the system", flags._from, flags._sha256, flags._isos, flags._isoDigests);
-        command.AddGroup("Hardware", flags._os, flags._boot, flags._firmware, flags._hypervisor);
+        command.AddGroup("Hardware", flags._os, flags._boot, flags._firmware, flags._start.CpuType, flags._hypervisor);
         return command.Does(open, (parsed, session) => flags.Run(session, parsed));
     }
 
@@ -184,6 +186,9 @@ internal sealed class CreateVm
             Password = PasswordOption.Read(session, parsed.GetValue(_password)),
             UserData = UserFiles.UserData(session, parsed.GetValue(_userData)),
             DesiredState = parsed.GetValue(_stopped) ? "stopped" : null,
+            CpuType = parsed.GetValue(_start.CpuType),
+            After = parsed.GetValue(_start.After),
+            AfterTimeoutSeconds = _start.AfterSeconds(parsed),
             Restart = parsed.GetValue(_restart),
             Hypervisor = parsed.GetValue(_hypervisor),
             Protect = parsed.GetValue(_protect),

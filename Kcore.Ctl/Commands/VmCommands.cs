@@ -47,6 +47,7 @@ internal static class VmCommands
         Option<string[]> isos = IsoOptions.Files("insert this ISO file into the CD drive, at once; twice for both drives. What was in them is ejected");
         Option<string[]> isoDigests = IsoOptions.Digests();
         var eject = new Option<bool>("--eject") { Description = "empty the CD drives" };
+        var start = new StartOptions();
         Option<string?> boot = IsoOptions.Boot();
         Option<bool?> protect = ProtectOptions.Protect();
         Option<string?> copyOn = ProtectOptions.CopyOn();
@@ -75,8 +76,8 @@ internal static class VmCommands
         };
         command.AddGroup("Size", cpus, memory, disk);
         command.AddGroup("Description and login", description, labels, removals, keys, password);
-        command.AddGroup("Protection", protect, copyOn, restart);
-        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, spoofing, network);
+        command.AddGroup("Protection and start", protect, copyOn, restart, start.After, start.AfterTimeout);
+        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, start.CpuType, spoofing, network);
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
@@ -103,6 +104,9 @@ internal static class VmCommands
                 Cpu = parsed.GetValue(cpus),
                 MemoryBytes = Sizes.Parse("--memory", parsed.GetValue(memory), ByteSize.MiB),
                 StorageSizeBytes = Sizes.Parse("--disk", parsed.GetValue(disk), ByteSize.GiB),
+                CpuType = parsed.GetValue(start.CpuType),
+                After = parsed.GetValue(start.After),
+                AfterTimeoutSeconds = start.AfterSeconds(parsed),
                 Restart = parsed.GetValue(restart),
                 Machine = parsed.GetValue(machine),
                 Isos = inserted is { } files ? IsoOptions.Pull(session, vm, files) : parsed.GetValue(eject) ? [] : null,
@@ -116,7 +120,7 @@ internal static class VmCommands
             {
                 throw CommandFailure.Invalid(
                     "nothing to change was given: --cpus, --memory, --disk, --description, --label, --remove-label, --ssh-key, --password, --restart, "
-                        + "--machine, --iso, --eject, --boot, --protect, --copy-on or --allow-spoofing",
+                        + "--after, --cpu-type, --machine, --iso, --eject, --boot, --protect, --copy-on or --allow-spoofing",
                     $"kctl set vm {vm} --memory 4G");
             }
 

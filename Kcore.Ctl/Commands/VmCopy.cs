@@ -35,6 +35,9 @@ internal static class VmCopy
             SshKeysRevision = given.UserData is null ? known.SshKeysRevision : null,
             PasswordHash = given.Password is null ? known.PasswordHash : null,
             UserData = given.UserData ?? known.UserData,
+            CpuType = given.CpuType ?? known.CpuType,
+            After = given.After ?? known.After,
+            AfterTimeoutSeconds = given.AfterTimeoutSeconds ?? (given.After is null ? known.AfterTimeoutSeconds : null),
             Restart = given.Restart ?? known.Restart,
             Hypervisor = given.Hypervisor ?? known.Hypervisor,
         };

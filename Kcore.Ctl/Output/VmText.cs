@@ -129,6 +129,16 @@ internal static class VmText
             .Add("Restart", $"{vm.Restart}, {vm.Restarts} so far")
             .Add("Created", Time(vm.CreatedAt))
             .Add("Started", vm.StartedAt is { } started ? Time(started) : "-");
+        if (vm.Spec?.After is { } after)
+        {
+            labels.Add("After", after);
+        }
+
+        if (vm.CpuType is { } type)
+        {
+            labels.Add("CPU type", type);
+        }
+
         if (vm.Uuid is { } uuid)
         {
             labels.Add("UUID", uuid);

@@ -33,6 +33,8 @@ internal sealed class BootCheck(Session session, TimeSpan timeout)
                 Nics = [new VmNicRequest { Network = name }],
                 DesiredState = "running",
                 Restart = "never",
+                After = null,
+                AfterTimeoutSeconds = null,
                 TargetNode = null,
                 Isos = null,
                 Boot = null,

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Requests;
 
 namespace Kcore.Daemon.Api;
 
@@ -9,11 +10,13 @@ namespace Kcore.Daemon.Api;
 /// Reports all findings of this node by check, and the current differences of its kernel. It sends no packets, because the paths to other nodes are probed
 /// continuously.
 /// </summary>
-internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanReports plans)
+internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanReports plans, ICatalog catalog)
 {
     public async Task<DoctorReport> ReportAsync(CancellationToken token)
     {
-        ImmutableArray<DoctorCheck> checks = Checks.Of([.. findings.Current, .. await DriftAsync(token)]);
+        // Unequal processors are no problem to solve, so the status and the alerts do not have them.
+        IEnumerable<Finding> laggards = ProcessorChoice.Of(catalog.Current.Current).Laggards();
+        ImmutableArray<DoctorCheck> checks = Checks.Of([.. findings.Current, .. laggards, .. await DriftAsync(token)]);
         return new DoctorReport(self.Name, checks.All(c => c.Result != "failed"), checks);
     }
 

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Text;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Programs;
@@ -36,9 +37,10 @@ internal sealed class UnitCommands(TimeProvider time, string directory = "")
     /// <param name="arguments">Its arguments.</param>
     /// <param name="token">Cancels the call.</param>
     /// <param name="limit">After this time the program is killed. systemd still completes what the program has requested.</param>
+    /// <param name="input">A short text for the standard input, which then stays open. QEMU drops unfinished commands when its input ends.</param>
     /// <exception cref="LateAnswerException">The limit has passed.</exception>
     public async Task<(string Output, string? Failure)> AnswerAsync(
-        string program, IEnumerable<string> arguments, CancellationToken token, TimeSpan? limit = null)
+        string program, IEnumerable<string> arguments, CancellationToken token, TimeSpan? limit = null, string? input = null)
     {
         ProcessStartInfo start = new(Path.Combine(directory, program), arguments)
         {
@@ -64,9 +66,12 @@ internal sealed class UnitCommands(TimeProvider time, string directory = "")
             return ("", $"{program} could not be started: {e.Message}");
         }
 
-        process.StandardInput.Close();
+        await using Stream standardInput = process.StandardInput.BaseStream;
         try
         {
+            // A program that has ended does not read its input. Its exit code tells why.
+            ValueTask sent = input is null ? standardInput.DisposeAsync() : standardInput.WriteAsync(Encoding.UTF8.GetBytes(input), deadline.Token);
+            await sent.AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Task<string> error = process.StandardError.ReadToEndAsync(deadline.Token);
             string output = await process.StandardOutput.ReadToEndAsync(deadline.Token);
             string said = await error;

@@ -69,6 +69,8 @@ internal static class VmRoom
             .AddSingleton<VmDeparture>()
             .AddSingleton<Func<LocalVm, VmSupervision>>(p => vm => ActivatorUtilities.CreateInstance<VmSupervision>(p, vm))
             .AddSingleton<VmReports>()
+            .AddSingleton<GuestPings>()
+            .AddSingleton<GuestPing>(p => (vm, token) => p.GetRequiredService<GuestPings>().AnswersAsync(vm, token))
             .AddSingleton<VmHealth>()
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<VmHealth>())
             .AddSingleton<IFindingSource, LostVms>()
@@ -106,6 +108,7 @@ internal static class VmRoom
             .AddUpkeep<VmLoop>()
             .AddUpkeep<ProtectionLoop>()
             .AddHostedService<ProtectionEnd>()
+            .AddUpkeep<ProcessorFacts>()
             .AddUpkeep<VmFacts>();
     }
 }

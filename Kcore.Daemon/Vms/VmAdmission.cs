@@ -55,18 +55,33 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckVersions(VmRecord wanted, VmRecord? present)
     {
-        string? added = wanted.Description is not null && wanted.Description != present?.Description ? "a description"
-            : wanted.Labels is not null && wanted.Labels != present?.Labels ? "labels"
-            : wanted.SshKeysRevision > (present?.SshKeysRevision ?? 0) ? "other SSH keys"
-            : wanted.PasswordHash != present?.PasswordHash ? "a password"
-            : null;
-        if (added is not null && OlderNodes.Below(VmRecord.LabelsLevel, catalog.Current.Current) is { } older)
+        // The highest level comes first.
+        (string? added, int level) = wanted.After is not null && wanted.After != present?.After ? ("a start order", StartOrder.Level)
+            : wanted.Processor is { Model: not VmProcessor.OfHost } && wanted.Processor != present?.Processor ? ("a processor type", VmProcessor.Level)
+            : wanted.Description is not null && wanted.Description != present?.Description ? ("a description", VmRecord.LabelsLevel)
+            : wanted.Labels is not null && wanted.Labels != present?.Labels ? ("labels", VmRecord.LabelsLevel)
+            : wanted.SshKeysRevision > (present?.SshKeysRevision ?? 0) ? ("other SSH keys", VmRecord.LabelsLevel)
+            : wanted.PasswordHash != present?.PasswordHash ? ("a password", VmRecord.LabelsLevel)
+            : (null, 0);
+        if (added is not null && OlderNodes.Below(level, catalog.Current.Current) is { } older)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{wanted.Name}' cannot get {added}, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
                 "kctl get nodes -o wide");
+        }
+    }
+
+    /// <summary>Refuses a new start order with a cycle.</summary>
+    /// <param name="present">Null if no VM has this name yet.</param>
+    public void CheckOrder(VmRecord wanted, VmRecord? present)
+    {
+        if (wanted.After?.Vm is { } after && after != present?.After?.Vm)
+        {
+            StartOrders.CheckAcyclic(wanted.Name, after, name => table.Current.Current.Find(name) is { IsHere: true } own
+                ? own.After?.Vm
+                : catalog.Current.Current.View.Vms.FirstOrDefault(v => v.Fact.Name == name && v.Node != self.Id)?.Fact.After);
         }
     }
 
@@ -84,6 +99,7 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
         }
 
         CheckName(name, vm.Id);
+        CheckOrder(vm with { Name = name }, present: null);
         if (!quorum.Current.HasQuorum && vm.Nics.Any(nic => now.View.Find(nic.Network, self.Id).Home is null))
         {
             throw quorum.NoQuorum($"VM '{vm.Name}' was not renamed, because the cluster's log has the name of its address", "");

@@ -38,7 +38,9 @@ internal sealed class VmChanges(
         }
 
         request = request with { Nics = [.. request.Nics.Select(nic => AsRecorded(vm, nic))] };
-        VmComparison difference = VmComparison.Of(vm, asked, request);
+        VmProcessor? processor = await ProcessorAsync(vm, asked.CpuType, token);
+        StartOrder? after = StartOrders.Check(asked.After, asked.AfterTimeoutSeconds, vm.After);
+        VmComparison difference = VmComparison.Of(vm, asked, request).AndStart(vm, processor, after);
         if (difference.Immutable.Length > 0)
         {
             throw new RefusedException(
@@ -52,7 +54,7 @@ internal sealed class VmChanges(
         admission.CheckVersions(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
-            difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) });
+            difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) }).AndStart(vm, processor, after);
         }
 
         return await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun, token);
@@ -73,9 +75,11 @@ internal sealed class VmChanges(
         ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
         ImmutableArray<string>? keys = VmRequest.CheckNewKeys(request.SshKeys);
         string? passwordHash = request.Password is null ? null : GuestPassword.Hash(request.Password);
+        VmProcessor? processor = await ProcessorAsync(vm, request.CpuType, token);
+        StartOrder? after = StartOrders.Check(request.After, request.AfterTimeoutSeconds, vm.After);
         VmComparison Compare() =>
             VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing)
-                .AndNotes(vm, request).AndLogin(vm, keys, passwordHash);
+                .AndNotes(vm, request).AndLogin(vm, keys, passwordHash).AndStart(vm, processor, after);
         VmComparison difference = Compare();
         admission.CheckSpoofing(name, difference.Apply(vm).Nics, vm.Nics);
         admission.CheckVersions(difference.Apply(vm), vm);
@@ -89,6 +93,10 @@ internal sealed class VmChanges(
         return asksNewest ? receipt with { Warnings = [.. receipt.Warnings, .. admission.OlderHardware(vm)] } : receipt;
     }
 
+    /// <param name="asked">Null keeps the processor.</param>
+    private async Task<VmProcessor?> ProcessorAsync(VmRecord vm, string? asked, CancellationToken token) =>
+        asked is null ? vm.Processor : ProcessorChoice.Of(catalog.Current.Current).For(vm, asked, self.Name, await hypervisors.CapabilitiesAsync(token));
+
     /// <summary>Leaves out addresses that a NIC has without having requested them. The description of a backup names them, and is no change.</summary>
     private VmNic AsRecorded(VmRecord vm, VmNic nic) => reports.Describe(vm).Nics.FirstOrDefault(n => n.Network == nic.Network) is not { } present ? nic
         : nic with
@@ -100,6 +108,7 @@ internal sealed class VmChanges(
     /// <summary>Makes the changes of a request, and records them as one event.</summary>
     private async Task<VmReceipt> ApplyAsync(VmRecord vm, VmComparison difference, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
     {
+        admission.CheckOrder(difference.Apply(vm), vm);
         using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
         ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
         if (dryRun || fields.IsEmpty)
@@ -159,7 +168,8 @@ internal sealed class VmChanges(
         string? doubt = stored.Image.IsNone && difference.Changed.Any(field => field is "sshKeys" or "password")
             ? $"the system of VM '{vm.Name}' is not from a cloud image, so it gets keys and passwords only if it has cloud-init"
             : null;
-        VmReceipt receipt = reports.Receipt("updated", stored, difference.Changed) with { Warnings = [.. new[] { warning, doubt }.OfType<string>()] };
+        string? order = difference.Changed.Contains("after") ? reports.OrderWarning(stored) : null;
+        VmReceipt receipt = reports.Receipt("updated", stored, difference.Changed) with { Warnings = [.. new[] { warning, doubt, order }.OfType<string>()] };
 
         // A booting host starts the VM from files, so report success only when the change is in them.
         try

@@ -67,6 +67,7 @@ internal sealed class VmFacts(
         UntilRestart = status.SizeUntilRestart(vm),
         Description = vm.Description,
         Labels = vm.Labels,
+        After = vm.After?.Vm,
         StartedAt = Math.Max(0, status.StartedAt?.ToUnixTimeSeconds() ?? 0),
         Cover = protection.Describe(vm) switch { null => VmCover.None, { IsComplete: true } => VmCover.Complete, _ => VmCover.Incomplete },
     };

@@ -87,11 +87,13 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
     private async Task<VmReceipt> StartedAsync(VmRecord vm, LocalVm local, VmStatus before, string verb, CancellationToken token)
     {
         VmStatus status = await local.WithinAsync(
-            t => local.Status.WhenAsync(s => s.State is VmState.Running or VmState.Paused || (s.State == VmState.Failed && !ReferenceEquals(s, before)) || IsOffAgain(s), t),
+            t => local.Status.WhenAsync(s => s.IsDelayed || s.State is VmState.Running or VmState.Paused
+                || (s.State == VmState.Failed && !ReferenceEquals(s, before)) || IsOffAgain(s), t),
             Grace * 4,
             token);
         return status.State switch
         {
+            VmState.Starting => reports.Receipt(verb, locals.Find(vm.Name), []) with { Warnings = [$"VM '{vm.Name}' does not run yet: {status.Reason}"] },
             VmState.Failed => throw Failed(vm, status),
             VmState.Stopped => throw new RefusedException(
                 ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was stopped again, by another command or by its guest", next: $"kctl start vm {vm.Name}"),

@@ -105,6 +105,9 @@ internal sealed class VmRename(
                let outside = $"{port.Rule.Split(':')[^3]}/{port.Rule.Split('/')[^1]}"
                select $"the published port {port.Rule} has the old name; to change it: kctl unpublish {outside} --network {port.Network}, "
                    + $"then kctl publish {port.Rule.Replace($":{vm.Name}:", $":{newName}:", StringComparison.Ordinal)}",
+            .. from other in view.Vms
+               where other.Fact.After == vm.Name
+               select $"VM '{other.Fact.Name}' waits for the old name when it starts; to change it: kctl set vm {other.Fact.Name} --after {newName}",
             .. from schedule in BackupSchedule.All(view)
                let named = schedule.Spec.Vms ?? []
                where named.Contains(vm.Name) && !named.Contains(newName)

@@ -89,6 +89,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             DesiredState = vm.IsWanted ? "running" : "stopped",
             Restart = VmRequest.NameOf(vm.Restart),
             Hypervisor = NameOf(RunningKind(vm, status)) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
+            CpuType = vm.Hypervisor == HypervisorKind.QemuTcg ? null : vm.Processor?.Model ?? VmProcessor.OfHost,
             Restarts = status.Restarts,
             StartedAt = status.StartedAt,
             CreatedAt = vm.CreatedAt,
@@ -111,7 +112,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
                 },
                 .. DisksOf(vm).Skip(1).Select(d => new VmDiskInfo(d.Path, d.SizeBytes, d.UsedBytes, "", "", "") { Name = d.Name, Reason = d.Reason }),
             ],
-            Warnings = WarningsOf(vm),
+            Warnings = OrderWarning(vm) is { } order ? WarningsOf(vm).Add(order) : WarningsOf(vm),
             Progress = status.Progress,
             Spec = vm.Phase == VmPhase.Unreadable ? null : VmRequest.Of(vm, self.Name, vm.Protection is { IsChosen: true, Peer: { } copy } ? catalog.Current.Current.NameOf(copy) : null),
             InstanceId = vm.InstanceId ?? nics.Of(vm).FirstOrDefault()?.AttachmentId,
@@ -198,6 +199,14 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         ? [$"nobody can log in: the VM has no SSH key and no password; it gets a key with: kctl set vm {vm.Name} --ssh-key ~/.ssh/id_ed25519.pub"]
         : vm.SshKeys.Any(SshKeyLine.HasSeveralKeys) ? [$"an entry of the SSH keys {SshKeyLine.SeveralKeys}"]
         : [];
+
+    /// <summary>Returns a warning if the VM waits for one that cannot answer, or null.</summary>
+    public string? OrderWarning(VmRecord vm) => vm.After is not { } order ? null : List().FirstOrDefault(other => other.Name == order.Vm) switch
+    {
+        null => $"VM '{order.Vm}' does not exist, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
+        { Address: null } => $"Kcore knows no address of VM '{order.Vm}' to ping, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
+        _ => null,
+    };
 
     /// <summary>Returns the node of the VM with this name. Null if there is none.</summary>
     /// <param name="preferred">This node takes precedence if several have a VM with this name, then the serving node.</param>

@@ -39,6 +39,8 @@ internal sealed class VmService(
         {
             Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn),
         };
+        asked = asked with { Processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host) };
+        admission.CheckOrder(asked, present: null);
         admission.CheckVersions(asked, present: null);
         VmAdmission.CheckProtected(asked, host);
         if (!asked.Disks.IsEmpty)
@@ -113,11 +115,12 @@ internal sealed class VmService(
         token);
 
     private static bool IsSettled(VmStatus s) =>
-        s.Refusal is not null || s.State is VmState.Running or VmState.Stopped or VmState.Paused or VmState.Failed;
+        s.Refusal is not null || s.IsDelayed || s.State is VmState.Running or VmState.Stopped or VmState.Paused or VmState.Failed;
 
     private ImmutableArray<string> WarningsOf(VmRecord created, HypervisorChoice choice) =>
         [
             .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers: created.InstanceId is not null), .. admission.OlderHardware(created),
+            .. reports.OrderWarning(created) is { } order ? [order] : Array.Empty<string>(),
             .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),
             .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
         ];
@@ -147,6 +150,7 @@ internal sealed class VmService(
         Firmware = request.Firmware,
         IsFirmwareRequested = request.Firmware is not null,
         Restart = request.Restart,
+        After = request.After,
         IsWanted = request.IsWanted,
         CreatedAt = time.GetUtcNow(),
     };

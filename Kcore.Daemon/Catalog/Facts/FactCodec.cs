@@ -24,6 +24,7 @@ internal static partial class FactCodec
         new FactType<VmFact>(FactKind.Vm, f => FactKeys.Vm(f.Id), Vm),
         new FactType<BackupFact>(FactKind.Backup, f => FactKeys.Backup(f.Schedule, f.Vm), Backup),
         new FactType<FindingFact>(FactKind.Finding, f => FactKeys.Finding(f.Slot), Finding),
+        new FactType<ProcessorFact>(FactKind.Processor, _ => FactKeys.Processor, Processor),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),
         new FactType<AdmissionFact>(FactKind.Admission, f => FactKeys.Admission(f.Node), Admission),
@@ -177,6 +178,7 @@ internal static partial class FactCodec
             Labels = f.OptionalText(14, v?.Labels, LabelText.MaxLength),
             Cover = f.OptionalNumber(15, (ulong?)v?.Cover) switch { 0 => VmCover.None, (ulong)VmCover.Complete => VmCover.Complete, _ => VmCover.Incomplete },
             StartedAt = (long)f.OptionalNumber(16, (ulong?)v?.StartedAt, MaxUnixMilliseconds / 1000),
+            After = f.OptionalText(17, v?.After),
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.
@@ -201,6 +203,8 @@ internal static partial class FactCodec
         f.Flag(3, v?.Severity == Severity.Failure) ? Severity.Failure : Severity.Warning,
         f.Text(4, v?.Text, FindingFact.TextBytes),
         f.OptionalText(5, v?.Remedy, FindingFact.RemedyBytes));
+
+    private static ProcessorFact Processor(ref MapFields f, ProcessorFact? v) => new(f.Text(1, v?.Vendor), f.Text(2, v?.Models, ProcessorFact.ModelsBytes));
 
     /// <summary>A time in milliseconds.</summary>
     private static DateTimeOffset? Time(ref MapFields f, ulong key, DateTimeOffset? value) =>

@@ -25,6 +25,8 @@ internal static class FactKeys
     /// <summary>Names of schedules and VMs never contain '/'.</summary>
     public static string Backup(string schedule, string vm) => $"b{schedule}/{vm}";
 
+    public const string Processor = "u";
+
     public static string Finding(int slot) => "g" + slot.ToString(CultureInfo.InvariantCulture);
 
     public static string Vm(UInt128 id) => "m" + Hex(id);

@@ -16,6 +16,7 @@ internal enum FactKind : ushort
     Vm = 6,
     Backup = 7,
     Finding = 8,
+    Processor = 9,
     Pool = 16,
     Lease = 17,
     Admission = 18,

@@ -60,11 +60,14 @@ internal sealed record VmFact(
     /// <summary>When the guest has booted, as Unix time in seconds. 0 if it does not run.</summary>
     public long StartedAt { get; init; }
 
+    /// <summary>The name of the VM for which each start waits.</summary>
+    public string? After { get; init; }
+
     public bool Equals(VmFact? other) =>
         other is not null
         && (Id, Name, Cpus, MemoryBytes, DiskBytes, State, Reason, CreatedAt, DrainedFrom, UntilRestart)
             == (other.Id, other.Name, other.Cpus, other.MemoryBytes, other.DiskBytes, other.State, other.Reason, other.CreatedAt, other.DrainedFrom, other.UntilRestart)
-        && (Description, Labels, Cover, StartedAt) == (other.Description, other.Labels, other.Cover, other.StartedAt)
+        && (Description, Labels, Cover, StartedAt, After) == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 
     public override int GetHashCode() => Id.GetHashCode();

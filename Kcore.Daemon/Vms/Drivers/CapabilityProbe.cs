@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Netlink.Virtualization;
 using Microsoft.Win32.SafeHandles;
 
@@ -35,6 +36,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
     private static readonly string[] _cloudHypervisorFolders = ["/usr/share/cloud-hypervisor", "/usr/local/share/cloud-hypervisor", "/usr/share/OVMF"];
 
     private readonly UnitCommands _commands = new(time);
+    private volatile Tuple<InstalledProgram, ProcessorModels?>? _processors;
 
     public async Task<HostCapabilities> ReadAsync(CancellationToken token)
     {
@@ -42,6 +44,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
         bool isArm = architecture == Architecture.Arm64;
         List<string> faults = [];
         InstalledProgram? qemu = await FindAsync(options.Qemu, isArm ? "qemu-system-aarch64" : "qemu-system-x86_64", faults, token);
+        string? kvmFault = KvmDevice.Fault();
         return new HostCapabilities
         {
             Architecture = architecture,
@@ -49,7 +52,8 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
             Machines = qemu is null ? null
                 : QemuMachines.Parse((await _commands.AnswerAsync(qemu.Path, ["-machine", "help"], token)).Output, QemuMachines.Family(isArm)),
             CloudHypervisor = await FindAsync(options.CloudHypervisor, "cloud-hypervisor", faults, token),
-            KvmFault = KvmDevice.Fault(),
+            KvmFault = kvmFault,
+            Processors = qemu is null || isArm || kvmFault is not null ? null : await ProcessorsAsync(qemu, token),
             HasVhostNet = IsUsable("/dev/vhost-net"),
             Uefi = Uefi(isArm ? _arm64 : _amd64, faults),
             SecureUefi = isArm ? null : Array.Find(_secure, AreThere),
@@ -61,9 +65,24 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
         };
     }
 
+    /// <summary>Returns <see cref="HostCapabilities.Processors"/>. On a host without KVM, no program is started.</summary>
+    public async Task<ProcessorModels?> ProcessorsAsync(CancellationToken token) => KvmDevice.Fault() is null ? (await ReadAsync(token)).Processors : null;
+
     /// <summary>Finds the first version number in the output of <c>--version</c>; null if there is none.</summary>
     public static Version? VersionIn(string output) =>
         VersionNumber().Match(output) is { Success: true } found && Version.TryParse(found.Value, out Version? version) ? version : null;
+
+    /// <summary>Asks each version of QEMU once, because the features of the host change only at a reboot.</summary>
+    private async Task<ProcessorModels?> ProcessorsAsync(InstalledProgram qemu, CancellationToken token)
+    {
+        if (_processors is not { Item2: not null } known || known.Item1 != qemu)
+        {
+            (string answers, _) = await _commands.AnswerAsync(qemu.Path, ProcessorModels.Arguments, token, TimeSpan.FromSeconds(30), ProcessorModels.Question);
+            _processors = known = Tuple.Create(qemu, ProcessorModels.Parse(HostProcessor.Read().Vendor(), answers));
+        }
+
+        return known.Item2;
+    }
 
     private UefiFirmware? Uefi(UefiFirmware[] usual, List<string> faults)
     {

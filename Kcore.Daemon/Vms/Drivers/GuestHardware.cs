@@ -65,8 +65,10 @@ internal static class GuestHardware
     /// Returns the options for the processor. With these interfaces of Hyper-V, Windows keeps time without polling and does not report a stopped processor as a crash
     /// (docs/system/i386/hyperv.rst in the sources of QEMU).
     /// </summary>
-    public static string Processor(GuestSystem? system) =>
-        system == GuestSystem.Windows ? "host,hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-vpindex,hv-runtime,hv-time,hv-synic,hv-stimer" : "host";
+    public static string Processor(VmLaunch launch) =>
+        // Without "enforce", QEMU only warns about a missing feature, and a guest that has moved crashes when it uses it.
+        (launch.Processor is { } model ? $"{QemuCommand.Escape(model)},enforce" : VmProcessor.OfHost)
+        + (launch.Os == GuestSystem.Windows ? ",hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-vpindex,hv-runtime,hv-time,hv-synic,hv-stimer" : "");
 
     /// <summary>Windows 11 requires a TPM.</summary>
     public static bool HasTpm(GuestSystem? system, HostCapabilities host) => system == GuestSystem.Windows && host.Tpm is not null;

@@ -16,6 +16,9 @@ internal sealed record HostCapabilities
     /// <summary>Null if QEMU is not installed or does not list its machine types.</summary>
     public QemuMachines? Machines { get; init; }
 
+    /// <summary>Null without QEMU, without KVM, and on arm64.</summary>
+    public ProcessorModels? Processors { get; init; }
+
     /// <summary>Path of swtpm. Null if it is not installed.</summary>
     public string? Tpm { get; init; }
 

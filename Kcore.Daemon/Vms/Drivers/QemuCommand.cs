@@ -47,7 +47,7 @@ internal static class QemuCommand
                 "-nodefaults", "-no-user-config", "-display", "none",
                 "-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
                 "-M", Machine(launch, isArm, hasKvm),
-                .. hasKvm ? (string[])["-accel", "kvm", "-cpu", GuestHardware.Processor(launch.Os)] : ["-accel", "tcg,thread=multi", "-cpu", "max"],
+                .. hasKvm ? (string[])["-accel", "kvm", "-cpu", GuestHardware.Processor(launch)] : ["-accel", "tcg,thread=multi", "-cpu", "max"],
 
                 // Use one socket, because some operating systems use at most two.
                 "-smp", $"cpus={launch.Cpus},sockets=1,cores={launch.Cpus},threads=1",

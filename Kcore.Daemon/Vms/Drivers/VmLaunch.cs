@@ -26,6 +26,9 @@ internal sealed record VmLaunch(
     /// <summary>Machine type of QEMU with its version (<see cref="QemuMachines"/>). Null for other hypervisors.</summary>
     public string? Machine { get; init; }
 
+    /// <summary>The model of the processor with KVM. Null is that of the host.</summary>
+    public string? Processor { get; init; }
+
     /// <inheritdoc cref="VmRecord.Identity"/>
     public MachineIdentity? Identity { get; init; }
 

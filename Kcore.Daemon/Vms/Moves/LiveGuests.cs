@@ -47,7 +47,7 @@ internal static partial class LiveGuests
             : guest.Arguments.Contains(Tpm.Device) ? "its TPM cannot change the node meanwhile"
             : FirmwareOn(guest, host) is null && guest.Arguments.Any(a => a.Contains(FirmwareCode, StringComparison.Ordinal)) ? $"it has no UEFI firmware ({HypervisorChoice.InstallQemu(host.Architecture)})"
             : HotPlug.HasVhost(guest.Arguments) && !host.HasVhostNet ? "it lacks /dev/vhost-net (modprobe vhost_net)"
-            : guest.HasKvm ? guest.Processor!.Obstacle(processor)
+            : guest.HasKvm ? ProcessorObstacle(guest, host, processor)
             : null;
         if (obstacle is not null)
         {
@@ -94,6 +94,14 @@ internal static partial class LiveGuests
                 .. _waiting,
             ]);
     }
+
+    private static string? ProcessorObstacle(LiveGuest guest, HostCapabilities host, HostProcessor processor) =>
+        guest.Arguments.SkipWhile(a => a != "-cpu").ElementAtOrDefault(1)?.Split(',')[0] switch
+        {
+            null or VmProcessor.OfHost => guest.Processor!.Obstacle(processor),
+            _ when guest.Processor!.Vendor() != processor.Vendor() => $"its processor is from another vendor ({processor.Vendor()})",
+            var model => host.Processors?.Find(model) is null ? $"it cannot run the processor type {model}" : null,
+        };
 
     private static UefiFirmware? FirmwareOn(LiveGuest guest, HostCapabilities host) =>
         guest.Arguments.Contains(GuestHardware.ProtectsVariables) ? host.SecureUefi : host.Uefi;

@@ -76,6 +76,7 @@ internal sealed class VmArrivals(
         HypervisorKind kind = HypervisorChoice.Choose(host, vm.Hypervisor == HypervisorKind.CloudHypervisor || host.Qemu is null ? null : HypervisorChoice.Qemu).Kind;
         HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, $"kctl set vm {vm.Name} --machine {host.Machines?.Newest}");
         HardwareChoice.CheckRequested(vm, kind, self.Name, host);
+        ProcessorChoice.CheckUsable(vm, self.Name, host);
         vm.Move?.Guest?.Check(vm, self.Name, host, HostProcessor.Read());
         disks.CheckMounted(table.Current.Current);
         if (table.Current.Current.Find(vm.Name) is null)

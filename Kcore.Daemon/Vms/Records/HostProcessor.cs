@@ -51,6 +51,8 @@ internal sealed record HostProcessor(string Model, ImmutableArray<string> Flags,
 
     public static HostProcessor Read() => Parse(Host.Files.ReadAllText("/proc/cpuinfo"));
 
+    public string Vendor() => Model.Split(' ')[0];
+
     /// <summary>Removes the words that do not concern a guest. Older nodes require every word that they receive.</summary>
     public HostProcessor ForGuest() => IsArm() ? this : this with
     {

@@ -24,7 +24,7 @@ internal static class VmJson
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
-            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash, r.NewName),
+            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash, r.NewName, r.Processor, r.After),
         VmRowContext.Default.Row);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
@@ -43,6 +43,8 @@ internal static class VmJson
                 Name = row.Name,
                 NewName = row.NewName,
                 Cpus = row.Cpus,
+                Processor = row.Processor,
+                After = row.After,
                 MemoryBytes = row.MemoryBytes,
                 DiskBytes = row.DiskBytes,
                 Hypervisor = (HypervisorKind)row.Hypervisor,
@@ -171,7 +173,9 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Labels = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] int SshKeysRevision = 0,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? PasswordHash = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NewName = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NewName = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmProcessor? Processor = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] StartOrder? After = null);
 
     internal sealed record ImageRow(string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source);
 

@@ -73,6 +73,9 @@ internal sealed record VmRecord
 
     public required int Cpus { get; init; }
 
+    /// <summary>Null is the processor of the host, as for all VMs of older versions.</summary>
+    public VmProcessor? Processor { get; init; }
+
     public required long MemoryBytes { get; init; }
 
     /// <summary>Size of the disk. If null, it is the larger one of the default and the image, whose size is known only after the download.</summary>
@@ -107,6 +110,8 @@ internal sealed record VmRecord
     public string? UserData { get; init; }
 
     public VmRestart Restart { get; init; }
+
+    public StartOrder? After { get; init; }
 
     /// <summary>Whether the VM should run. Set to false when the guest shuts down by itself.</summary>
     public required bool IsWanted { get; init; }

@@ -22,6 +22,8 @@ internal static class ChangedSettings
         ChangedValue? ChangeOf(string field) => field switch
         {
             "cpu" => Change("CPUs", v => $"{v.Cpus}"),
+            "cpuType" => Change("CPU type", v => v.Processor?.Model ?? VmProcessor.OfHost),
+            "after" => Change("starts after", v => v.After is { } order ? $"{order.Vm} or {order.Seconds} s" : null),
             "memoryBytes" => Change("memory", v => ByteSize.Text(v.MemoryBytes)),
             "storageSizeBytes" => Change("disk", v => ByteSize.Text(v.DiskBytes ?? 0)),
             "restart" => Change("restart", v => VmRequest.NameOf(v.Restart)),

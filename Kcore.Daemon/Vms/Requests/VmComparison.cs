@@ -91,6 +91,10 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
         And(vm, "sshKeys", v => keys is { } wanted ? v with { SshKeys = wanted, SshKeysRevision = v.SshKeysRevision + 1 } : v)
             .And(vm, "password", v => v with { PasswordHash = passwordHash ?? v.PasswordHash });
 
+    /// <summary>Adds the changes of the processor and of the start order.</summary>
+    public VmComparison AndStart(VmRecord vm, VmProcessor? processor, StartOrder? after) =>
+        And(vm, "cpuType", v => v with { Processor = processor }).And(vm, "after", v => v with { After = after });
+
     private VmComparison And(VmRecord vm, string field, Func<VmRecord, VmRecord> change) =>
         change(vm).Equals(vm) ? this : this with { Changed = Changed.Add(field), Apply = v => change(Apply(v)) };
 

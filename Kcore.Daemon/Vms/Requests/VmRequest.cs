@@ -35,6 +35,11 @@ internal sealed record VmRequest
 
     public required int Cpus { get; init; }
 
+    /// <summary>As the user wrote it. <see cref="ProcessorChoice"/> checks it.</summary>
+    public string? CpuType { get; init; }
+
+    public StartOrder? After { get; init; }
+
     public required long MemoryBytes { get; init; }
 
     public required long? DiskBytes { get; init; }
@@ -118,6 +123,8 @@ internal sealed record VmRequest
             Description = VmNotes.CheckDescription(request.Description),
             Labels = VmNotes.CheckLabels(request.Labels),
             Cpus = CheckCpus(request.Cpu) ?? DefaultCpus,
+            CpuType = request.CpuType,
+            After = StartOrders.Check(request.After, request.AfterTimeoutSeconds),
             MemoryBytes = CheckMemory(request.MemoryBytes, KctlCommand.Of(request with { MemoryBytes = DefaultMemory })) ?? DefaultMemory,
             DiskBytes = CheckDisk(request.StorageSizeBytes, KctlCommand.Of(request with { StorageSizeBytes = null })),
             Nics = CheckNics(request.Nics),
@@ -154,6 +161,11 @@ internal sealed record VmRequest
         Description = vm.Description,
         Labels = VmNotes.LabelsIn(vm.Labels),
         Cpu = vm.Cpus,
+
+        // A backup must be restorable on other processors.
+        CpuType = vm.Processor is { IsRequested: true } ? vm.Processor.Model : null,
+        After = vm.After?.Vm,
+        AfterTimeoutSeconds = vm.After?.Seconds is StartOrder.UsualSeconds ? null : vm.After?.Seconds,
         MemoryBytes = vm.MemoryBytes,
         StorageSizeBytes = vm.DiskBytes,
         Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Leaving).Select(RequestFor)],

@@ -22,7 +22,8 @@ namespace Kcore.Daemon.Vms.Running;
 /// Creates and removes the parts of a VM: disk, NICs, seed and command line. Every step checks what already exists, so it can be repeated after a crash.
 /// </summary>
 internal sealed class VmBuilder(
-    LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, ImageStore images, IsoDrives drives, VmNics nics, HypervisorHost hypervisors, TimeProvider time)
+    LocalNode self, VmTable table, VmDirectories directories, VmDisks disks, ImageStore images, IsoDrives drives, VmNics nics,
+    HypervisorHost hypervisors, ICatalog catalog, TimeProvider time)
 {
     private const long DefaultDisk = 10L << 30;
 
@@ -121,6 +122,7 @@ internal sealed class VmBuilder(
 
         vm = await WithHardwareAsync(vm, files, host, token);
         HardwareChoice.CheckKnown(vm, host, $"kctl set vm {vm.Name} --machine {HardwareChoice.Newest}");
+        ProcessorChoice.CheckUsable(vm, self.Name, host);
         string instance = vm.InstanceId ?? ordered[0].AttachmentId;
         SeedImage.Write(files.Seed, SeedText.For(vm.Name, instance, [.. ordered.Select(NicOf)], vm.SshKeys, vm.UserData, GuestLogin.ScriptFor(vm)));
         UefiFirmware? uefi = vm.Hypervisor == HypervisorKind.CloudHypervisor || vm.Firmware == VmFirmware.Bios ? null : (vm.Firmware == VmFirmware.SecureUefi ? host.SecureUefi : host.Uefi) ?? throw new RefusedException(
@@ -142,6 +144,7 @@ internal sealed class VmBuilder(
             [.. wanted.Select(n => nics.LaunchOf(n.Nic, n.Info!))])
         {
             Machine = vm.Machine,
+            Processor = vm.Processor is { Model: not VmProcessor.OfHost and var model } ? host.Processors?.Find(model) ?? model : null,
             Identity = vm.Identity,
             HasDirectIo = Host.Files.HasDirectIo(files.Disk),
             HasPorts = vm.HasPorts,
@@ -182,7 +185,8 @@ internal sealed class VmBuilder(
     {
         VmFirmware firmware = vm.Firmware ?? HardwareChoice.Firmware(vm, BootWaysOf(vm, files), host);
         string? machine = vm.Machine ?? (vm.Hypervisor == HypervisorKind.CloudHypervisor ? null : await RunningMachineAsync(vm, files, token) ?? host.Machines?.Newest);
-        return table.Change(vm, v => v with { Firmware = v.Firmware ?? firmware, Machine = v.Machine ?? machine }) ?? vm;
+        var choice = ProcessorChoice.Of(catalog.Current.Current);
+        return table.Change(vm, v => v with { Firmware = v.Firmware ?? firmware, Machine = v.Machine ?? machine, Processor = choice.ForStart(v, host) }) ?? vm;
     }
 
     /// <summary>

@@ -12,6 +12,9 @@ internal sealed record VmStatus(VmState State, string? Reason = null)
     /// <summary>When the VM reached this state.</summary>
     public DateTimeOffset Since { get; init; }
 
+    /// <summary>Whether the start waits for another VM (<see cref="StartDelay"/>).</summary>
+    public bool IsDelayed { get; init; }
+
     public TransferProgress? Progress { get; init; }
 
     /// <summary>

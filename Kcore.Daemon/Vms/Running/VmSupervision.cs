@@ -17,7 +17,7 @@ namespace Kcore.Daemon.Vms.Running;
 internal sealed partial class VmSupervision(
     LocalVm local, VmTable table,
     VmJobs jobs, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
-    IRunPermit protection, ICatalog catalog, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
+    IRunPermit protection, GuestPing ping, ICatalog catalog, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
 
@@ -36,6 +36,7 @@ internal sealed partial class VmSupervision(
 
     private readonly long _begun = time.GetTimestamp();
     private readonly StartBudget _budget = new();
+    private readonly StartDelay _delay = new(local, ping, time);
     private readonly GuestDisks _disks = new(local, table, new DiskStore(directories), time);
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
 
@@ -69,6 +70,11 @@ internal sealed partial class VmSupervision(
         }
 
         VmStep step = VmRules.Next(vm, run, isAsked: vm.Starts != _startsSeen);
+        if (step != VmStep.Start)
+        {
+            _delay.Reset();
+        }
+
         if (step != VmStep.Stop)
         {
             if (_stopping is { IsKilled: false } && run.Process is null)
@@ -93,6 +99,9 @@ internal sealed partial class VmSupervision(
 
         switch (step)
         {
+            case VmStep.Start when !await _delay.IsOverAsync(vm.After, token):
+                await RenewAsync(vm, token);
+                return GuestLook;
             case VmStep.Start:
                 try
                 {

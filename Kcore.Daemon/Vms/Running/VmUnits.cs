@@ -65,7 +65,8 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
     /// <summary>The unit of the VM. kcored reads the command line of the hypervisor at each start, and then replaces itself with the hypervisor.</summary>
     public ProgramDescription Vm(VmRecord vm) => new(NameOf(vm.Name), $"Kcore VM {vm.Name}", Daemon, ["vm-exec", .. Places, vm.Name])
     {
-        Lifetime = vm.IsWanted && vm.Phase == VmPhase.Ready ? UnitLifetime.StartsAtBoot : UnitLifetime.Installed,
+        // Only the daemon can wait for another VM.
+        Lifetime = vm is { IsWanted: true, Phase: VmPhase.Ready, After: null } ? UnitLifetime.StartsAtBoot : UnitLifetime.Installed,
         UnitLines =
         [
             $"Wants={TapOf(vm.Name)}",

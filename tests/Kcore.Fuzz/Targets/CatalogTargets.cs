@@ -57,6 +57,7 @@ internal static class CatalogTargets
             FactKind.Backup,
             new BackupFact("nightly", "web-01", "node-a") { Made = DateTimeOffset.UnixEpoch.AddDays(9), Count = 3, Failed = DateTimeOffset.UnixEpoch.AddDays(10), Failure = "the disk is full" },
             FactCodec.Encode),
+        () => Fact(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1"), FactCodec.Encode),
         () => Fact(FactKind.Finding, new FindingFact(3, "log", Severity.Failure, "the disk is full", "df"), FactCodec.Encode),
         () => Fact(FactKind.Pool, new PoolFact(new NetworkUid(5), "prod", 14458, new IPAddress([10, 88, 0, 9]), 253, 7, 246, Resting: 3, Parked: 4), FactCodec.Encode),
         () => Fact(FactKind.Parked, new ParkedFact(new NetworkUid(5), new IPAddress([10, 88, 0, 254]), new NodeId(9), 77), FactCodec.Encode),

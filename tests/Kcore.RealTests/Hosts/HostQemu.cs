@@ -26,6 +26,9 @@ internal sealed record HostQemu(ImmutableArray<string> Words, string Console = "
         return AllowsNesting() && await nested.BootsAsync(trixie) ? nested : new([.. qemu, "-accel", "tcg,tb-size=512", "-cpu", "EPYC,+svm,+npt"]);
     }
 
+    /// <summary>Returns this QEMU with another model of processor, which lacks the instructions for AES.</summary>
+    public HostQemu WithOlderProcessor() => this with { Words = [.. Words[..^1], $"{Words[^1]},model=8,-aes"] };
+
     private static bool AllowsNesting() => ((string[])["kvm_intel", "kvm_amd"])
         .Select(module => $"/sys/module/{module}/parameters/nested")
         .Any(file => File.Exists(file) && File.ReadAllText(file).Trim() is "Y" or "1");

@@ -33,7 +33,7 @@ public sealed class RealCluster : IAsyncLifetime
         RealImage bookworm = await RealImage.PrepareAsync(DebianRelease.Bookworm), trixie = await RealImage.PrepareAsync(DebianRelease.Trixie);
         HostQemu qemu = await HostQemu.ChooseAsync(trixie);
         _lan = await RealLan.CreateAsync();
-        _hosts = [new(_lan, qemu, bookworm, 1), new(_lan, qemu, trixie, 2), new(_lan, qemu, trixie, 3)];
+        _hosts = [new(_lan, qemu, bookworm, 1), new(_lan, qemu.WithOlderProcessor(), trixie, 2), new(_lan, qemu, trixie, 3)];
         await Task.WhenAll(_hosts.Select(host => host.CreateAsync()));
         await InstallAsync(_hosts[0], package);
     }

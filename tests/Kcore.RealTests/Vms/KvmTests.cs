@@ -8,8 +8,11 @@ namespace Kcore.RealTests.Vms;
 public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
     [SkippableFact]
-    public async Task A_VM_with_KVM_and_vhost_moves_from_btrfs_on_Debian_12_to_Debian_13_while_it_runs()
+    public async Task A_VM_with_KVM_and_vhost_moves_from_btrfs_on_Debian_12_to_an_older_processor_on_Debian_13_while_it_runs()
     {
+        const string Model = "grep -m 1 -P '^model\\t' /proc/cpuinfo";
+        Assert.NotEqual(await H1.RunAsync(Model), await H2.RunAsync(Model));
+        Output.WriteLine(await H1.UntilAsync("{ kctl doctor || true; } | grep 'because h2 cannot run'"));
         string address = await CreateVmAsync("mover", "--image tiny --cpus 2 --memory 192 --disk 1G");
         await AssertAcceleratedAsync(H1, "mover");
         await GetAsync(H1, address, "cgi-bin/fill?4");
@@ -18,6 +21,7 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
         await H1.RunAsync("kctl move vm mover --to h2");
 
         await AssertAcceleratedAsync(H2, "mover");
+        Assert.StartsWith("Nehalem-v", await H2.RunAsync("kctl describe vm mover -o json | jq -r .cpuType"), StringComparison.Ordinal);
         Assert.Equal(boot, await BootIdAsync(address));
         await Cluster.HealthyAsync();
     }

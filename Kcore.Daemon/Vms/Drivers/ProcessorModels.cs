@@ -1,0 +1,65 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using Kcore.Daemon.Catalog.Facts;
+
+namespace Kcore.Daemon.Vms.Drivers;
+
+/// <summary>The named processors that QEMU can provide on this host with KVM. Such a processor has the same features on every host. Pure.</summary>
+/// <param name="Vendor">As in <see cref="ProcessorFact.Vendor"/>.</param>
+internal sealed record ProcessorModels(string Vendor, ImmutableArray<string> Usable)
+{
+    /// <summary>Starts a QEMU without a machine, which reads <see cref="Question"/> from its standard input.</summary>
+    public static readonly ImmutableArray<string> Arguments =
+        ["-M", "none", "-accel", "kvm", "-nodefaults", "-no-user-config", "-display", "none", "-qmp", "stdio"];
+
+    public const string Question = """{"execute":"qmp_capabilities"}{"execute":"query-cpu-definitions"}{"execute":"quit"}""" + "\n";
+
+    /// <summary>With this number, the names fit into <see cref="ProcessorFact.ModelsBytes"/>.</summary>
+    private const int MaxPublished = 120;
+
+    // The generations in ascending order (docs/system/cpu-models-x86.rst.inc in the sources of QEMU).
+    private static readonly string[] _intel =
+    [
+        "Conroe", "Penryn", "Nehalem", "Westmere", "Denverton", "Snowridge", "SandyBridge", "IvyBridge", "Haswell", "Broadwell", "Skylake-Client",
+        "SierraForest", "ClearwaterForest", "Skylake-Server", "Cascadelake-Server", "Cooperlake", "Icelake-Server", "SapphireRapids", "GraniteRapids",
+    ];
+
+    // EPYC lacks instructions of Opteron_G4, and Opteron_G3 lacks SSE 4.2, which many guests require. Two models of Intel close this gap.
+    private static readonly string[] _amd =
+        ["Opteron_G3", "Nehalem", "Westmere", "Opteron_G4", "Opteron_G5", "EPYC", "EPYC-Rome", "EPYC-Milan", "EPYC-Genoa", "EPYC-Turin"];
+
+    /// <summary>The models that Kcore may choose, beginning with the best one. Their names have a version, so their meaning never changes.</summary>
+    public IEnumerable<string> Ranked =>
+        from name in Usable
+        let generation = Array.IndexOf(Vendor == "AuthenticAMD" ? _amd : _intel, GenerationOf(name))
+        let version = int.TryParse(name.Split("-v")[^1], NumberStyles.None, CultureInfo.InvariantCulture, out int number) ? number : 0
+        where generation >= 0 && version > 0
+        orderby generation descending, version descending
+        select name;
+
+    /// <summary>Returns a name without its version.</summary>
+    public static string GenerationOf(string model) => model.Split("-v")[0];
+
+    /// <summary>Parses the answers to <see cref="Question"/>. Returns null if they have no list.</summary>
+    public static ProcessorModels? Parse(string vendor, string answers)
+    {
+        try
+        {
+            using var list = JsonDocument.Parse(answers.Split('\n').First(line => line.StartsWith("{\"return\": [", StringComparison.Ordinal)));
+            IEnumerable<JsonElement> usable = list.RootElement.GetProperty("return").EnumerateArray()
+                .Where(model => model.GetProperty("migration-safe").GetBoolean() && model.GetProperty("unavailable-features").GetArrayLength() == 0);
+            return new ProcessorModels(vendor, [.. usable.Select(model => model.GetProperty("name").ToString())]);
+        }
+        catch (Exception e) when (e is JsonException or InvalidOperationException or KeyNotFoundException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns a usable model as QEMU spells it, or null.</summary>
+    public string? Find(string model) => Usable.FirstOrDefault(name => name.Equals(model, StringComparison.OrdinalIgnoreCase));
+
+    /// <summary>Returns null if Kcore may choose none of the models.</summary>
+    public ProcessorFact? ToFact() => Ranked.Any() ? new ProcessorFact(Vendor, string.Join(' ', Ranked.Take(MaxPublished))) : null;
+}
