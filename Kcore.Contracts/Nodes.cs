@@ -18,7 +18,11 @@ public sealed record NodeSummary(
     int Networks,
     string Version,
     bool Drained = false,
-    int FeatureLevel = 0);
+    int FeatureLevel = 0)
+{
+    /// <summary>True if the node only votes and takes no guests, otherwise null.</summary>
+    public bool? Witness { get; init; }
+}
 
 /// <summary>Details of a node, as shown by <c>kctl describe node</c>.</summary>
 public sealed record NodeDetail

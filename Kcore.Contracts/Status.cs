@@ -53,6 +53,9 @@ public sealed record VmCount(string State, int Count);
 /// <param name="Next">One complete command that repairs the problem or shows more about it.</param>
 public sealed record FindingInfo(string Check, string Severity, string Text, string? Next = null)
 {
+    /// <summary>The check of the finding that guests keep a node from becoming a witness.</summary>
+    public const string WitnessCheck = "witness";
+
     /// <summary>The node that has the problem. Null if it concerns the whole cluster.</summary>
     public string? Node { get; init; }
 }
@@ -61,6 +64,9 @@ public sealed record MemberLine(string Name, string Id, string Address, string S
 {
     /// <summary>True if the node is drained, otherwise null.</summary>
     public bool? Drained { get; init; }
+
+    /// <summary>True if the node only votes and takes no guests, otherwise null.</summary>
+    public bool? Witness { get; init; }
 }
 
 /// <param name="Role">

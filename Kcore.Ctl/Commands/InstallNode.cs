@@ -22,11 +22,20 @@ internal static class InstallNode
         """export DEBIAN_FRONTEND=noninteractive; while LC_ALL=C apt-get update 2>&1 | grep -q "get lock"; do sleep 2; done; """
         + "apt-get install --yes -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold";
 
+    private const string JoinFile = "systemd/system/kcored.service.d/join.conf", WitnessFile = "systemd/system/kcored.service.d/witness.conf";
+
+    /// <param name="IsWitness">Null keeps the role of the node.</param>
+    private sealed record Settings(string? Hosts, bool DisableVxlan, bool? IsWitness);
+
     public static Command Build(Func<ParseResult, Session> open)
     {
         var token = new Option<string?>("--token") { Description = "the output of kctl cluster token on a member; - reads it from standard input", HelpName = "TOKEN" };
         var join = new Option<string?>("--join") { Description = "addresses of cluster members, if multicast does not reach them: HOST[:PORT][,...]", HelpName = "HOSTS" };
         var disableVxlan = new Option<bool>("--disable-vxlan") { Description = "do not use vxlan networks on this host" };
+        var witness = new Option<bool>("--witness")
+        {
+            Description = "the host takes no guests, and only votes, so that two servers can protect VMs. --witness=false makes it an ordinary node",
+        };
         var ssh = new Option<string?>("--ssh") { Description = "install another host, as root, and let it join the cluster of this one", HelpName = "ROOT@HOST" };
         var package = new Option<string?>("--package") { Description = "with --ssh: the .deb file to install (default: kcore from the apt sources of that host)", HelpName = "FILE" };
         var command = new CommandWithExamples(
@@ -34,7 +43,7 @@ internal static class InstallNode
             "Add this host, or another one by ssh, to a cluster.",
             "kctl node install --ssh root@node-b --package out/kcore.deb",
             "kctl node install --token kcore1-aaaaaab4xq --join 192.0.2.11",
-            "kctl node install --disable-vxlan") { token, join, disableVxlan, ssh, package };
+            "kctl node install --ssh root@node-c --witness") { token, join, disableVxlan, witness, ssh, package };
         return command.Does(open, (parsed, session) =>
         {
             string? hosts = parsed.GetValue(join)?.Trim();
@@ -43,10 +52,12 @@ internal static class InstallNode
                 throw CommandFailure.Invalid($"--join {hosts} is not a list of hosts", "kctl node install --help");
             }
 
+            bool? isWitness = parsed.GetResult(witness) is { Implicit: false } ? parsed.GetValue(witness) : null;
+            var settings = new Settings(hosts, parsed.GetValue(disableVxlan), isWitness);
             if (parsed.GetValue(ssh)?.Trim() is not { } target)
             {
                 return parsed.GetValue(package) is not { } own
-                    ? Here(session, parsed.GetValue(token), hosts, parsed.GetValue(disableVxlan))
+                    ? Here(session, parsed.GetValue(token), settings)
                     : throw CommandFailure.Invalid("--package is for another host", $"apt-get install {CommandText.Quoted(Path.GetFullPath(own))}", "--ssh names the other host");
             }
 
@@ -55,20 +66,17 @@ internal static class InstallNode
                 throw CommandFailure.Invalid("--ssh needs a host", parsed.Example());
             }
 
-            return There(session, target, parsed.GetValue(package), hosts, parsed.GetValue(disableVxlan));
+            return There(session, target, parsed.GetValue(package), settings);
         });
     }
 
-    private static ExitCode Here(Session session, string? token, string? hosts, bool disableVxlan)
+    private static ExitCode Here(Session session, string? token, Settings settings)
     {
-        Surroundings around = session.Surroundings;
-        string? given = token is null ? null : JoinTokenText.Read(around, [token]);
-        bool isChanged = disableVxlan && Write(Path.Combine(around.Etc, "kcore/disable-vxlan"), "");
-        isChanged |= hosts is not null && Write(Path.Combine(around.Etc, "systemd/system/kcored.service.d/join.conf"), $"[Service]\nEnvironment=KCORE_CLUSTER__JOIN={hosts}\n");
-        if (isChanged)
+        string? given = token is null ? null : JoinTokenText.Read(session.Surroundings, [token]);
+        Configure(session.Surroundings, settings);
+        if (settings.IsWitness is { } isWitness)
         {
-            Run(around, "systemctl", ["daemon-reload"]);
-            Run(around, "systemctl", ["restart", "kcored.service"]);
+            CheckRole(session, isWitness);
         }
 
         ChangeReceipt? joined = null;
@@ -84,10 +92,54 @@ internal static class InstallNode
         session.Print(
             body,
             Replies.Json.StatusReport,
-            (output, status) => output.WriteLine(Printable.Of($"node {status.Node} is in cluster {status.ClusterId}, with {Others(status)}")),
+            (output, status) => output.WriteLine(
+                Printable.Of($"node {status.Node} is {(IsWitness(status) ? "a witness " : "")}in cluster {status.ClusterId}, with {Others(status)}")),
             status => status.Node);
         return ExitCode.Done;
     }
+
+    /// <summary>Writes the settings, and restarts the daemon if they have changed.</summary>
+    private static void Configure(Surroundings around, Settings settings)
+    {
+        bool isChanged = settings.DisableVxlan && Write(Path.Combine(around.Etc, "kcore/disable-vxlan"), "");
+        isChanged |= settings.Hosts is { } hosts && Write(Path.Combine(around.Etc, JoinFile), $"[Service]\nEnvironment=KCORE_CLUSTER__JOIN={hosts}\n");
+        isChanged |= settings.IsWitness is { } isWitness
+            && Write(Path.Combine(around.Etc, WitnessFile), isWitness ? "[Service]\nEnvironment=KCORE_NODE__WITNESS=true\n" : null);
+        if (isChanged)
+        {
+            Run(around, "systemctl", ["daemon-reload"]);
+            Run(around, "systemctl", ["restart", "kcored.service"]);
+        }
+    }
+
+    /// <exception cref="CommandFailure">The daemon has not taken the role.</exception>
+    private static void CheckRole(Session session, bool isWitness)
+    {
+        // A member lists itself a moment after its start.
+        byte[] body = Await(session, s => s.Phase == "member" && s.Members.OrEmpty().IsEmpty ? "kcored is starting" : null);
+        StatusReport status = Replies.Read(body, Replies.Json.StatusReport);
+        if (isWitness && status.Findings?.FirstOrDefault(f => f is { Check: FindingInfo.WitnessCheck } && f.Node == status.Node) is { } refusal)
+        {
+            // Otherwise, the node would become a witness at some later start.
+            Configure(session.Surroundings, new Settings(Hosts: null, DisableVxlan: false, IsWitness: false));
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                refusal.Text,
+                ["a drain moves VMs and copies to other nodes", "NICs have to be detached, and containers stopped"],
+                $"kctl node drain {status.Node} --move"));
+        }
+
+        if (!isWitness && IsWitness(status))
+        {
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"node {status.Node} is still a witness",
+                ["remove the setting node.witness from /etc/kcore/kcored.yaml or from the service, and restart kcored"],
+                "systemctl cat kcored"));
+        }
+    }
+
+    private static bool IsWitness(StatusReport status) => status.Members.OrEmpty().Any(m => m.Id == status.NodeId && m.Witness == true);
 
     /// <summary>Returns why the node is not a member yet, or null.</summary>
     /// <param name="joined">The answer to the token, if there was one.</param>
@@ -110,24 +162,29 @@ internal static class InstallNode
             : null;
     }
 
-    private static ExitCode There(Session session, string target, string? package, string? hosts, bool disableVxlan)
+    private static ExitCode There(Session session, string target, string? package, Settings settings)
     {
         Surroundings around = session.Surroundings;
         StatusReport status = Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport);
         string token = Replies.Read(session.Client.Post(Routes.ClusterToken), Replies.Json.JoinTokenReply).Token;
-        hosts ??= status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
+        string? hosts = settings.Hosts ?? status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
+
+        // The package recommends the programs for VMs and tunnels.
+        string install = settings.IsWitness == true ? $"{Install} --no-install-recommends" : Install;
         if (package is not null)
         {
             using Stream file = Open(package);
-            Run(around, "ssh", ["--", target, $"""sh -c 'f=$(mktemp --suffix=.deb) && cat >"$f" && chmod 644 "$f" && ({Install} "$f") </dev/null >&2; code=$?; rm -f "$f"; exit $code'"""], file);
+            Run(around, "ssh", ["--", target, $"""sh -c 'f=$(mktemp --suffix=.deb) && cat >"$f" && chmod 644 "$f" && ({install} "$f") </dev/null >&2; code=$?; rm -f "$f"; exit $code'"""], file);
         }
         else
         {
-            Run(around, "ssh", ["--", target, $"sh -c 'command -v kctl >/dev/null || ({Install} kcore) </dev/null >&2'"]);
+            Run(around, "ssh", ["--", target, $"sh -c 'command -v kctl >/dev/null || ({install} kcore) </dev/null >&2'"]);
         }
 
         // The token is a secret, so it must not appear in the process list.
-        string options = $"{(hosts is null ? "" : $" --join {hosts}")}{(disableVxlan ? " --disable-vxlan" : "")}{(session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}")}";
+        string options = $"{(hosts is null ? "" : $" --join {hosts}")}{(settings.DisableVxlan ? " --disable-vxlan" : "")}"
+            + settings.IsWitness switch { true => " --witness", false => " --witness=false", null => "" }
+            + (session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}");
         Run(around, "ssh", ["--", target, $"kctl node install --token -{options}"], new MemoryStream(Encoding.ASCII.GetBytes(token + "\n")));
         return ExitCode.Done;
     }
@@ -169,14 +226,21 @@ internal static class InstallNode
     private static string Others(StatusReport status) =>
         string.Join(", ", status.Members.OrEmpty().Where(m => m.Id != status.NodeId && m.Status == "alive").Select(m => m.Name)) is { Length: > 0 } names ? names : "no other node yet";
 
+    /// <param name="text">Null removes the file.</param>
     /// <returns>True if the file has changed.</returns>
-    private static bool Write(string path, string text)
+    private static bool Write(string path, string? text)
     {
         try
         {
-            if (File.Exists(path) && File.ReadAllText(path) == text)
+            if ((File.Exists(path) ? File.ReadAllText(path) : null) == text)
             {
                 return false;
+            }
+
+            if (text is null)
+            {
+                File.Delete(path);
+                return true;
             }
 
             Directory.CreateDirectory(Path.GetDirectoryName(path)!);

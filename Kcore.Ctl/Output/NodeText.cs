@@ -29,7 +29,7 @@ internal static class NodeText
             .Add("Status", StatusOf(summary))
             .Add("Host", HostText(node.Host))
             .Add("Path", PathText(node.Path))
-            .Add("Role", summary.Role)
+            .Add("Role", RoleOf(summary))
             .Add("Version", summary.Version)
             .Add("VXLAN", summary.VxlanDisabled ? "disabled" : "enabled")
             .Add("Underlay", node.UnderlayInterface is null ? "-" : $"{node.UnderlayInterface}, MTU {node.UnderlayMtu}")
@@ -53,6 +53,8 @@ internal static class NodeText
 
     private static string StatusOf(NodeSummary node) => node.Drained ? $"{node.Status},drained" : node.Status ?? "";
 
+    private static string RoleOf(NodeSummary node) => node.Witness == true ? $"{node.Role},witness" : node.Role ?? "";
+
     private static string HostText(string? host) => host switch
     {
         "answers" => "answers ICMP echo",
@@ -74,7 +76,7 @@ internal static class NodeText
         // The first eight digits are enough to distinguish nodes. The wide format shows the complete id for copying.
         string id = n.Id ?? "";
         ImmutableArray<string> row =
-            [wide || id.Length <= 8 ? id : id[..8], n.Name ?? "", n.Address ?? "", StatusOf(n), n.Role ?? "", $"{n.Networks}"];
+            [wide || id.Length <= 8 ? id : id[..8], n.Name ?? "", n.Address ?? "", StatusOf(n), RoleOf(n), $"{n.Networks}"];
         row = wide ? [.. row, n.VxlanDisabled ? "disabled" : "enabled", n.Version ?? ""] : row;
         return wide && levels ? [.. row, $"{n.FeatureLevel}"] : row;
     }

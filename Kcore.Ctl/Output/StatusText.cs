@@ -22,7 +22,8 @@ internal static class StatusText
             .Indent(warnings.Select(w => $"warning: {w}"))
             .Add("Node", $"{status.Node} ({status.NodeId}), kcored {status.Version}")
             .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{(drained == 0 ? "" : $", {drained} drained")}")
-            .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {m.Address,-15}  {m.Status}{(m.Drained == true ? ", drained" : "")}"));
+            .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {m.Address,-15}  {StateOf(m)}"))
+            .Indent(Advice(members));
         if (status.Vms?.Where(v => v is not null).ToArray() is { } vms)
         {
             lines.Add("VMs", string.Join(", ", vms.Select(v => $"{v.Count} {v.State?.ToLowerInvariant()}").Prepend($"{vms.Sum(v => (long)v.Count)}")));
@@ -39,6 +40,19 @@ internal static class StatusText
             .Indent(status.DigestDiffers.OrEmpty())
             .Write(output);
     }
+
+    private static string StateOf(MemberLine member) =>
+        $"{member.Status}{(member.Witness == true ? ", witness" : "")}{(member.Drained == true ? ", drained" : "")}";
+
+    /// <summary>Two servers are a valid cluster, so the advice is no warning.</summary>
+    private static string[] Advice(ImmutableArray<MemberLine> members) =>
+        members.Where(m => m.Status != "left").ToArray() is [_, _] both && both.All(m => m is { Status: "alive", Witness: not true })
+            ?
+            [
+                "with a witness, VMs could be protected and either host could fail",
+                "it is a small third host that only votes: kctl node install --ssh root@HOST --witness",
+            ]
+            : [];
 
     private static string Margin(ConsensusStatus raft) =>
         raft.Quorum ? $", {raft.Margin} more {(raft.Margin == 1 ? "voter" : "voters")} may fail"

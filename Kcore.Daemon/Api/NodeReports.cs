@@ -108,6 +108,9 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             now.View.AllNetworks.Count(n => now.View.ParticipantsOf(n.Uid).Any(p => p.Node == member.Id)),
             fact?.Version ?? "",
             fact?.Drained ?? false,
-            fact?.Level ?? 0);
+            fact?.Level ?? 0)
+        {
+            Witness = fact is { IsWitness: true } ? true : null,
+        };
     }
 }

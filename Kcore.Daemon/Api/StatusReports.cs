@@ -79,10 +79,11 @@ internal sealed class StatusReports(
         .Select(s => new VmCount(s.Key.ToString(), s.Value))
         .OrderBy(s => s.State, StringComparer.Ordinal);
 
-    private static MemberLine LineOf(Member member, CatalogSnapshot now) =>
+    private MemberLine LineOf(Member member, CatalogSnapshot now) =>
         new(member.Name, member.Id.ToString(), member.Endpoint.Address.ToString(), member.Status.ToString().ToLowerInvariant())
         {
             Drained = member.Status != MemberStatus.Left && now.View.Nodes.GetValueOrDefault(member.Id) is { Drained: true } ? true : null,
+            Witness = (member.Id == self.Id ? self.IsWitness : now.IsWitness(member.Id)) ? true : null,
         };
 
     private ConsensusStatus Consensus(CatalogSnapshot now)

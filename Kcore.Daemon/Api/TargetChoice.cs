@@ -69,8 +69,11 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
             try
             {
                 NodeId node = MoveCheck.FindNode(candidate.Node, now);
-                await check(node);
-                return node;
+                if (!now.IsWitness(node))
+                {
+                    await check(node);
+                    return node;
+                }
             }
             catch (RefusedException e)
             {
@@ -83,7 +86,11 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
             : new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"no node can take VM '{vm}'",
-                [.. refusing.Select(r => $"node {r.Name}: {r.Problem.Message}"), .. report.Missing],
+                [
+                    .. refusing.Select(r => $"node {r.Name}: {r.Problem.Message}"),
+                    .. now.View.Nodes.Values.Where(n => n.IsWitness).Select(n => $"node {n.Name} is a witness"),
+                    .. report.Missing,
+                ],
                 "kctl get nodes");
     }
 

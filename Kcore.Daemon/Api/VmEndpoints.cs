@@ -144,6 +144,7 @@ internal sealed class VmEndpoints(
 
     private async Task CreateHereAsync(HttpContext context, CreateVmRequest body, VmRequest request, bool dryRun, Func<VmProgress, Task> report)
     {
+        Witnesses.Exclude(self, "VMs");
         if (dryRun)
         {
             request = request with { Nics = Checkable(context, request) };
@@ -165,16 +166,19 @@ internal sealed class VmEndpoints(
     private async Task<CreateVmRequest> PlacedAsync(HttpContext context, CreateVmRequest body)
     {
         CreateVmRequest plain = body with { AnyNode = null };
-        if (body.AnyNode != true)
+        ApiCaller? caller = ApiCaller.Of(context);
+
+        // A witness chooses a node without being asked to, unless the caller is going to send the disks to it.
+        bool isPassedOn = self.IsWitness && string.IsNullOrWhiteSpace(body.TargetNode) && caller?.ForwardedBy is null && !IsSet(context, "plannedDisk");
+        if (body.AnyNode != true && !isPassedOn)
         {
             return plain;
         }
 
-        ApiCaller? caller = ApiCaller.Of(context);
         var request = VmRequest.Check(body, caller?.ForPaths);
-        if (reports.PlaceOf(request.Name, preferred: null) is not null)
+        if (reports.PlaceOf(request.Name, preferred: null) is { } place)
         {
-            return plain;
+            return isPassedOn && !IsSet(context, "update") ? plain with { TargetNode = place.ToString() } : plain;
         }
 
         string dryRun = Routes.Vms + (IsSet(context, "dryRun") ? context.Request.QueryString.Value : "?dryRun=true");

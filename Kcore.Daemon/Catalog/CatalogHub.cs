@@ -17,6 +17,8 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
     public string NameOf(NodeId node) =>
         Gossip.Members.Find(node)?.Name ?? (View.Nodes.TryGetValue(node, out NodeFact? fact) ? fact.Name : node.Short);
 
+    public bool IsWitness(NodeId node) => View.Nodes.GetValueOrDefault(node) is { IsWitness: true };
+
     /// <summary>Finds a node by name or id. Returns null if there is none.</summary>
     /// <exception cref="RefusedException">Several nodes have this name.</exception>
     public NodeId? FindNode(string nameOrId) => NodeNames.Meant(nameOrId, Gossip.Members.Members.Select(m => (m.Id, m.Name)), Gossip);

@@ -7,4 +7,8 @@ namespace Kcore.Daemon.Catalog;
 /// <param name="GossipPort">UDP and TCP port for membership and catalog.</param>
 /// <param name="RaftPort">TCP port of the replicated log.</param>
 internal sealed record LocalNode(
-    NodeId Id, string Name, bool VxlanDisabled, string Version, ushort WireguardPort = 51820, ushort GossipPort = 7946, ushort RaftPort = 7947);
+    NodeId Id, string Name, bool VxlanDisabled, string Version, ushort WireguardPort = 51820, ushort GossipPort = 7946, ushort RaftPort = 7947)
+{
+    /// <summary>The node only votes. It takes no VMs, copies, NICs or networks, and <see cref="VxlanDisabled"/> is set.</summary>
+    public bool IsWitness { get; init; }
+}

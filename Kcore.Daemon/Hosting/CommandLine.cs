@@ -52,9 +52,10 @@ internal static class CommandLine
         var config = new Option<string?>("--config") { Description = $"Configuration file in YAML (default: {DefaultConfigFile}, if it exists)" };
         var disableVxlan = new Option<bool>("--disable-vxlan") { Description = "Do not use vxlan networks on this node" };
         var noDefaultNetwork = new Option<bool>("--no-default-network") { Description = "Do not create the network 'default' on this node" };
+        var witness = new Option<bool>("--witness") { Description = "Only vote: take no VMs, copies, NICs or tunnels" };
         var root = new RootCommand("The daemon of Kcore. It manages the VMs and networks of its host. Normally systemd starts it (kcored.service), and kctl controls it.")
         {
-            config, disableVxlan, noDefaultNetwork,
+            config, disableVxlan, noDefaultNetwork, witness,
         };
         root.Options.OfType<VersionOption>().Single().Action = new PrintVersion();
         var options = new List<(Option<string?> Option, string Key)>();
@@ -79,6 +80,11 @@ internal static class CommandLine
             if (parsed.GetValue(disableVxlan))
             {
                 values["Dataplane:DisableVxlan"] = "true";
+            }
+
+            if (parsed.GetValue(witness))
+            {
+                values["Node:Witness"] = "true";
             }
 
             if (parsed.GetValue(noDefaultNetwork))

@@ -44,6 +44,9 @@ internal sealed class NodeOptions
     [RegularExpression("^(?i:report|manage)$", ErrorMessage = "node.firewall: report or manage")]
     public string Firewall { get; set; } = "report";
 
+    /// <summary>The node only votes, and takes no guests. This is ignored if the node has guests when the daemon starts.</summary>
+    public bool Witness { get; set; }
+
     public static bool IsName(string text) => new RegularExpressionAttribute(NamePattern).IsValid(text) && text.Length > 0;
 }
 

@@ -33,11 +33,12 @@ internal sealed partial class AdoptionLoop(
         AttachmentSet set = read.Read(table.Current);
         bool hasDevices = !state.GuestPorts.IsEmpty || set.Watched.Any(r => r is { Port: not null, Releasing: false });
         CatalogView view = read.Read(catalog.Current, s => hasDevices ? s.View : null).View;
+        string? refusal = self.IsWitness ? "the node is a witness" : identity.TakesGuests ? null : "the node is drained: kctl node drain --undo";
         AdoptionStep[] due =
         [
             .. AdoptionRules.Due(state.GuestPorts, set, view, self.Id, nic => IsOff(nic, state), faults.RefusalOf)
-                .Select(step => step is AdoptionStep.Adopt { Port: var port, Network.Name: var network } && !identity.TakesGuests
-                    ? new AdoptionStep.Report(network, $"{port.Device} on {port.Bridge} is not a NIC, because the node is drained: kctl node drain --undo")
+                .Select(step => step is AdoptionStep.Adopt { Port: var port, Network.Name: var network } && refusal is not null
+                    ? new AdoptionStep.Report(network, $"{port.Device} on {port.Bridge} is not a NIC, because {refusal}")
                     : step),
         ];
         kernel.NotAdopted(due.OfType<AdoptionStep.Report>().ToLookup(r => r.Network, r => r.Text, StringComparer.Ordinal));

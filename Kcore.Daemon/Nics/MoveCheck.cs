@@ -123,6 +123,7 @@ internal static class MoveCheck
 
     private static void CheckTarget(string nic, Network network, NodeId to, CatalogSnapshot now)
     {
+        Witnesses.Exclude(to, now, "NICs", "--to");
         CheckPresence(to, now);
         NodeFact node = now.View.Nodes[to];
         if (node.Drained && !now.View.NeedsNicsOf(nic, to))

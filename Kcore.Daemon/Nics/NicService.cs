@@ -192,6 +192,7 @@ internal sealed partial class NicService(
 
     private Network Usable(NicRequest request, CatalogSnapshot now)
     {
+        Witnesses.Exclude(self, "NICs");
         Network network = now.View.Find(request.Network, self.Id);
         MoveCheck.CheckNetwork(network, self.Id, self.Name, self.VxlanDisabled);
         if (network.Home is null && !network.Spec.Nodes.Contains(self.Id))

@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Daemon.Api;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Groups;
@@ -23,21 +24,26 @@ internal static class CatalogRoom
         .AddSingleton(p => new HostDevices(p.GetRequiredService<Published<Underlay>>(), options.Dataplane.GatewayInterface, HostInterfaceReader.Read))
         .AddSingleton<IFindingSource>(p => new GuestFindings(p.GetRequiredService<CatalogHub>()))
         .AddSingleton<CatalogFindings>()
+        .AddWitnessCheck(options.Node)
         .AddSingleton<GroupService>()
         .AddSingleton<IFindingSource>(p => p.GetRequiredService<CatalogFindings>())
         .AddSingleton<ICatalog>(p => p.GetRequiredService<CatalogHub>())
         .AddLoop<CatalogHub>((catalog, token) => catalog.RunAsync(token))
         .AddUpkeep<NetworkService>();
 
+    private static IServiceCollection AddWitnessCheck(this IServiceCollection services, NodeOptions options) =>
+        options.Witness ? services.AddSingleton<WitnessCheck>().AddSingleton<IFindingSource>(p => p.GetRequiredService<WitnessCheck>()) : services;
+
     private static LocalNode Self(DaemonOptions options, string version, IServiceProvider p)
     {
         ILogger logger = p.GetRequiredService<ILogger>();
         NodeIdentity identity = p.GetRequiredService<NodeIdentity>();
-        bool vxlanDisabled = IsVxlanDisabled(options.Dataplane, p.GetRequiredService<AttachmentTable>().Current.Current, logger);
+        bool isWitness = options.Node.Witness && p.GetRequiredService<WitnessCheck>().HasPassed;
+        bool vxlanDisabled = isWitness || IsVxlanDisabled(options.Dataplane, p.GetRequiredService<AttachmentTable>().Current.Current, logger);
         var self = new LocalNode(
             identity.Id, NameOf(options.Node), vxlanDisabled, version, (ushort)options.Dataplane.WireguardPort, (ushort)options.Cluster.GossipPort, (ushort)options.Cluster.RaftPort);
         NodeLog.Starting(logger, version, self.Name, self.Id.ToString(), vxlanDisabled);
-        return self;
+        return self with { IsWitness = isWitness };
     }
 
     private static string NameOf(NodeOptions options)

@@ -47,6 +47,11 @@ node:
   # KCORE_NODE__FIREWALL, --firewall
   #firewall: report
 
+  # true: this node only votes, so that two servers can protect VMs. It takes no VMs, copies, NICs or tunnels. The
+  # setting is ignored if the node has guests when the daemon starts.
+  # KCORE_NODE__WITNESS, --witness
+  #witness: false
+
 # How this node finds the others.
 cluster:
 

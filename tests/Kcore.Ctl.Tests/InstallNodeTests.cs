@@ -10,6 +10,8 @@ public sealed class InstallNodeTests : IDisposable
     private readonly string _etc = Directory.CreateTempSubdirectory("etc").FullName;
     private readonly List<string> _calls = [];
 
+    private string WitnessFile => Path.Combine(_etc, "systemd/system/kcored.service.d/witness.conf");
+
     [Fact]
     public void Another_host_gets_the_package_and_a_token_that_no_process_list_shows()
     {
@@ -47,6 +49,46 @@ public sealed class InstallNodeTests : IDisposable
         _calls.Clear();
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--join", "192.0.2.11", "--disable-vxlan"));
         Assert.Empty(_calls);
+    }
+
+    [Fact]
+    public void A_witness_gets_the_package_without_a_hypervisor()
+    {
+        using var daemon = new FakeDaemon(Answer);
+        using Kctl kctl = Start();
+
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@pi", "--witness"));
+
+        Assert.Contains("--no-install-recommends kcore", _calls[0], StringComparison.Ordinal);
+        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[1]);
+    }
+
+    [Fact]
+    public void A_witness_keeps_its_role_until_the_flag_ends_it()
+    {
+        string witness = Samples.Status().Replace("\"alive\"", "\"alive\",\"witness\":true", StringComparison.Ordinal);
+        using var daemon = new FakeDaemon(_ => Reply(File.Exists(WitnessFile) ? witness : Samples.Status()));
+        using Kctl kctl = Start();
+
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--witness"));
+        Assert.StartsWith("node node-a is a witness in cluster ", kctl.Out, StringComparison.Ordinal);
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install"));
+        Assert.Equal("[Service]\nEnvironment=KCORE_NODE__WITNESS=true\n", File.ReadAllText(WitnessFile));
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--witness=no"));
+        Assert.False(File.Exists(WitnessFile));
+    }
+
+    [Fact]
+    public void A_node_with_guests_does_not_keep_the_setting_of_a_witness()
+    {
+        const string Findings = """{"findings":[{"check":"witness","severity":"warning","text":"it has VM db-01","node":"node-a"}],""";
+        using var daemon = new FakeDaemon(_ => Reply(Findings + Samples.Status().TrimStart('{')));
+        using Kctl kctl = Start();
+
+        Assert.Equal(ExitCode.Refused, kctl.Invoke(daemon.Path, "node", "install", "--witness"));
+
+        Assert.Contains("it has VM db-01", kctl.Error, StringComparison.Ordinal);
+        Assert.False(File.Exists(WitnessFile));
     }
 
     [Theory]

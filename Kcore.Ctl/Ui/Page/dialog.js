@@ -91,5 +91,5 @@ export const showWarnings = (name, warnings) => { if (warnings?.length) open(`${
 export const confirmLoss = (title, losses, label, act) =>
   open(title, [h("p", null, "This will be lost:"), h("ul", null, losses.filter(Boolean).map(loss => h("li", null, loss)))], label, act, true);
 
-/** The nodes that can do something now. */
-export const alive = nodes => nodes.filter(n => n.status === "alive").map(n => n.name);
+/** The nodes that can take a network or an image now. */
+export const alive = nodes => nodes.filter(n => n.status === "alive" && !n.witness).map(n => n.name);

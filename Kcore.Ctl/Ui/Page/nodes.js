@@ -18,7 +18,18 @@ import { freeOf } from "./room.js";
 /** @import { Data } from "./data.js" */
 
 /** @param {Kcore.NodeSummary} node */
-const stateOf = node => [state(node.status), node.drained && h("span", { class: "warn" }, ", drained")];
+const stateOf = node => [state(node.status), node.witness && ", witness", node.drained && h("span", { class: "warn" }, ", drained")];
+
+/**
+ * Tells a cluster of two servers what a witness would give it.
+ * @param {Data} data
+ */
+export function witnessAdvice(data) {
+  const members = data.nodes.filter(n => n.status !== "left");
+  return members.length === 2 && members.every(n => n.status === "alive" && !n.witness) && h("p", { class: "quiet" },
+    "With a witness, VMs could be protected and either host could fail. It is a small third host that only votes: ",
+    h("code", null, "kctl node install --ssh root@HOST --witness"));
+}
 
 /** @param {Kcore.NodeUsage | undefined} usage */
 const givenTo = usage => usage?.vmMemoryBytes === undefined ? null : size(usage.vmMemoryBytes);
@@ -110,8 +121,9 @@ export function node(data, name, redraw) {
   const usage = data.usage.nodes.find(n => n.node === name), own = data.vms.filter(vm => vm.node === name), isAlive = found.status === "alive";
   return [
     head(name,
-      isAlive && button(found.drained ? "End the drain" : "Drain", () => drain(data, name, found.drained)),
+      isAlive && (found.drained || !found.witness) && button(found.drained ? "End the drain" : "Drain", () => drain(data, name, found.drained)),
       name !== data.status.node && button("Remove", () => removeNode(data, found), { class: "button danger" })),
+    found.witness && h("p", { class: "quiet" }, "This node is a witness. It only votes, and takes no VMs, copies or NICs."),
     found.drained && leftovers(name, own, tasksOf(data, redraw)?.tasks ?? []),
     h("div", { class: "columns" },
       h("section", { class: "card", id: "facts" }, details([

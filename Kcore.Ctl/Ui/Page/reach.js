@@ -66,7 +66,7 @@ const port = (label, name) => field(label, name, { type: "number", min: 1, max: 
 function publish(data, network, guest) {
   const isShared = network.type === "vxlan", guests = data.nics.filter(n => n.network === network.name).map(n => n.name);
   open("Publish a port", [
-    isShared && choice("Node", "node", [{ value: "", label: "all nodes" }, ...data.nodes.map(n => n.name)], ""),
+    isShared && choice("Node", "node", [{ value: "", label: "all nodes" }, ...data.nodes.filter(n => !n.witness).map(n => n.name)], ""),
     h("div", { class: "pair" },
       port(`Port of ${isShared ? "the node" : network.spec.targetNode}`, "port"), choice("Protocol", "protocol", ["tcp", "udp"], "tcp")),
     h("div", { class: "pair" }, field("Guest", "nic", { required: true, list: "guests", value: guest }), port("Port of the guest", "to")),

@@ -66,7 +66,7 @@ export async function restore(schedule, { vm, state }) {
     only("how", "new",
       field("Name of the restored VM", "as", { required: true, maxlength: 63, value: isGone ? vm : `${vm}-restored`, autofocus: true }),
       quiet(isGone ? "With its old name, the VM returns with its addresses, if they are free." : `${vm} stays as it is. The copy gets addresses of its own.`),
-      optional("Node", "targetNode", "The node with the backups", nodes.filter(n => n.status === "alive" && !n.drained).map(n => n.name)),
+      optional("Node", "targetNode", "The node with the backups", nodes.filter(n => n.status === "alive" && !n.drained && !n.witness).map(n => n.name)),
       optional("Network", "network", "As in the backup", networks.map(n => n.name))),
     only("how", "replace", quiet(`${vm} is shut down when the backup has arrived. Its present disks become a snapshot.`)),
     only("how", "new replace", choice("Afterwards", "after", [{ value: "", label: "Running, if it ran before" }, { value: "stopped", label: "Stopped" }], "")),

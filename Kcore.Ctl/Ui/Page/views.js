@@ -11,7 +11,7 @@ import { events, recentEvents } from "./events.js";
 import { problems } from "./findings.js";
 import { images } from "./images.js";
 import { network, networks, nicTable } from "./networks.js";
-import { node, nodeTable } from "./nodes.js";
+import { node, nodeTable, witnessAdvice } from "./nodes.js";
 import { tasks } from "./tasks.js";
 import { vm } from "./vm.js";
 import { vmTable } from "./vms.js";
@@ -23,7 +23,8 @@ const troubled = vms => ["Failed", "Paused", "Unknown"].map(state => [state, vms
   .map(([state, number]) => number > 0 && [", ", h("a", { class: "bad", href: `#/vms?vms=${state}` }, `${number} ${state.toLowerCase()}`)]);
 
 function overview(data, _, { redraw }) {
-  const nodes = data.usage.nodes, sum = member => nodes.reduce((total, n) => total + n[member], 0);
+  const witnesses = new Set(data.nodes.filter(n => n.witness).map(n => n.name));
+  const nodes = data.usage.nodes.filter(n => !witnesses.has(n.node)), sum = member => nodes.reduce((total, n) => total + n[member], 0);
   const running = data.vms.filter(v => v.state === "Running").length, alive = data.nodes.filter(n => n.status === "alive").length,
     drained = data.nodes.filter(n => n.drained).length;
   const card = (title, value, more) => h("section", { class: "card" }, title, h("b", null, value), more);
@@ -44,6 +45,7 @@ function overview(data, _, { redraw }) {
       recentEvents(data, data.events)),
     h("h2", null, "Nodes"),
     nodeTable(data, redraw),
+    witnessAdvice(data),
   ];
 }
 

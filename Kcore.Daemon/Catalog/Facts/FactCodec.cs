@@ -111,6 +111,7 @@ internal static partial class FactCodec
             Level = (int)f.OptionalNumber(21, (ulong?)v?.Level, int.MaxValue),
             AnswersInMesh = f.OptionalFlag(22, v?.AnswersInMesh),
             InMaintenance = f.OptionalFlag(23, v?.InMaintenance),
+            IsWitness = f.OptionalFlag(24, v?.IsWitness),
         };
     }
 

@@ -59,6 +59,9 @@ internal sealed record NodeFact(
     /// vote in any case: it is leaving, or its version does not publish the difference.
     /// </summary>
     public bool InMaintenance { get; init; }
+
+    /// <summary>As <see cref="LocalNode.IsWitness"/>. Older versions see only that VXLAN is disabled.</summary>
+    public bool IsWitness { get; init; }
 }
 
 /// <summary>How other nodes reach this node through WireGuard, at its tunnel address.</summary>

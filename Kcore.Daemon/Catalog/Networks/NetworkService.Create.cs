@@ -172,6 +172,7 @@ internal sealed partial class NetworkService
         NodeId? home = spec.Type == NetworkType.Vxlan ? null : target ?? self.Id;
         if (home is null && target is { } asked && now.View.Nodes.TryGetValue(asked, out NodeFact? fact) && fact.VxlanDisabled)
         {
+            Witnesses.Exclude(asked, now, "networks", "--target-node");
             throw VxlanDisabled(fact.Name, asked);
         }
 
@@ -200,6 +201,7 @@ internal sealed partial class NetworkService
         }
         else
         {
+            Witnesses.Exclude(home.Value, now, "networks", "--target-node");
             LocalNetworkChecks.Check(name, spec, home.Value, now);
         }
 

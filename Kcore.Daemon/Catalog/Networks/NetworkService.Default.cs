@@ -57,7 +57,8 @@ internal sealed partial class NetworkService
 
     private Network? OwnDefault(CatalogSnapshot now) => now.View.LocalNetworks.FirstOrDefault(n => n.Home == self.Id && n.Name == DefaultName);
 
-    private bool IsDefaultDue(Network? present, CatalogSnapshot now) => present is null ? options.DefaultNetwork : !options.DefaultNetwork && UsersOf(present, place: null, now).IsEmpty;
+    private bool IsDefaultDue(Network? present, CatalogSnapshot now) =>
+        options.DefaultNetwork && !self.IsWitness ? present is null : present is not null && UsersOf(present, place: null, now).IsEmpty;
 
     private async Task<StepFailure?> MakeDefaultAsync(CatalogSnapshot now, CancellationToken token)
     {

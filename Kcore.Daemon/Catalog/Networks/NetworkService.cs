@@ -141,7 +141,7 @@ internal sealed partial class NetworkService(
 
     private void CheckOverlay(string name, NetworkSpec spec, CatalogSnapshot now)
     {
-        if (self.VxlanDisabled)
+        if (self is { VxlanDisabled: true, IsWitness: false })
         {
             throw VxlanDisabled(self.Name, self.Id);
         }

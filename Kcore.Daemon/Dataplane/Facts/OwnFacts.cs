@@ -77,6 +77,7 @@ internal static class OwnFacts
             Level = FeatureLevel.Current,
             AnswersInMesh = key is not null,
             InMaintenance = duty == Duty.Drained,
+            IsWitness = self.IsWitness,
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Home is null ? !self.VxlanDisabled && n.Spec.Type == NetworkType.Vxlan && n.Spec.Nodes.Contains(self.Id) : n.Home == self.Id))

@@ -15,7 +15,8 @@ internal sealed class PathFindings(
         {
             CatalogSnapshot now = catalog.Current.Current;
             Underlay local = underlay.Current;
-            if (MtuDifference.Of(local, now.View.Nodes.Where(n => n.Key != self.Id).Select(n => n.Value.UnderlayMtu)) is { } mtu)
+            IEnumerable<int> others = now.View.Nodes.Where(n => n.Key != self.Id && !n.Value.IsWitness).Select(n => n.Value.UnderlayMtu);
+            if (!self.IsWitness && MtuDifference.Of(local, others) is { } mtu)
             {
                 yield return new Finding("address", Severity.Failure, mtu);
             }

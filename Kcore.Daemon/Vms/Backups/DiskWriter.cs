@@ -29,6 +29,7 @@ internal sealed class DiskWriter(
     /// <exception cref="RefusedException">The name is taken, or the disk has no place.</exception>
     public async Task ServeAsync(string vm, string id, long bytes, Func<Task<Stream>> accept, CancellationToken token)
     {
+        Witnesses.Exclude(self, "disks");
         VmFiles files = directories.Of(ObjectName.Check(vm, "VM"));
         disks.CheckMounted(table.Current.Current);
         if (table.Current.Current.Find(vm) is not null || OwnFiles.HasData(files))

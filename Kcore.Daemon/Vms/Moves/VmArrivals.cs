@@ -51,6 +51,7 @@ internal sealed class VmArrivals(
     /// <exception cref="RefusedException">This node cannot take the VM.</exception>
     public async Task<HypervisorKind> CheckAsync(VmRecord vm, Architecture architecture, CancellationToken token)
     {
+        Witnesses.Exclude(self, "VMs");
         if (identity.Duty != Duty.Serving || identity.Departure != Departure.None)
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is drained and takes no VMs", ["--to can name another node"], $"kctl node drain {self.Name} --undo");

@@ -15,7 +15,7 @@ internal sealed record RefusingNode(string Name, Problem Problem);
 
 /// <summary>Finds the nodes to which a VM can move, as far as this node knows. Pure.</summary>
 /// <param name="Nodes">The node with the most free memory comes first.</param>
-/// <param name="Refusing">All other nodes, ordered by name.</param>
+/// <param name="Refusing">All other nodes except witnesses, ordered by name.</param>
 internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<RefusingNode> Refusing)
 {
     /// <param name="vm">A VM of the node <paramref name="self"/>.</param>
@@ -24,7 +24,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
     /// <param name="now">The catalog to check against.</param>
     public static VmPlacement Of(VmRecord vm, NodeId self, IReadOnlyDictionary<string, long> freeMemory, CatalogSnapshot now)
     {
-        var nodes = now.Gossip.Members.Members.Where(m => m.Id != self && m.Status != MemberStatus.Left)
+        var nodes = now.Gossip.Members.Members.Where(m => m.Id != self && m.Status != MemberStatus.Left && !now.IsWitness(m.Id))
             .Select(m => (m.Id, m.Name, Free: freeMemory.GetValueOrDefault(m.Name), Problem: ProblemOf(m, freeMemory)))
             .OrderBy(n => n.Name, StringComparer.Ordinal)
             .ToList();
@@ -61,6 +61,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         }
 
         VmDisk.CheckWritable(vm, "move");
+        Witnesses.Exclude(to, now, "VMs", "--to");
         MoveCheck.CheckPresence(to, now);
         if (!vm.Disks.IsEmpty && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.DataDisksLevel } older)
         {

@@ -27,8 +27,17 @@ internal static class CopyPlacement
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm}' cannot be protected: the cluster has {(nodes == 1 ? "one node" : $"{nodes} nodes")}, and only a majority of {MinNodes} can decide where the VM runs when one fails",
-                ["backups also work with fewer nodes: kctl backup vm --help"],
+                [
+                    "two servers and a witness are enough; a witness is a small host that only votes: kctl node install --ssh root@HOST --witness",
+                    "backups also work with fewer nodes: kctl backup vm --help",
+                ],
                 "kctl cluster token");
+        }
+
+        if (now.View.Admissions.All(a => a.Node == self || now.IsWitness(a.Node)))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no copies", next: "kctl get nodes");
         }
 
         CheckVersions(vm, now);
@@ -85,7 +94,11 @@ internal static class CopyPlacement
         return able.Contains(vm.Protection?.Peer ?? self)
             ? vm.Protection!.Peer!.Value
             : able.OrderBy(n => now.View.Protections.Values.Count(p => p.Copy == n)).ThenBy(now.NameOf, StringComparer.Ordinal).Select(n => (NodeId?)n).FirstOrDefault()
-                ?? throw new RefusedException(ErrorCode.FailedPrecondition, $"no node can keep a copy of the disk of VM '{vm.Name}'", ["a node for it has the networks of the VM, answers, and is not drained"], "kctl get nodes");
+                ?? throw new RefusedException(
+                    ErrorCode.FailedPrecondition,
+                    $"no node can keep a copy of the disk of VM '{vm.Name}'",
+                    ["a node for it has the networks of the VM, answers, and is neither drained nor a witness"],
+                    "kctl get nodes");
     }
 
     /// <summary>Whether the node with the copy is being emptied for maintenance, and another node can keep the copy.</summary>

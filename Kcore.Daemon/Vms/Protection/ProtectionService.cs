@@ -169,6 +169,7 @@ internal sealed class ProtectionService(
     private NodeId NodeFor(string vm, string copyOn, CatalogSnapshot now)
     {
         NodeId node = MoveCheck.FindNode(copyOn, now);
+        Witnesses.Exclude(node, now, "copies", "--copy-on");
         return node != self.Id ? node : throw new RefusedException(
             ErrorCode.InvalidArgument, $"VM '{vm}' is on node {self.Name} itself, so its copy has to be on another one", ["without --copy-on, Kcore chooses the node"], "kctl get nodes");
     }

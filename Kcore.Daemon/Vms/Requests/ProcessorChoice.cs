@@ -20,7 +20,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     public static ProcessorChoice Of(CatalogSnapshot now) => new(
         [
             .. from node in now.View.Nodes
-               where now.Gossip.Members.Find(node.Key) is not { Status: MemberStatus.Left }
+               where !node.Value.IsWitness && now.Gossip.Members.Find(node.Key) is not { Status: MemberStatus.Left }
                from fact in (now.View.Origins.GetValueOrDefault(node.Key)?.Others ?? []).OfType<ProcessorFact>()
                select (node.Value.Name, fact),
         ],

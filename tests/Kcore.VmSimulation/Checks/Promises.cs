@@ -116,6 +116,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
 
             foreach (VmRecord vm in node.Hears(node) ? node.Daemon!.Table.Current.Current.Records.Values : [])
             {
+                Demand(node.IsWitness ? "a witness has the VM or its copy" : null, vm.Name, node);
                 Demand(MayStartTwice(node, vm) ? "the host could start the guest while the target of its move does" : null, vm.Name, node);
                 Demand(FaultAfterTakeover(node, vm) is { } lack ? $"a takeover would use the copy, but {lack}" : null, vm.Name, node);
                 Demand(IsProtected(node, vm) && FaultOfCopy(node, vm) is { } fault ? $"the status says protected, but {fault}" : null, vm.Name, node);
@@ -154,7 +155,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     }
 
     private bool CanHaveCopy(SimulatedNode owner, VmProtection protection) =>
-        cluster.Members.Any(other => other != owner && !other.IsDrained && (!protection.IsChosen || protection.Peer == other.Id));
+        cluster.Members.Any(other => other != owner && !other.IsDrained && !other.IsWitness && (!protection.IsChosen || protection.Peer == other.Id));
 
     private static bool MayStartTwice(SimulatedNode node, VmRecord vm) =>
         vm is { Phase: VmPhase.Leaving, Move.Stage: MoveStage.Sending or MoveStage.Asking or MoveStage.HandedOver }

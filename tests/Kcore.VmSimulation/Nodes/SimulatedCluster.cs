@@ -8,14 +8,18 @@ namespace Kcore.VmSimulation.Nodes;
 /// <summary>Three to five nodes, their log, and the spreading of facts between them.</summary>
 internal sealed class SimulatedCluster : IDisposable
 {
-    public SimulatedCluster(Scheduler scheduler, IGuestObserver observer)
+    /// <param name="hasWitness">Whether the third node, which is one of the first voters, is a witness.</param>
+    public SimulatedCluster(Scheduler scheduler, IGuestObserver observer, bool hasWitness)
     {
         Scheduler = scheduler;
         Version qemu = scheduler.Pick<Version>([new(7, 2, 0), new(10, 0, 0)]);
         Nodes =
         [
             .. Enumerable.Range(1, scheduler.Pick([3, 3, 3, 4, 5]))
-                .Select(i => new SimulatedNode(this, new NodeId((UInt128)i), new Machine(scheduler, $"n{i}", observer) { QemuVersion = qemu })),
+                .Select(i => new SimulatedNode(this, new NodeId((UInt128)i), new Machine(scheduler, $"n{i}", observer) { QemuVersion = qemu })
+                {
+                    IsWitness = hasWitness && i == 3,
+                }),
         ];
         Log = new SimulatedLog(this);
         Log.Found();

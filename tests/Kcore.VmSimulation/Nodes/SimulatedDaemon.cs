@@ -45,7 +45,7 @@ internal sealed class SimulatedDaemon : ILogger
         _services = new ServiceCollection()
             .AddVms(Options)
             .AddSingleton(node).AddSingleton(View).AddSingleton(database).AddSingleton<TimeProvider>(Process).AddSingleton<ILogger>(this)
-            .AddSingleton(new LocalNode(node.Id, node.Name, false, "0.1.0"))
+            .AddSingleton(new LocalNode(node.Id, node.Name, node.IsWitness, "0.1.0") { IsWitness = node.IsWitness })
             .AddSingleton(NodeIdentity.Load(new MetaStore(database), node.Name, this))
             .AddSingleton(new EventLog(database, Process, node.Name, this))
             .AddSingleton(Machine.Directories).AddSingleton(new VmUnits("/usr/sbin/kcored", Machine.Directories)).AddSingleton(HomeNamespace.OfProcess)

@@ -30,6 +30,8 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
     /// <summary>Only nodes on the same side of a split reach each other.</summary>
     public int Side { get; set; }
 
+    public bool IsWitness { get; init; }
+
     public bool IsDrained { get; set; }
 
     /// <summary>The database with which the next daemon starts.</summary>

@@ -37,7 +37,7 @@ internal sealed class Story : IDisposable
     {
         Scheduler = new Scheduler(seed, journal);
         Writes = new WriteHistory(Scheduler);
-        _cluster = new SimulatedCluster(Scheduler, Writes);
+        _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness: (seed - 1) % 100 >= 80);
         _promises = new Promises(_cluster, Writes);
         Users = new Users(_cluster, _promises, Writes);
         _mix = seed % 2 == 1 ? Mixes[seed / 2 % Mixes.Length] : (Some<Command>(12), Some<Fault>(5));

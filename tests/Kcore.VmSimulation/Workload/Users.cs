@@ -54,8 +54,9 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
 
     private Scheduler Scheduler => cluster.Scheduler;
 
-    public void Create(bool isProtected) =>
-        Send(Scheduler.Pick(cluster.Nodes), Command.Create, "", (daemon, token) => CreateAsync(daemon, NewWish(), isProtected, DiskBytes, token));
+    public void Create(bool isProtected) => Send(
+        Scheduler.Pick(cluster.Nodes.FindAll(node => !node.IsWitness)), Command.Create, "",
+        (daemon, token) => CreateAsync(daemon, NewWish(), isProtected, DiskBytes, token));
 
     public void Give(Command command, Wish wish)
     {
