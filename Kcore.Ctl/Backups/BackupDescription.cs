@@ -27,16 +27,6 @@ internal static class BackupDescription
             manifest[BackupFolder.Uuid] = uuid;
         }
 
-        if (Packed(client, Paths.Vm(vm) + Routes.UefiVariables) is { } variables)
-        {
-            manifest[BackupFolder.UefiVariables] = variables;
-        }
-
-        if (Packed(client, Paths.Vm(vm) + Routes.Tpm) is { } tpm)
-        {
-            manifest[Tpm] = tpm;
-        }
-
         manifest[Complete] = true;
         foreach (JsonNode? nic in manifest["spec"]?["nics"]?.AsArray() ?? [])
         {
@@ -68,16 +58,28 @@ internal static class BackupDescription
         return all;
     }
 
-    /// <summary>Returns a file of the VM in Base64. Null if the VM has none, or if its node has an older version.</summary>
-    private static string? Packed(DaemonClient client, string path)
+    /// <summary>Adds the present UEFI variables and TPM to the manifest of a VM. Call this at the moment of the disks, whose key the TPM may have.</summary>
+    public static void AddFirmware(DaemonClient client, string vm, JsonNode manifest)
+    {
+        foreach ((string member, string route) in new[] { (BackupFolder.UefiVariables, Routes.UefiVariables), (Tpm, Routes.Tpm) })
+        {
+            if (Packed(client, Paths.Vm(vm) + route) is { Length: > 0 } content)
+            {
+                manifest[member] = Convert.ToBase64String(content);
+            }
+        }
+    }
+
+    /// <summary>Returns a file of a VM or of a snapshot. Empty if there is none, or if the node has an older version.</summary>
+    public static byte[] Packed(DaemonClient client, string path)
     {
         try
         {
-            return client.Get(path) is { Length: > 0 } content ? Convert.ToBase64String(content) : null;
+            return client.Get(path);
         }
         catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound)
         {
-            return null;
+            return [];
         }
     }
 }

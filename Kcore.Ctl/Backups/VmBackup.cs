@@ -120,6 +120,7 @@ internal sealed class VmBackup(Session session, string vm, string directory, Bac
             string point = $"{since?.Split('.')[0] ?? $"{Guid.NewGuid():n}"}.{Guid.NewGuid():n}";
             string source = Paths.With(Paths.With(Paths.Vm(vm) + Routes.Disk, "point", point), "since", since);
             SendingPace? pace = limit is { } rate ? new SendingPace(rate, session.Surroundings.Time) : null;
+            BackupDescription.AddFirmware(session.Client, vm, own);
             RemoteDisk.AtOnce(session, Paths.With(source, "limit", limit?.ToString(CultureInfo.InvariantCulture)), disks[1..], (name, route) =>
             {
                 // A base without checksums is compared completely, because nothing has ever checked it.

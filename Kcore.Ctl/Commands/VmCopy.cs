@@ -50,7 +50,10 @@ internal static class VmCopy
         var disks = new VmFromDisk(
             use => RemoteDisk.UseAll(session, Paths.VmOrSnapshot(source) + Routes.Disk, further, (name, disk) => use(name, new ServedContent(disk))),
             session.Client.Get(Paths.VmOrSnapshot(source) + Routes.UefiVariables));
-        return (disks with { CopyOf = source }).Create(session, request);
+
+        // The disks may be encrypted with a key in the TPM.
+        byte[] tpm = BackupDescription.Packed(session.Client, Paths.VmOrSnapshot(source) + Routes.Tpm);
+        return (disks with { CopyOf = source, Tpm = tpm }).Create(session, request);
     }
 
     /// <summary>Returns the request that would create an existing VM.</summary>

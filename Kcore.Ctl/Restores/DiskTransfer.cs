@@ -13,6 +13,9 @@ internal sealed class DiskTransfer(Session session, StoredVm stored, string vm, 
     /// <summary>The node flushes the disks before it answers.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
 
+    /// <summary>Whether the snapshot lacks the TPM of the backup, because the node has an older version.</summary>
+    public bool LacksTpm { get; private set; }
+
     /// <returns>The name of a new snapshot with all disks of the backup.</returns>
     public string ToSnapshot() => Send(stored.Disks, keepAs: null);
 
@@ -26,6 +29,7 @@ internal sealed class DiskTransfer(Session session, StoredVm stored, string vm, 
     {
         string path = $"{Paths.Vm(vm)}{Routes.Transfers}/{Guid.NewGuid():n}", plan = Paths.With(path, "keepAs", keepAs), made = "";
         byte[] uefiVariables = keepAs is null ? stored.Bytes(BackupFolder.UefiVariables) : [];
+        byte[] tpm = keepAs is null ? stored.Bytes(BackupDescription.Tpm) : [];
         foreach (string disk in disks)
         {
             Use(disk, content =>
@@ -41,9 +45,23 @@ internal sealed class DiskTransfer(Session session, StoredVm stored, string vm, 
                     session, $"{path}/{Uri.EscapeDataString(disk)}", empty => content.CopyTo(session, $"disk {disk} of {stored.Request.Name}", empty, pace)));
             }
 
+            LacksTpm = tpm.Length > 0 && !TryPost(path + Routes.Tpm, tpm);
             made = Replies.Read(session.Client.Within(Patience).Post(path, uefiVariables), Replies.Json.ChangeReceipt).Name;
         });
         return made;
+    }
+
+    private bool TryPost(string path, byte[] content)
+    {
+        try
+        {
+            session.Client.Post(path, content);
+            return true;
+        }
+        catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound)
+        {
+            return false;
+        }
     }
 
     private void Use(string disk, Action<IDiskContent> use)

@@ -180,8 +180,8 @@ internal sealed class VmRestore(Session session, BackupPlace place)
                 $"kctl restore vm {stored.Request.Name} --from {place.Path}{Options} --force"));
         }
 
-        bool isSame = Replies.Read(session.Client.Get(Paths.Vm(vm.Name)), Replies.Json.VmDetail).InstanceId == stored.Member(BackupFolder.Instance);
-        string snapshot = new DiskTransfer(session, stored, vm.Name, Pace).ToSnapshot(), path = Paths.Snapshot(vm.Name, snapshot);
+        var transfer = new DiskTransfer(session, stored, vm.Name, Pace);
+        string snapshot = transfer.ToSnapshot(), path = Paths.Snapshot(vm.Name, snapshot);
         JsonNode receipt = JsonNode.Parse(RollBack(vm.Name, snapshot))!;
         receipt["verb"] = "restored";
         try
@@ -193,9 +193,9 @@ internal sealed class VmRestore(Session session, BackupPlace place)
             notes.Warn($"snapshot {vm.Name}/{snapshot} is no longer needed, but was not deleted: {failure.Problem.Message}");
         }
 
-        if (!isSame && stored.Member(BackupDescription.Tpm) is not null)
+        if (transfer.LacksTpm)
         {
-            notes.Warn($"VM '{vm.Name}' keeps its own TPM, which is not that of the backup, so an encrypted disk needs its recovery key");
+            notes.Warn($"VM '{vm.Name}' keeps its present TPM, because its node has an older version; an encrypted disk may need its recovery key");
         }
 
         return Encoding.UTF8.GetBytes(receipt.ToJsonString());

@@ -20,6 +20,7 @@ internal sealed class CopyEndpoints(
 {
     public const string Announcement = "/announcement";
     public const string Report = "/report";
+    public const string Firmware = "/firmware";
 
     private const string Root = "/v1/copies";
     private const string Copy = "/{copy}";
@@ -38,7 +39,8 @@ internal sealed class CopyEndpoints(
 
     /// <summary>Whether other nodes send this request every few seconds, so that it does not belong into the log.</summary>
     public static bool IsRoutine(PathString path) =>
-        path.StartsWithSegments(Root, StringComparison.Ordinal) && path.Value!.EndsWith(Report, StringComparison.Ordinal);
+        path.StartsWithSegments(Root, StringComparison.Ordinal)
+        && (path.Value!.EndsWith(Report, StringComparison.Ordinal) || path.Value.EndsWith(Firmware, StringComparison.Ordinal));
 
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -47,6 +49,7 @@ internal sealed class CopyEndpoints(
                 context, await failover.RunAsync(locals.FindReady(name), context.Request.Query["force"] == "true"), ApiJson.Default.VmReceipt));
         NodeRoutes.Map(routes.MapGet, Root, "", 0, (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), CopyJson.Default.VmHolding));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
+        NodeRoutes.Map(routes.MapPost, Root, Copy + Firmware, MaxRecord, StoreFirmwareAsync);
         NodeRoutes.Map(routes.MapGet, Root, Copy, 0, (context, id) => ServeAsync(context, id, VmDisk.Boot));
         NodeRoutes.Map(routes.MapGet, Root, Copy + DataDisks + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Report, MaxReport, async (context, id) =>
@@ -62,6 +65,17 @@ internal sealed class CopyEndpoints(
 
     private Task ServeAsync(HttpContext context, UInt128 id, string disk) =>
         store.ServeAsync(id, NodeRoutes.NumberOf(context, "copy"), disk, () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
+
+    private async Task StoreFirmwareAsync(HttpContext context, UInt128 id)
+    {
+        if (!NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "the request does not name the node of the VM");
+        }
+
+        store.StoreFirmware(from, id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, CopyJson.Default.FirmwareUpdate));
+        await ApiMessage.Reply(context, new CopyAnswer(null), CopyJson.Default.CopyAnswer);
+    }
 
     private async Task AnnounceAsync(HttpContext context, UInt128 id)
     {

@@ -4,8 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Running;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -13,8 +11,7 @@ using Microsoft.AspNetCore.Routing;
 namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes by which kctl sends a backup to a VM that exists, and those for the state of a TPM.</summary>
-internal sealed class RestoreEndpoints(VmRoutes vmRoutes, TargetNode target, VmRestores restores, LocalVms locals, VmDirectories directories, LocalNode self)
-    : IApiEndpoints
+internal sealed class RestoreEndpoints(VmRoutes vmRoutes, TargetNode target, VmRestores restores, LocalNode self) : IApiEndpoints
 {
     private const string One = Routes.Transfers + "/{id}";
 
@@ -26,8 +23,11 @@ internal sealed class RestoreEndpoints(VmRoutes vmRoutes, TargetNode target, VmR
             restores.ServeAsync(vm, IdIn(context), ApiMessage.Value(context, "disk"), Accept(context), context.RequestAborted));
         vmRoutes.Map(routes.MapPost, One, async (context, vm) =>
             await ReplyAsync(context, await restores.CompleteAsync(vm, IdIn(context), await BodyAsync(context), context.RequestAborted)));
-        vmRoutes.Map(routes.MapGet, Routes.Tpm, (context, vm) =>
-            context.Response.Body.WriteAsync(UefiVariables.Pack(directories.Of(locals.Find(vm).Name).Tpm), context.RequestAborted).AsTask());
+        vmRoutes.Map(routes.MapPost, One + Routes.Tpm, async (context, vm) =>
+        {
+            restores.AddTpm(vm, IdIn(context), await BodyAsync(context));
+            await ReplyAsync(context, vm);
+        });
         routes.MapPost(Routes.Disks + "/{name}" + Routes.Tpm, target.Serve("this disk", async context =>
         {
             string vm = ApiMessage.Value(context, "name");

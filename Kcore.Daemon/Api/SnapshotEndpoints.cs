@@ -5,7 +5,6 @@ using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
-using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -21,7 +20,7 @@ internal sealed class SnapshotEndpoints(
     VmRoutes vmRoutes, VmSnapshots snapshots, LocalVms locals, VmReports reports, DiskReader reader, CatalogHub catalog, NodeSurvey survey, LocalNode self,
     TaskBoard tasks, IHostApplicationLifetime daemon) : IApiEndpoints
 {
-    private const string One = Routes.VmSnapshots + "/{snapshot}";
+    public const string One = Routes.VmSnapshots + "/{snapshot}";
 
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -48,8 +47,6 @@ internal sealed class SnapshotEndpoints(
             DiskQuery.Of(parameter => context.Request.Query[parameter]),
             () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol, $"kctl export vm {vm}/{NameIn(context)} {vm}.qcow2"),
             context.RequestAborted));
-        vmRoutes.Map(routes.MapGet, One + Routes.UefiVariables, (context, vm) =>
-            context.Response.Body.WriteAsync(UefiVariables.Pack(snapshots.Find(locals.Find(vm), NameIn(context)).FirmwareVariables), context.RequestAborted).AsTask());
     }
 
     private static string NameIn(HttpContext context) => ApiMessage.Value(context, "snapshot");

@@ -21,7 +21,7 @@ namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of VMs. Forwards requests for VMs of other nodes.</summary>
 internal sealed class VmEndpoints(
-    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, LocalVms locals, IVmMover moves, VmDirectories directories,
+    LocalNode self, VmRoutes vmRoutes, TargetNode target, TargetChoice choice, VmService vms, LocalVms locals, IVmMover moves,
     VmPrechecks prechecks, ArrivalEndpoints arrivals, DiskService disks, VmNicService nics, VmReports reports, ConsoleEndpoints consoles, DiskReader reader,
     DiskWriter writer, NodeProxy proxy, EventLog events, VmChanges settings, VmPower power, VmRename rename) : IApiEndpoints
 {
@@ -68,7 +68,6 @@ internal sealed class VmEndpoints(
             DiskQuery.Of(parameter => context.Request.Query[parameter]),
             () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol, $"kctl export vm {name} {name}.qcow2"),
             context.RequestAborted));
-        vmRoutes.Map(routes.MapGet, Routes.UefiVariables, (context, name) => context.Response.Body.WriteAsync(UefiVariables.Pack(directories.Of(locals.Find(name).Name).FirmwareVariables), context.RequestAborted).AsTask());
         vmRoutes.Map(routes.MapGet, Routes.Log, (context, name) => consoles.LogAsync(context, locals.Find(name).Name));
         vmRoutes.Map(routes.MapDelete, "", async (context, name) => await ReplyAsync(
             context, await vms.DeleteAsync(name, IsSet(context, "force"), IsSet(context, "keepDisk"), context.RequestAborted)));

@@ -22,7 +22,7 @@ namespace Kcore.Daemon.Cluster;
 /// Disks that are compared by checksums; moves onto a copy; NICs of VMs that may spoof; read-only disks; schedules that check their backups; tasks;
 /// descriptions, labels, passwords and replaced SSH keys of VMs.
 /// </description></item>
-/// <item><term>13</term><description>Findings in the catalog; renamed VMs.</description></item>
+/// <item><term>13</term><description>Findings in the catalog; renamed VMs; TPMs in live moves, copies and snapshots.</description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel

@@ -82,6 +82,7 @@ internal static class ApiRoom
             .AddSingleton<IApiEndpoints, DiskEndpoints>()
             .AddSingleton<IApiEndpoints, VmNicEndpoints>()
             .AddSingleton<IApiEndpoints, BackupEndpoints>()
+            .AddSingleton<IApiEndpoints, FirmwareEndpoints>()
             .AddSingleton<IApiEndpoints, RestoreEndpoints>()
             .AddSingleton<IApiEndpoints, CopyVmEndpoints>()
             .AddSingleton<IApiEndpoints, GroupEndpoints>()

@@ -6,7 +6,6 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.State;
-using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
@@ -121,14 +120,8 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
                 + $"after its upgrade: kctl set vm {vm.Name} --machine {HardwareChoice.Newest}"]
             : [];
 
-    public static void CheckProtected(VmRecord vm, HostCapabilities host)
+    public static void CheckProtected(VmRecord vm)
     {
-        if (vm.Protection is not null && GuestHardware.HasTpm(vm.Os, host))
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot be protected, because its TPM exists only on its node", ["kctl create backup backs the VM up regularly"], "kctl create backup --help");
-        }
-
         if (vm is { Protection: not null, Hypervisor: HypervisorKind.CloudHypervisor })
         {
             throw new RefusedException(

@@ -140,7 +140,7 @@ internal sealed class VmChanges(
         if (protect == true || copyOn is not null)
         {
             VmDisk.CheckWritable(vm, "be protected");
-            VmAdmission.CheckProtected(vm with { Protection = new VmProtection(null, 0) }, await hypervisors.CapabilitiesAsync(token));
+            VmAdmission.CheckProtected(vm with { Protection = new VmProtection(null, 0) });
         }
 
         return await protection.ChangeAsync(vm, protect, copyOn, dryRun, token);

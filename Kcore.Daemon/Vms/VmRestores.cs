@@ -72,7 +72,8 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
                 return _store.Kept.Keep(new DiskFile(keepAs, null, files[0].Pending), _store.Kept.NameFor(name, keepAs));
             }
 
-            Unpack(uefiVariables, snapshot.FirmwareVariables);
+            Unpack(uefiVariables, snapshot.Firmware.Variables);
+            Unpack(transfer.Tpm.Task.IsCompleted ? await transfer.Tpm.Task : [], snapshot.Firmware.Tpm);
             snapshots.Commit(vm, local, snapshot, time.GetUtcNow(), isRestored: true);
             return snapshot.Name;
         }
@@ -88,8 +89,13 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         await reader.ReceiveFileAsync(directories.Of(name), file, accept, ended.Token);
     }
 
+    /// <summary>Adds the state of a TPM to a transfer that is not completed yet.</summary>
+    /// <param name="state">As from <see cref="FirmwareContent.Pack"/>.</param>
+    /// <exception cref="RefusedException">The transfer has ended.</exception>
+    public void AddTpm(string name, string id, byte[] state) => Find(name, id).Tpm.TrySetResult(state);
+
     /// <summary>Completes a transfer whose disks the client has written.</summary>
-    /// <param name="uefiVariables">As from <see cref="UefiVariables.Pack"/>.</param>
+    /// <param name="uefiVariables">As from <see cref="FirmwareContent.Pack"/>.</param>
     /// <returns>The name of the snapshot or of the kept disk.</returns>
     /// <exception cref="RefusedException">The transfer has ended, or its files cannot be stored.</exception>
     public async Task<string> CompleteAsync(string name, string id, byte[] uefiVariables, CancellationToken token)
@@ -118,7 +124,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
     {
         try
         {
-            UefiVariables.Unpack(packed, path);
+            FirmwareContent.Unpack(packed, path);
         }
         catch (InvalidDataException e)
         {
@@ -208,6 +214,8 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
     /// <param name="Result">The name of the snapshot or of the kept disk. Null if the transfer has failed.</param>
     private sealed record Transfer(ImmutableDictionary<string, string> Files, Task<string?> Result, CancellationToken Ended)
     {
+        public TaskCompletionSource<byte[]> Tpm { get; } = new();
+
         public TaskCompletionSource<byte[]> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

@@ -42,7 +42,7 @@ internal sealed class VmService(
         asked = asked with { Processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host) };
         admission.CheckOrder(asked, present: null);
         admission.CheckVersions(asked, present: null);
-        VmAdmission.CheckProtected(asked, host);
+        VmAdmission.CheckProtected(asked);
         if (!asked.Disks.IsEmpty)
         {
             VmDisk.CheckPossible(asked);

@@ -25,6 +25,10 @@ internal sealed class CopyHost(LocalNode self, NodeProxy proxy) : ICopyHost
         proxy.SendAsync(node, HttpMethod.Post, CopyEndpoints.PathOf(vm) + CopyEndpoints.Report, report, CopyJson.Default.CopyReport,
             CopyJson.Default.CopyAnswer, null, token);
 
+    public Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token) => proxy.SendAsync(
+        node, HttpMethod.Post, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Firmware}?from={self.Id}", update, CopyJson.Default.FirmwareUpdate,
+        CopyJson.Default.CopyAnswer, null, token);
+
     public Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token) =>
         proxy.SendAsync(node, HttpMethod.Get, CopyEndpoints.PathOf(vm), null, CopyJson.Default.VmHolding, null, token);
 }

@@ -82,7 +82,7 @@ internal sealed class DiskWriter(
     /// <summary>Makes the received disks usable.</summary>
     /// <param name="image">The image of the VM in its manifest, by which the disk is recognised.</param>
     /// <param name="instance">The id by which cloud-init in the guest recognises its VM. Null for a copy, which is configured as a new VM.</param>
-    /// <param name="uefiVariables">As from <see cref="UefiVariables.Pack"/>.</param>
+    /// <param name="uefiVariables">As from <see cref="FirmwareContent.Pack"/>.</param>
     /// <param name="uuid">The UUID of the VM. Null for a copy, and for a VM that had none.</param>
     /// <exception cref="RefusedException">NotFound: this node has received no disk with this id, or another VM has its name by now.</exception>
     public void Complete(string vm, string id, string image, string? instance, byte[] uefiVariables, string? uuid = null, DiskOrigin? origin = null)
@@ -103,7 +103,7 @@ internal sealed class DiskWriter(
 
         try
         {
-            UefiVariables.Unpack(uefiVariables, files.FirmwareVariables);
+            FirmwareContent.Unpack(uefiVariables, files.FirmwareVariables);
         }
         catch (InvalidDataException e)
         {

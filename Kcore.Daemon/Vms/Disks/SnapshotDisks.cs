@@ -138,17 +138,13 @@ internal sealed class SnapshotDisks(VmDirectories directories)
 
         if (!Host.Files.Exists(before.Disk))
         {
-            before.KeepFirmwareVariables();
+            files.Firmware.CopyTo(before.Firmware);
             SnapshotFiles.Date(files.Disk, now);
             Host.Files.Move(files.Disk, before.Disk);
             Host.Files.FlushDirectory(files.Directory);
         }
 
-        if (Host.Files.Exists(Disk.PendingOf(files.FirmwareVariables)))
-        {
-            Host.Files.Move(Disk.PendingOf(files.FirmwareVariables), files.FirmwareVariables, overwrite: true);
-        }
-
+        files.Firmware.Pending.MoveTo(files.Firmware);
         ReplaceData(before);
         Host.Files.Move(Disk.PendingOf(files.Disk), files.Disk);
         Host.Files.FlushDirectory(files.Directory);

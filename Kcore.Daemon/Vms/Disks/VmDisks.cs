@@ -241,13 +241,9 @@ internal sealed partial class VmDisks(VmDirectories directories)
         string kept = KeptPath(name, label);
         Host.Files.CreateDirectory(directories.Kept, Owner);
         KeepSnapshots(files, kept);
-        if (Host.Files.Exists(files.Tpm))
-        {
-            // The TPM can have the key of the disk.
-            Host.Files.Move(files.Tpm, Path.ChangeExtension(kept, ".tpm"), overwrite: true);
-        }
 
-        KeepVariables(files.FirmwareVariables, kept);
+        // The disk is last. After a crash in between, it gets the same path again.
+        files.Firmware.MoveTo(FirmwareFiles.Beside(kept));
         if (Host.Files.Exists(files.Disk))
         {
             Host.Files.Move(files.Disk, kept);
@@ -267,21 +263,12 @@ internal sealed partial class VmDisks(VmDirectories directories)
             Host.Files.CreateDirectory(directories.Kept, Owner);
             string path = Unused(Path.ChangeExtension(disk, null) + "-" + snapshot.Name);
             _snapshots.Keep(snapshot, Path.GetFileNameWithoutExtension(path));
-            KeepVariables(snapshot.FirmwareVariables, path);
+            snapshot.Firmware.MoveTo(FirmwareFiles.Beside(path));
             Host.Files.Move(snapshot.Disk, path);
             kept.Add(path);
         }
 
         return kept.ToImmutable();
-    }
-
-    /// <summary>Call this before the disk moves. After a crash in between, the disk gets the same path again.</summary>
-    private static void KeepVariables(string variables, string disk)
-    {
-        if (Host.Files.Exists(variables))
-        {
-            Host.Files.Move(variables, UefiVariables.Beside(disk), overwrite: true);
-        }
     }
 
     private string KeptPath(string name, DiskLabel label) => Unused(Path.Combine(directories.Kept, $"{name}-{label.ShortId}"));

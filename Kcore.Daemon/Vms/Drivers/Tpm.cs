@@ -22,6 +22,9 @@ internal static class Tpm
         "-device", Device,
     ];
 
+    /// <summary>Whether a command line of QEMU has a TPM.</summary>
+    public static bool IsIn(IEnumerable<string> arguments) => arguments.Contains("-tpmdev", StringComparer.Ordinal);
+
     /// <summary>Returns a command that starts the TPM before the hypervisor.</summary>
     /// <param name="program">Path of swtpm.</param>
     /// <param name="state">The file with the secrets of the TPM.</param>

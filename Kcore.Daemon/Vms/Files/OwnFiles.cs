@@ -29,7 +29,7 @@ internal static partial class OwnFiles
         }
     }
 
-    /// <summary>Deletes a data disk, or a kept one with its note and its UEFI variables.</summary>
+    /// <summary>Deletes a data disk, or a kept one with its note and its <see cref="FirmwareFiles"/>.</summary>
     /// <param name="label">The label in the directory of the disk. Kept disks have none.</param>
     /// <exception cref="InvalidOperationException">The warrant is not sufficient.</exception>
     public static void Delete(DiskFile disk, DiskWarrant warrant, DiskLabel? label = null)
@@ -37,7 +37,7 @@ internal static partial class OwnFiles
         DiskRules.Demand(warrant, label, wasStarted: false, disk.Path);
         Host.Files.Delete(disk.Path);
         DeleteNote(disk);
-        Host.Files.Delete(UefiVariables.Beside(disk.Path));
+        Array.ForEach([.. FirmwareFiles.Beside(disk.Path).All], Host.Files.Delete);
     }
 
     /// <summary>Deletes the note beside a kept disk. Does nothing if there is none.</summary>
@@ -127,7 +127,7 @@ internal static partial class OwnFiles
         || new[] { SnapshotNames(), ReplaceableNames(), OverwrittenNames(), UnfinishedNames() }.Any(names => names.IsMatch(Path.GetFileName(path)));
 
     private static bool IsWithoutSnapshot(string path) =>
-        path.EndsWith(".fd", StringComparison.Ordinal) && SnapshotNames().IsMatch(Path.GetFileName(path))
+        FirmwareFiles.Beside(path).All.Contains(path) && SnapshotNames().IsMatch(Path.GetFileName(path))
             && !Host.Files.Exists(Path.ChangeExtension(path, ".raw"));
 
     // Images are named after their digest, and downloads after a digest of their source.
@@ -135,17 +135,17 @@ internal static partial class OwnFiles
     private static partial Regex CacheNames();
 
     // The copy of a data disk has the names of the snapshot and of the disk.
-    [GeneratedRegex(@"^snapshot-[0-9A-Za-z_-]{1,63}\.(raw(\.part)?|(fd|json)(\.new)?|[0-9A-Za-z_-]{1,63}\.raw)\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    [GeneratedRegex(@"^snapshot-[0-9A-Za-z_-]{1,63}\.(raw(\.part)?|(fd|tpm|json)(\.new)?|[0-9A-Za-z_-]{1,63}\.raw)\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex SnapshotNames();
 
-    [GeneratedRegex(@"^(snapshot-[0-9A-Za-z_-]{1,63}\.(raw\.part|(fd|json)\.new)|disk0\.raw\.part|attached-[0-9A-Za-z_-]{1,63}\.raw\.part|uefi-vars\.fd\.part(\.new)?)\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    [GeneratedRegex(@"^(snapshot-[0-9A-Za-z_-]{1,63}\.(raw\.part|(fd|tpm|json)\.new)|disk0\.raw\.part|attached-[0-9A-Za-z_-]{1,63}\.raw\.part|(uefi-vars\.fd|tpm\.state)\.part(\.new)?)\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex UnfinishedNames();
 
     [GeneratedRegex(@"^overwritten-[0-9A-Za-z_-]{1,63}\.tmp\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex OverwrittenNames();
 
     [GeneratedRegex(
-        @"^((disk0\.raw|uefi-vars\.fd)\.part(\.new)?|(disk0\.json|uefi-vars\.fd)\.new|(seed\.iso|start\.json)(\.new)?|console\.log(\.1)?|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory)|mirror(-[0-9]{1,2})?|reading(-file)?|copying|kcore-guard\.[0-9A-Za-z_-]{1,63}|overwritten\.tmp|tpm\.state|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?)\z",
+        @"^((disk0\.raw|uefi-vars\.fd)\.part(\.new)?|(disk0\.json|uefi-vars\.fd)\.new|(seed\.iso|start\.json)(\.new)?|console\.log(\.1)?|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory)|mirror(-[0-9]{1,2})?|reading(-file)?|copying|kcore-guard\.[0-9A-Za-z_-]{1,63}|overwritten\.tmp|tpm\.state(\.new)?|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?)\z",
         RegexOptions.ExplicitCapture,
         matchTimeoutMilliseconds: 1000)]
     private static partial Regex ReplaceableNames();

@@ -7,7 +7,7 @@ using Kcore.Daemon.Platform;
 namespace Kcore.Daemon.Vms.Files;
 
 /// <summary>
-/// The files of a snapshot: the disk from which the VM boots, and its UEFI variables if it has any, at one moment. They are beside the disk of the VM. The snapshot exists as
+/// The files of a snapshot: the disk from which the VM boots, and its <see cref="FirmwareFiles"/>, at one moment. They are beside the disk of the VM. The snapshot exists as
 /// soon as its disk has the final name. The time of its last change is the time of the snapshot. <see cref="Disks.SnapshotDisks"/> has the data disks.
 /// </summary>
 internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
@@ -16,7 +16,7 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
 
     public string Unfinished => Disk + ".part";
 
-    public string FirmwareVariables => Path.ChangeExtension(Disk, ".fd");
+    public FirmwareFiles Firmware => FirmwareFiles.Beside(Disk);
 
     /// <summary>Names the data disks (<see cref="SnapshotList"/>). Missing if there are none.</summary>
     public string List => Path.ChangeExtension(Disk, ".json");
@@ -36,20 +36,6 @@ internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
     {
         string name = prefix + now.UtcDateTime.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
         return Enumerable.Range(1, int.MaxValue).Select(i => new SnapshotFiles(vm, i == 1 ? name : $"{name}-{i}")).First(s => !Host.Files.Exists(s.Disk));
-    }
-
-    /// <summary>Copies the present UEFI variables of the VM, if it has any.</summary>
-    public void KeepFirmwareVariables() => CopyFirmwareVariables(Vm.FirmwareVariables, FirmwareVariables);
-
-    public static void CopyFirmwareVariables(string from, string to)
-    {
-        using HostFile? source = Host.Files.TryOpen(from, OpenMode.Read);
-        if (source is not null)
-        {
-            using var content = new MemoryStream();
-            source.CopyTo(content);
-            Host.Files.WriteDurably(to, content.ToArray());
-        }
     }
 
     /// <summary>Sets the time of the last write of a disk, which is the time of a snapshot, and flushes the disk.</summary>

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.IO.Compression;
 using Kcore.Daemon.Platform;
 
 namespace Kcore.Daemon.Vms.Files;
@@ -13,9 +12,6 @@ internal static class UefiVariables
     private const int SignatureOffset = 40;
     private const int HeadBytes = 44;
 
-    /// <summary>The largest file, that of ARM firmware. Nearly all of it is empty.</summary>
-    private const int MaxBytes = 64 << 20;
-
     /// <summary>
     /// The end of the header of the variable PK, which is the GUID EFI_GLOBAL_VARIABLE, and its name in UTF-16 (UEFI Specification, section 3.3). Without this
     /// platform key, the firmware does not enforce Secure Boot.
@@ -23,15 +19,12 @@ internal static class UefiVariables
     private static ReadOnlySpan<byte> PlatformKey =>
         [0x61, 0xDF, 0xE4, 0x8B, 0xCA, 0x93, 0xD2, 0x11, 0xAA, 0x0D, 0x00, 0xE0, 0x98, 0x03, 0x2B, 0x8C, (byte)'P', 0, (byte)'K', 0, 0, 0];
 
-    /// <summary>Returns the path of the variables that belong to a kept disk.</summary>
-    public static string Beside(string disk) => Path.ChangeExtension(disk, ".fd");
-
     /// <summary>Copies the variables of a kept disk to a new VM, because only they may name its boot loader. Does nothing if the disk has none.</summary>
     /// <param name="needsKeys">Whether the VM has Secure Boot. Variables without keys would switch it off, so they are not copied then.</param>
     public static void CopyFromKept(string disk, string path, bool needsKeys)
     {
-        using HostFile? file = Host.Files.TryOpen(Beside(disk), OpenMode.Read);
-        if (file is not { Length: > 0 and <= MaxBytes })
+        using HostFile? file = Host.Files.TryOpen(FirmwareFiles.Beside(disk).Variables, OpenMode.Read);
+        if (file is not { Length: > 0 and <= FirmwareContent.MaxBytes })
         {
             return;
         }
@@ -41,38 +34,6 @@ internal static class UefiVariables
         if (!needsKeys || variables.AsSpan().IndexOf(PlatformKey) >= 0)
         {
             Host.Files.WriteDurably(path, variables);
-        }
-    }
-
-    /// <summary>Returns the variables for a backup, compressed with gzip. Empty if the VM has none.</summary>
-    public static byte[] Pack(string path)
-    {
-        using HostFile? file = Host.Files.TryOpen(path, OpenMode.Read);
-        using var packed = new MemoryStream();
-        if (file is not null)
-        {
-            using var pack = new GZipStream(packed, CompressionLevel.Optimal);
-            file.CopyTo(pack);
-        }
-
-        return packed.ToArray();
-    }
-
-    /// <summary>Writes the variables of a backup, if it has any. <see cref="Ensure"/> replaces them if the firmware of this host cannot read them.</summary>
-    /// <exception cref="InvalidDataException">They are damaged or too long.</exception>
-    public static void Unpack(byte[] packed, string path)
-    {
-        using var unpack = new GZipStream(new MemoryStream(packed), CompressionMode.Decompress);
-        using var variables = new MemoryStream();
-        byte[] piece = new byte[64 * 1024];
-        while (unpack.Read(piece) is > 0 and var read)
-        {
-            variables.Write(piece, 0, variables.Length + read <= MaxBytes ? read : throw new InvalidDataException($"the UEFI variables have more than {MaxBytes} bytes"));
-        }
-
-        if (variables.Length > 0)
-        {
-            Host.Files.WriteDurably(path, variables.ToArray());
         }
     }
 

@@ -29,6 +29,8 @@ internal sealed record VmFiles(string Directory, string Sockets)
     /// <summary>The secrets of the VM's TPM.</summary>
     public string Tpm => Path.Combine(Directory, "tpm.state");
 
+    public FirmwareFiles Firmware => new(FirmwareVariables, Tpm);
+
     /// <summary>An ISO file that the VM finds in one of its CD drives.</summary>
     /// <param name="sha256">The digest of the file, as 64 hexadecimal digits.</param>
     public string Iso(string sha256) => Path.Combine(Directory, sha256 + IsoExtension);

@@ -92,6 +92,7 @@ internal sealed class GuestReceiver(
                 }
             }
 
+            files.Firmware.Flush();
             new ConsoleLog(files.ConsoleLog).Write(log);
         }
         catch (IOException e)

@@ -44,7 +44,7 @@ internal static partial class LiveGuests
             : guest.HasKvm && host.KvmFault is { } fault ? $"it has no KVM ({fault})"
             : Version.TryParse(guest.Qemu, out Version? present) && qemu.Version < present ? $"its QEMU {qemu.Version} is older than {present}"
             : host.Machines?.Known.Contains(guest.Machine) == false ? $"its QEMU {qemu.Version} does not provide the machine type {guest.Machine}"
-            : guest.Arguments.Contains(Tpm.Device) ? "its TPM cannot change the node meanwhile"
+            : Tpm.IsIn(guest.Arguments) && host.Tpm is null ? "it has no swtpm (apt-get install swtpm)"
             : FirmwareOn(guest, host) is null && guest.Arguments.Any(a => a.Contains(FirmwareCode, StringComparison.Ordinal)) ? $"it has no UEFI firmware ({HypervisorChoice.InstallQemu(host.Architecture)})"
             : HotPlug.HasVhost(guest.Arguments) && !host.HasVhostNet ? "it lacks /dev/vhost-net (modprobe vhost_net)"
             : guest.HasKvm ? ProcessorObstacle(guest, host, processor)
@@ -78,13 +78,7 @@ internal static partial class LiveGuests
             "-blockdev" => argument.Replace("\"direct\":true", hasDirectIo ? "\"direct\":true" : "\"direct\":false", StringComparison.Ordinal),
             _ => argument,
         };
-        return new VmStart(
-            vm.Name,
-            LiveGuest.KindOf(guest.Arguments),
-            guest.MemoryBytes,
-            devices,
-            [files.Disk, files.Seed, .. dataDisks.Select(d => d.Path)],
-            files.Sockets,
+        var command = new VmCommand(
             host.Qemu!.Path,
             [
                 .. guest.Arguments.Select((a, i) => Translate(a, i == 0 ? "" : guest.Arguments[i - 1])
@@ -93,6 +87,18 @@ internal static partial class LiveGuests
                 .. dataDisks.SelectMany(d => HotPlug.Arguments(d)),
                 .. _waiting,
             ]);
+
+        // QEMU sends the state of the TPM with the memory, and the new swtpm writes it to its file.
+        command = Tpm.IsIn(guest.Arguments) ? Tpm.Before(command, host.Tpm!, files.Tpm, files.Sockets) : command;
+        return new VmStart(
+            vm.Name,
+            LiveGuest.KindOf(guest.Arguments),
+            guest.MemoryBytes,
+            devices,
+            [files.Disk, files.Seed, .. dataDisks.Select(d => d.Path)],
+            files.Sockets,
+            command.Program,
+            command.Arguments);
     }
 
     private static string? ProcessorObstacle(LiveGuest guest, HostCapabilities host, HostProcessor processor) =>

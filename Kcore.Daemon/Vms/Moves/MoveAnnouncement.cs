@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -34,6 +33,12 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
                 $"kctl get snapshots {vm.Name}");
         }
 
+        // Older nodes take only the TPM of a VM that is off. They would leave it out of a copy.
+        if ((files.Firmware.HasTpm && (move.IsLive || vm.Protection is not null)) || SnapshotFiles.Of(files).Any(s => s.Firmware.HasTpm))
+        {
+            VmPlacement.CheckTakesTpm(vm, move.Peer, catalog.Current.Current);
+        }
+
         LiveGuest? guest = null;
         if (move.IsLive)
         {
@@ -56,7 +61,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
         }
 
         return await destination.AnnounceAsync(
-            move.Peer, vm with { Move = move with { Guest = guest, HasTpm = Host.Files.Exists(files.Tpm) } }, DataBytesOf(vm, files), token);
+            move.Peer, vm with { Move = move with { Guest = guest, HasTpm = files.Firmware.HasTpm } }, DataBytesOf(vm, files), token);
     }
 
     public static IReadOnlyList<string> CommandLineOf(VmRun run) => run.Process?.CommandLine() ?? throw new IOException("its hypervisor has ended");

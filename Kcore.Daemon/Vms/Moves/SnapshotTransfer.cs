@@ -41,7 +41,7 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
         DiskSet disks = DisksOf(snapshot);
         long total = disks.Sum(d => d.DataBytes());
         void Report(long sent) => report(new TransferProgress($"snapshot {snapshot.Name}", sent, total));
-        return DiskStream.SendAsync(disks, snapshot.FirmwareVariables, to, Report, token, pace: pace);
+        return DiskStream.SendAsync(disks, snapshot.Firmware.Variables, to, Report, token, [snapshot.Firmware.Tpm], pace: pace);
     }
 
     /// <summary>Stores a snapshot that another node sends. After an interruption, <see cref="SnapshotDisks.DeleteUnfinished"/> deletes what has arrived.</summary>
@@ -56,24 +56,18 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
         Array.ForEach(disks, d => _store.CheckStorage(d.Storage, known));
         _copies.DeleteUnfinished(vm);
 
-        string variables = snapshot.FirmwareVariables + DurableFile.NewExtension;
+        var received = new FirmwareFiles(snapshot.Firmware.Variables + DurableFile.NewExtension, snapshot.Firmware.Tpm + DurableFile.NewExtension);
         DiskSet copies;
         using (var fresh = new NewDisks())
         {
             copies = _copies.Create(snapshot, [VmDisk.ForBoot(moving.Bytes), .. disks], fresh);
-            using var variablesFile = new SparseFile(Host.Files.Open(variables, OpenMode.New));
-            await DiskStream.ReceiveAsync(from, fresh.Files, variablesFile, [], token);
+            using var variables = new SparseFile(Host.Files.Open(received.Variables, OpenMode.New));
+            using var tpm = new SparseFile(Host.Files.Open(received.Tpm, OpenMode.New));
+            await DiskStream.ReceiveAsync(from, fresh.Files, variables, [tpm], token);
         }
 
-        if (Host.Files.LengthOf(variables) > 0)
-        {
-            Host.Files.Move(variables, snapshot.FirmwareVariables);
-        }
-        else
-        {
-            OwnFiles.Delete(variables);
-        }
-
+        Array.ForEach([.. received.All.Where(path => Host.Files.LengthOf(path) == 0)], OwnFiles.Delete);
+        received.MoveTo(snapshot.Firmware);
         Host.Files.FlushDirectory(vm.Directory);
         SnapshotFiles.Date(snapshot.Unfinished, moving.CreatedAt);
         NewDisks.Commit(copies.BootLast);

@@ -49,7 +49,7 @@ internal sealed class VmArrivals(
     /// <summary>Checks whether this node can run the VM.</summary>
     /// <returns>The hypervisor for the VM on this node.</returns>
     /// <exception cref="RefusedException">This node cannot take the VM.</exception>
-    public async Task<HypervisorKind> CheckAsync(VmRecord vm, Architecture architecture, CancellationToken token)
+    public async Task<HypervisorKind> CheckAsync(VmRecord vm, bool hasTpm, Architecture architecture, CancellationToken token)
     {
         Witnesses.Exclude(self, "VMs");
         if (identity.Duty != Duty.Serving || identity.Departure != Departure.None)
@@ -76,7 +76,7 @@ internal sealed class VmArrivals(
         // Keep the kind of hypervisor if this node has it, because the user may have selected it.
         HypervisorKind kind = HypervisorChoice.Choose(host, vm.Hypervisor == HypervisorKind.CloudHypervisor || host.Qemu is null ? null : HypervisorChoice.Qemu).Kind;
         HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, $"kctl set vm {vm.Name} --machine {host.Machines?.Newest}");
-        HardwareChoice.CheckRequested(vm, kind, self.Name, host);
+        HardwareChoice.CheckRequested(vm, hasTpm, kind, self.Name, host);
         ProcessorChoice.CheckUsable(vm, self.Name, host);
         vm.Move?.Guest?.Check(vm, self.Name, host, HostProcessor.Read());
         disks.CheckMounted(table.Current.Current);
@@ -95,7 +95,7 @@ internal sealed class VmArrivals(
     /// <exception cref="RefusedException">This node cannot take the VM.</exception>
     public async Task<ImmutableArray<string>> AnnounceAsync(NodeId from, VmRecord vm, ImmutableArray<long> dataBytes, Architecture architecture, CancellationToken token)
     {
-        HypervisorKind kind = await CheckAsync(vm, architecture, token);
+        HypervisorKind kind = await CheckAsync(vm, vm.Move is { HasTpm: true }, architecture, token);
         if (Host.Current.AvailableMemory is var memory && memory < vm.MemoryBytes)
         {
             throw new RefusedException(

@@ -121,6 +121,19 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         }
     }
 
+    /// <exception cref="RefusedException">The node is below <see cref="FirmwareFiles.Level"/>.</exception>
+    public static void CheckTakesTpm(VmRecord vm, NodeId to, CatalogSnapshot now)
+    {
+        if (now.View.Nodes.GetValueOrDefault(to) is { Level: < FirmwareFiles.Level } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version} of Kcore, which cannot take the TPM of VM '{vm.Name}' in a live move, a copy or a snapshot",
+                [$"it can after an upgrade of kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+    }
+
     /// <summary>
     /// Returns the node that a VM remembers when a drain moves it away from its present node. While the node of an earlier drain is still drained, the VM belongs to that
     /// node.

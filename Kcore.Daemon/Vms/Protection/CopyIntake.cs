@@ -53,7 +53,7 @@ internal sealed class CopyIntake(
             return new CopyBases([]);
         }
 
-        HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.Architecture, token);
+        HypervisorKind kind = await arrivals.CheckAsync(vm, announcement.HasTpm, announcement.Architecture, token);
         Array.ForEach([.. copy.Disks.Select(d => d.Storage).Where(s => s is not null).Distinct()], s => _store.CheckStorage(s, table.Current.Current));
         await (store.IsOpen(vm.Id) ? store.DisconnectAsync(vm.Id) : Task.CompletedTask);
         SortedDictionary<string, string> bases = [];
@@ -75,7 +75,7 @@ internal sealed class CopyIntake(
                 ErrorCode.NotFound, $"node {self.Name} does not have this copy of VM '{copy.Name}'", next: $"kctl describe vm {copy.Name}");
         }
 
-        UefiVariables.Unpack(uefiVariables, directories.Of(copy.Name).FirmwareVariables);
+        FirmwareContent.Unpack(uefiVariables, directories.Of(copy.Name).FirmwareVariables);
         return copy with { Hypervisor = present.Hypervisor, Protection = present.Protection };
     }
 
@@ -122,7 +122,7 @@ internal sealed class CopyIntake(
         DiskRole role = isUnchanged ? DiskRole.Copy : DiskRole.OutdatedCopy;
         _labels.Write(copy, DiskLabel.Of(copy) with { Role = role, History = known?.History ?? history, Bases = bases, FlushedAt = known?.FlushedAt });
         MakeFiles(copy, files, hasBoot);
-        UefiVariables.Unpack(announcement.UefiVariables, files.FirmwareVariables);
+        FirmwareContent.Unpack(announcement.UefiVariables, files.FirmwareVariables);
         return (isUnchanged ? copy with { Protection = present!.Protection } : copy, bases);
     }
 

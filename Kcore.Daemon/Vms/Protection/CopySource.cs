@@ -85,7 +85,8 @@ internal sealed class CopySource(
 
             SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm) : null;
             CopyBases present = await AnnounceAsync(peer, vm, disks.Claim(vm), token);
-            known.Problem = null;
+            (known.Problem, known.Firmware) = (null, new FirmwareMirror());
+            await SendFirmwareAsync(vm, token);
             bool isDone = await local.WhileAsync(
                 v => v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection.Copy
                     && v.Disks.SequenceEqual(vm.Disks) && (!isOff || v.Starts == vm.Starts),
@@ -246,13 +247,26 @@ internal sealed class CopySource(
         }
     }
 
+    /// <summary>As <see cref="FirmwareMirror.UpdateAsync"/>. If a disk of this node is lost, the files beside it are not trusted either.</summary>
+    public Task SendFirmwareAsync(VmRecord vm, CancellationToken token)
+    {
+        (ProtectedVm known, NodeId peer) = (vms.Of(vm), PeerOf(vm));
+        return IsOlder(peer) || (known.DiskFault is not null && disks.FaultOf(vm) is not null)
+            ? Task.CompletedTask
+            : known.Firmware.UpdateAsync(directories.Of(vm.Name).Firmware, (update, t) => copies.SendFirmwareAsync(peer, vm, update, t), time, token);
+    }
+
     public static CopyReport ReportOf(VmRecord vm, CopyNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
         new(news, [.. vm.Disks.Select(d => d.Name)], history, stamps);
 
     private async Task ReportAsync(NodeId peer, VmRecord vm, CopyReport report, CancellationToken token)
     {
         var asked = new Confirmation(Host.Uptime, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
-        vms.Of(vm).Confirmation = asked with { Obstacle = (await copies.ReportAsync(peer, vm, report, token)).Obstacle };
+        CopyAnswer answer = await copies.ReportAsync(peer, vm, report, token);
+
+        // This sends the last state of a guest that has stopped. The answer has shown that the files of this node are not older than the copy.
+        await SendFirmwareAsync(vm, token);
+        vms.Of(vm).Confirmation = asked with { Obstacle = answer.Obstacle };
     }
 
     /// <summary>
@@ -325,10 +339,16 @@ internal sealed class CopySource(
     {
         ProtectedVm known = vms.Of(vm);
         long[] dataBytes = history is null ? [] : [.. _store.Of(vm).Reachable.Select(d => d.DataBytes())];
-        byte[] variables = UefiVariables.Pack(directories.Of(vm.Name).FirmwareVariables);
+        FirmwareFiles firmware = directories.Of(vm.Name).Firmware;
+        byte[] variables = IsOlder(peer) ? (await FirmwareContent.CaptureAsync(firmware.Variables, time, token)).Pack() : [];
         try
         {
-            var announcement = new CopyAnnouncement(VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history);
+            if (firmware.HasTpm)
+            {
+                VmPlacement.CheckTakesTpm(vm, peer, catalog.Current.Current);
+            }
+
+            var announcement = new CopyAnnouncement(VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
             CopyBases present = await copies.AnnounceAsync(peer, vm, announcement, token);
             (known.Announced, known.UnreadySince) = (Configuration(vm), null);
             known.Refused.Clear();
@@ -367,11 +387,15 @@ internal sealed class CopySource(
         if (known.Disk is not { } disk || disk.Guest != guest || disk.Copy != protection.Copy || !known.HasAll(vm))
         {
             await (known.Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
-            known.Disk = disk = DiskMirror.Of(vm, guest, directories, (name, t) => copies.ConnectAsync(PeerOf(vm), vm, name, t), time);
+            known.Disk = disk = DiskMirror.Of(
+                vm, guest, directories, (name, t) => copies.ConnectAsync(PeerOf(vm), vm, name, t), t => SendFirmwareAsync(vm, t), time);
         }
 
         return disk;
     }
+
+    /// <summary>Whether a node gets UEFI variables only with announcements.</summary>
+    private bool IsOlder(NodeId peer) => catalog.Current.Current.View.Nodes.GetValueOrDefault(peer) is { Level: < FirmwareFiles.Level };
 
     private NodeId PeerOf(VmRecord vm) => table.Current.Current.Find(vm.Name)?.Protection?.Peer ?? throw new IOException("no node has the copy");
 }

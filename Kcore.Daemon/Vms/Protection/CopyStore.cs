@@ -10,6 +10,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -28,6 +29,9 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
 
     /// <summary>The copies of which a write or a flush has failed. The same failure may prevent that this is stored.</summary>
     private readonly ConcurrentDictionary<UInt128, bool> _failed = [];
+
+    /// <summary>The last <see cref="FirmwareUpdate"/> of each VM. One that its sender has given up can arrive after the next one.</summary>
+    private readonly ConcurrentDictionary<UInt128, (NodeId From, string Boot, TimeSpan ReadAt)> _firmware = [];
 
     /// <summary>Held while an access is replaced. The disks of a VM connect at the same time, and must have the same one, because a takeover ends only this one.</summary>
     private readonly Lock _replacing = new();
@@ -145,8 +149,7 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the copy of VM '{vm.Name}': {e.Message}", next: $"df {directories.Data}");
+            throw Unwritable(vm, e);
         }
 
         long free = Host.Current.AvailableMemory;
@@ -154,6 +157,34 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
             ? $"it needs {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {self.Name} with its copy has {DiskSpace.Text(free)} free"
             : null);
     }
+
+    /// <summary>Serves <see cref="ICopyHost.SendFirmwareAsync"/>. It writes inside a change of the record, and therefore never after a takeover.</summary>
+    /// <exception cref="RefusedException">This node does not have the copy, has a later update, or cannot write.</exception>
+    public void StoreFirmware(NodeId from, UInt128 id, UInt128 copy, FirmwareUpdate update) => table.Change(now =>
+    {
+        if (now.Find(id) is not { Protection: { } protection } vm || (protection.Peer, protection.Copy) != (from, copy) || LabelOf(vm, vm) is null)
+        {
+            throw Missing(id);
+        }
+
+        if (_firmware.TryGetValue(id, out var last) && (last.From, last.Boot) == (from, update.Boot) && last.ReadAt > update.ReadAt)
+        {
+            throw new RefusedException(ErrorCode.Unavailable, $"node {self.Name} has a later state of VM '{vm.Name}'", next: $"kctl describe vm {vm.Name}");
+        }
+
+        _firmware[id] = (from, update.Boot, update.ReadAt);
+        try
+        {
+            FirmwareFiles files = directories.Of(vm.Name).Firmware;
+            FirmwareContent.Unpack(update.Variables, files.Variables);
+            FirmwareContent.Unpack(update.Tpm, files.Tpm);
+            return null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            throw Unwritable(vm, e);
+        }
+    });
 
     private void Complete(VmRecord vm, DiskLabel label, string[] names, CopyReport report)
     {
@@ -293,6 +324,9 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
 
     private VmRecord Find(UInt128 id, UInt128 copy) =>
         table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id && v.Phase == VmPhase.Standby && v.Protection?.Copy == copy) ?? throw Missing(id);
+
+    private RefusedException Unwritable(VmRecord vm, Exception cause) =>
+        new(ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the copy of VM '{vm.Name}': {cause.Message}", next: $"df {directories.Data}");
 
     private RefusedException Missing(UInt128 id) => new(ErrorCode.NotFound, $"node {self.Name} does not have this copy of the VM with the id {id:x32}", next: "kctl get vms");
 }

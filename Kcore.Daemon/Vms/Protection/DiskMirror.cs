@@ -46,12 +46,15 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
 
     /// <summary>Returns the control of the disks that a protected VM has now.</summary>
     /// <param name="connect">Opens a connection to the copy of the disk with this name.</param>
-    public static DiskMirror Of(VmRecord vm, QmpMonitor guest, VmDirectories directories, Func<string, CancellationToken, Task<PeerConnection>> connect, TimeProvider time)
+    /// <param name="beforeWrite">As for <see cref="MirrorRelay.Start"/>.</param>
+    public static DiskMirror Of(
+        VmRecord vm, QmpMonitor guest, VmDirectories directories, Func<string, CancellationToken, Task<PeerConnection>> connect,
+        Func<CancellationToken, Task> beforeWrite, TimeProvider time)
     {
         UInt128 copy = vm.Protection!.Copy;
         VmFiles files = directories.Of(vm.Name);
         DiskSet set = new DiskStore(directories).Of(vm);
-        return new DiskMirror(guest, copy, [.. set.Select(d => new MirroredDisk(guest, files, copy, d, t => connect(d.Name, t), time))], time)
+        return new DiskMirror(guest, copy, [.. set.Select(d => new MirroredDisk(guest, files, copy, d, t => connect(d.Name, t), beforeWrite, time))], time)
         {
             DataDisks = vm.Disks,
         };

@@ -27,15 +27,25 @@ internal interface ICopyHost
     /// <summary>Tells the node what its copy is. It flushes the copy if necessary, and stores this in the labels.</summary>
     Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token);
 
+    /// <summary>Replaces <see cref="FirmwareFiles"/> of the copy durably. The node must have <see cref="FirmwareFiles.Level"/>.</summary>
+    Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token);
+
     /// <summary>Asks any node what it has of a VM.</summary>
     Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token);
 }
 
 /// <param name="Record">As from <see cref="VmJson.Write"/>.</param>
 /// <param name="DataBytes">How much of each disk has data. The VM boots from the first one.</param>
-/// <param name="UefiVariables">As from <see cref="Files.UefiVariables.Pack"/>.</param>
+/// <param name="UefiVariables">As from <see cref="FirmwareContent.Pack"/>. Empty if both nodes know <see cref="FirmwareUpdate"/>.</param>
 /// <param name="History">That of the disks, which are about to be copied. Null if only the configuration has changed.</param>
-internal sealed record CopyAnnouncement(byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null);
+internal sealed record CopyAnnouncement(
+    byte[] Record, long[] DataBytes, byte[] UefiVariables, Architecture Architecture, DiskHistory? History = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool HasTpm = false);
+
+/// <summary>New <see cref="FirmwareFiles"/> for a copy, as from <see cref="FirmwareContent.Pack"/>. A file whose content is empty stays as it is.</summary>
+/// <param name="Boot">The id of the sender's boot.</param>
+/// <param name="ReadAt">The uptime of the sender. It puts the updates in order, also across restarts of the daemon.</param>
+internal sealed record FirmwareUpdate(byte[] Variables, byte[] Tpm, string Boot, TimeSpan ReadAt);
 
 /// <summary>What the node of a VM knows about the copy. The numbers are sent, so they must not change.</summary>
 internal enum CopyNews
@@ -74,5 +84,6 @@ internal sealed record CopyOffer(CopyBases? Copy);
 [JsonSerializable(typeof(CopyOffer))]
 [JsonSerializable(typeof(CopyReport))]
 [JsonSerializable(typeof(CopyAnswer))]
+[JsonSerializable(typeof(FirmwareUpdate))]
 [JsonSerializable(typeof(VmHolding))]
 internal sealed partial class CopyJson : JsonSerializerContext;

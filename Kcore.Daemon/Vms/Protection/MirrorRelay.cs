@@ -26,6 +26,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
     private readonly string _path;
     private readonly long _bytes;
     private readonly Func<CancellationToken, Task<PeerConnection>> _connect;
+    private readonly Func<CancellationToken, Task> _beforeWrite;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _end = new();
     private readonly CancellationTokenSource _release = new();
@@ -39,9 +40,11 @@ internal sealed class MirrorRelay : IAsyncDisposable
     private Stream? _server;
     private ulong _lastOwn;
 
-    private MirrorRelay(string path, IListener listener, long bytes, PeerConnection? first, Func<CancellationToken, Task<PeerConnection>> connect, Task guestEnd, TimeProvider time)
+    private MirrorRelay(
+        string path, IListener listener, long bytes, PeerConnection? first, Func<CancellationToken, Task<PeerConnection>> connect,
+        Func<CancellationToken, Task> beforeWrite, Task guestEnd, TimeProvider time)
     {
-        (_path, _bytes, _connect, _time, _lostAt) = (path, bytes, connect, time, time.GetTimestamp());
+        (_path, _bytes, _connect, _beforeWrite, _time, _lostAt) = (path, bytes, connect, beforeWrite, time, time.GetTimestamp());
         _running = RunAsync(listener, first, guestEnd);
     }
 
@@ -67,17 +70,23 @@ internal sealed class MirrorRelay : IAsyncDisposable
     /// <param name="bytes">The size of the disk.</param>
     /// <param name="first">A connection on which <see cref="CopyClient"/> has no requests any more. The relay then owns it. Null if there is none yet.</param>
     /// <param name="connect">Opens further connections.</param>
+    /// <param name="beforeWrite">
+    /// Each request of QEMU waits for this, because QEMU does not pass on the flushes of the guest. A failure counts as a lost connection.
+    /// </param>
     /// <param name="guestEnd">Completes when the hypervisor has ended. The relay then ends too.</param>
-    public static MirrorRelay Start(string path, long bytes, PeerConnection? first, Func<CancellationToken, Task<PeerConnection>> connect, Task guestEnd, TimeProvider time)
+    public static MirrorRelay Start(
+        string path, long bytes, PeerConnection? first, Func<CancellationToken, Task<PeerConnection>> connect,
+        Func<CancellationToken, Task> beforeWrite, Task guestEnd, TimeProvider time)
     {
         IListener listener = HypervisorUser.Listen(path);
-        return new MirrorRelay(path, listener, bytes, first, connect, guestEnd, time);
+        return new MirrorRelay(path, listener, bytes, first, connect, beforeWrite, guestEnd, time);
     }
 
     /// <summary>Answers all requests of QEMU on a socket with errors until <paramref name="end"/> completes, as after <see cref="ReleaseAsync"/>.</summary>
     public static async Task RefuseUntilAsync(string path, long bytes, Task end, TimeProvider time)
     {
-        await using MirrorRelay relay = Start(path, bytes, null, _ => Task.FromException<PeerConnection>(new IOException("the mirror has ended")), end, time);
+        await using MirrorRelay relay = Start(
+            path, bytes, null, _ => Task.FromException<PeerConnection>(new IOException("the mirror has ended")), _ => Task.CompletedTask, end, time);
         await relay.ReleaseAsync();
         await end;
     }
@@ -252,6 +261,7 @@ internal sealed class MirrorRelay : IAsyncDisposable
                 _waiting.Add(request.Cookie, new Request(_time.GetTimestamp(), request.Command == CopyCommand.Read ? request.Length : 0, null));
             }
 
+            await _beforeWrite(token);
             using Turn turn = await Turn.TakeAsync(_sending, token);
             long left = request.DataLength;
             for (int filled = CopyRequest.HeaderBytes; left > 0 || filled > 0; filled = 0)

@@ -10,8 +10,10 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>One disk of a running guest and its copy on another node. <see cref="DiskMirror"/> decides when the methods are called.</summary>
 /// <param name="copy">As for <see cref="DiskMirror"/>.</param>
 /// <param name="connect">Opens a connection to the <see cref="CopyServer"/> of the copy. There is only one at a time.</param>
+/// <param name="beforeWrite">As for <see cref="MirrorRelay.Start"/>.</param>
 internal sealed class MirroredDisk(
-    QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk, Func<CancellationToken, Task<PeerConnection>> connect, TimeProvider time) : IAsyncDisposable
+    QmpMonitor guest, VmFiles files, UInt128 copy, Disk disk, Func<CancellationToken, Task<PeerConnection>> connect,
+    Func<CancellationToken, Task> beforeWrite, TimeProvider time) : IAsyncDisposable
 {
     /// <summary>The name of the copy as a block node, and the beginning of the name of the job. Those of data disks begin with it.</summary>
     public const string Node = "mirror";
@@ -95,5 +97,6 @@ internal sealed class MirroredDisk(
         _relay = null;
     }
 
-    private MirrorRelay Relay(PeerConnection? first) => MirrorRelay.Start(files.MirrorOf(disk.Spec), SizeOf(disk), first, connect, guest.Ended, time);
+    private MirrorRelay Relay(PeerConnection? first) =>
+        MirrorRelay.Start(files.MirrorOf(disk.Spec), SizeOf(disk), first, connect, beforeWrite, guest.Ended, time);
 }

@@ -27,6 +27,8 @@ internal sealed class ProtectedVm
 
     public DiskMirror? Disk { get; set; }
 
+    public FirmwareMirror Firmware { get; set; } = new();
+
     /// <summary>The configuration that the node with the copy has.</summary>
     public VmRecord? Announced { get; set; }
 

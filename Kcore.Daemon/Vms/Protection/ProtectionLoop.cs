@@ -109,7 +109,7 @@ internal sealed class ProtectionLoop(
     protected override async Task<StepFailure?> DoAsync(ProtectionStep step, CancellationToken token)
     {
         // These steps use files. A slow disk must not delay the loop, which freezes guests.
-        if (step is ProtectionStep.Check or ProtectionStep.Tend or ProtectionStep.Act { What: OwnerStep.Synchronize })
+        if (step is ProtectionStep.Check or ProtectionStep.Tend or ProtectionStep.SendFirmware or ProtectionStep.Act { What: OwnerStep.Synchronize })
         {
             await Task.Yield();
         }
@@ -121,6 +121,7 @@ internal sealed class ProtectionLoop(
             ProtectionStep.End end => ownership.ProposeAsync(new LedgerCommand.EndCopy(end.Row.Vm, end.Row.ChangedIndex, CopyEnding.Unprotected), token),
             ProtectionStep.Act act => ActAsync(act, token),
             ProtectionStep.Tend tend => source.TendAsync(tend.Vm, token),
+            ProtectionStep.SendFirmware send => source.SendFirmwareAsync(send.Vm, token),
             ProtectionStep.Check check => source.CheckAsync(check.Vm, token),
             _ => throw new InvalidOperationException($"unknown step {step}"),
         });
@@ -160,6 +161,11 @@ internal sealed class ProtectionLoop(
         if (guest == GuestPresence.Present || (!isAlone && !CopySource.Configuration(vm).Equals(known.Announced)))
         {
             yield return new ProtectionStep.Tend(vm);
+        }
+
+        if (guest == GuestPresence.Present && !isAlone && mirror == MirrorState.Whole && known.Firmware.HasFiles)
+        {
+            yield return new ProtectionStep.SendFirmware(vm);
         }
 
         bool hasStopped = guest == GuestPresence.Off && !known.WasOff && !isAlone && !isDiskLost;

@@ -41,6 +41,12 @@ internal abstract record ProtectionStep
         public override object Key => (Vm.Id, false);
     }
 
+    /// <summary>Sends changed UEFI variables and a changed TPM, in case no write to a disk follows them.</summary>
+    public sealed record SendFirmware(VmRecord Vm) : ProtectionStep
+    {
+        public override object Key => (typeof(SendFirmware), Vm.Id);
+    }
+
     /// <summary>Checks the disks of a VM and their copy.</summary>
     public sealed record Check(VmRecord Vm) : ProtectionStep
     {

@@ -48,11 +48,11 @@ internal static class HardwareChoice
     }
 
     /// <summary>Refuses a VM of another node if a user requested hardware that this node cannot provide. What nobody requested, the node may choose.</summary>
-    /// <param name="vm">Its <see cref="VmRecord.Move"/> states whether it has a TPM.</param>
+    /// <param name="hasTpm">As <see cref="Files.FirmwareFiles.HasTpm"/> on the other node.</param>
     /// <param name="hypervisor">The hypervisor that the VM would have on this node.</param>
     /// <param name="node">The name of this node.</param>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public static void CheckRequested(VmRecord vm, HypervisorKind hypervisor, string node, HostCapabilities host)
+    public static void CheckRequested(VmRecord vm, bool hasTpm, HypervisorKind hypervisor, string node, HostCapabilities host)
     {
         // Secure Boot follows from a requested operating system, and never from an image.
         VmFirmware? firmware = vm.IsFirmwareRequested || vm.Firmware == VmFirmware.SecureUefi ? vm.Firmware : null;
@@ -61,7 +61,7 @@ internal static class HardwareChoice
             hypervisor == HypervisorKind.CloudHypervisor ? (needsQemu ? "QEMU" : null)
             : firmware == VmFirmware.SecureUefi && host.SecureUefi is null ? "firmware with Secure Boot"
             : firmware == VmFirmware.Uefi && host.Uefi is null ? "UEFI firmware"
-            : vm.Move is { HasTpm: true } && host.Tpm is null ? "swtpm"
+            : hasTpm && host.Tpm is null ? "swtpm"
             : null;
         if (missing is not null)
         {

@@ -132,7 +132,7 @@ internal sealed class VmBuilder(
             UefiVariables.Ensure(files.FirmwareVariables, uefi.Variables);
         }
 
-        if (host.Tpm is null && Host.Files.Exists(files.Tpm))
+        if (host.Tpm is null && files.Firmware.HasTpm)
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed", next: "apt-get install swtpm");
         }
@@ -318,6 +318,11 @@ internal sealed class VmBuilder(
         {
             bool isSecure = vm.Firmware == VmFirmware.SecureUefi || vm is { Firmware: null, Os: GuestSystem.Windows };
             UefiVariables.CopyFromKept(image.Source, directories.Of(vm.Name).FirmwareVariables, needsKeys: isSecure);
+        }
+
+        if (Path.GetDirectoryName(image.Source) == directories.Kept && GuestHardware.HasTpm(vm.Os, await hypervisors.CapabilitiesAsync(token)))
+        {
+            FirmwareFiles.Copy(FirmwareFiles.Beside(image.Source).Tpm, directories.Of(vm.Name).Tpm);
         }
 
         OwnFiles.Delete(boot.Pending);

@@ -31,7 +31,11 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
         using var copies = new DiskPairs();
         copies.Open(disks, fresh => _snapshots.Create(snapshot, disks.Select(d => d.Spec), fresh));
 
-        if (!await TryShareAsync(local, snapshot.Vm, copies, token))
+        if (await TryShareAsync(local, snapshot.Vm, copies, token))
+        {
+            await snapshot.Vm.Firmware.CaptureAsync(snapshot.Firmware, time, token);
+        }
+        else
         {
             CheckSpace(copies, isBegun: false);
             foreach (DiskPair copy in copies)
@@ -45,7 +49,6 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
         }
 
         copies.Flush();
-        snapshot.KeepFirmwareVariables();
     }
 
     /// <summary>Copies a snapshot to the files that <see cref="SnapshotDisks.Replace"/> expects.</summary>
@@ -80,7 +83,7 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
         }
 
         copies.Flush();
-        SnapshotFiles.CopyFirmwareVariables(snapshot.FirmwareVariables, Disk.PendingOf(snapshot.Vm.FirmwareVariables));
+        snapshot.Firmware.CopyTo(snapshot.Vm.Firmware.Pending);
     }
 
     /// <summary>Makes the copies share the blocks of the disks.</summary>
@@ -131,6 +134,7 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
                 point: null,
                 async moment =>
                 {
+                    await snapshot.Vm.Firmware.CaptureAsync(snapshot.Firmware, time, ended.Token);
                     foreach (DiskPair copy in copies)
                     {
                         void Report(double part) => report(new TransferProgress("disk", done + (long)(part * copy.DataBytes), total));

@@ -48,7 +48,7 @@ public sealed class SnapshotFilesTests : IDisposable
         File.WriteAllText(nextVariables, "old variables");
         Action[] steps =
         [
-            before.KeepFirmwareVariables,
+            () => _files.Firmware.CopyTo(before.Firmware),
             () => File.Move(_files.Disk, before.Disk),
             () => File.Move(nextVariables, _files.FirmwareVariables, overwrite: true),
             () => File.Move(nextDisk, _files.Disk),
@@ -58,7 +58,7 @@ public sealed class SnapshotFilesTests : IDisposable
         _disks.Replace(before, _now);
         _disks.Replace(before, _now);
 
-        Assert.Equal(["old", "old variables", "new", "new variables"], new[] { _files.Disk, _files.FirmwareVariables, before.Disk, before.FirmwareVariables }.Select(File.ReadAllText));
+        Assert.Equal(["old", "old variables", "new", "new variables"], new[] { _files.Disk, _files.FirmwareVariables, before.Disk, before.Firmware.Variables }.Select(File.ReadAllText));
         Assert.Equal(4, Directory.GetFiles(_files.Directory).Length);
     }
 
@@ -160,8 +160,8 @@ public sealed class SnapshotFilesTests : IDisposable
     {
         var whole = new SnapshotFiles(_files, "whole");
         var half = new SnapshotFiles(_files, "half");
-        string[] wanted = [_files.Disk, _files.FirmwareVariables, whole.Disk, whole.FirmwareVariables, Path.Combine(_files.Directory, "copy.raw.part")];
-        string[] left = [half.Unfinished, half.FirmwareVariables, Disk.PendingOf(_files.Disk), Disk.PendingOf(_files.FirmwareVariables)];
+        string[] wanted = [_files.Disk, _files.FirmwareVariables, whole.Disk, .. whole.Firmware.All, Path.Combine(_files.Directory, "copy.raw.part")];
+        string[] left = [half.Unfinished, .. half.Firmware.All, Disk.PendingOf(_files.Disk), .. _files.Firmware.Pending.All];
         Array.ForEach([.. wanted, .. left], f => File.WriteAllText(f, "x"));
 
         Assert.Equal([whole.Disk], SnapshotFiles.Of(_files).Select(s => s.Disk));

@@ -95,7 +95,7 @@ public sealed class VmDisksTests : IDisposable
         var snapshot = new SnapshotFiles(Files, "old");
         File.WriteAllText(Files.FirmwareVariables, "present entries");
         File.WriteAllText(snapshot.Disk, "disk");
-        File.WriteAllText(snapshot.FirmwareVariables, "old entries");
+        File.WriteAllText(snapshot.Firmware.Variables, "old entries");
         string path = Path.ChangeExtension(_disks.KeptPathOf(_db), null);
 
         _disks.Remove(_db with { KeepDisk = true });

@@ -30,7 +30,7 @@ internal sealed class ProtectedCluster(NodeLan lan)
 
     public LanNode C => lan.Nodes[2];
 
-    private string Image => Path.Combine(lan.Directory, "sector.raw");
+    public string Image => Path.Combine(lan.Directory, "sector.raw");
 
     public static async Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Task> test)
     {

@@ -187,7 +187,7 @@ public static class BootSector
         0xeb, 0xfd,             //       jmp halt
     ];
 
-    private static byte[] Make(ReadOnlySpan<byte> code)
+    internal static byte[] Make(ReadOnlySpan<byte> code)
     {
         byte[] sector = new byte[512];
         code.CopyTo(sector);

@@ -51,6 +51,16 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
     public Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token) =>
         CallAsync(node, call => Task.FromResult(call.Get<CopyStore>().Accept(vm.Id, vm.Protection!.Copy, report)), token);
 
+    public Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token) => SendAsync(
+        node,
+        call =>
+        {
+            call.Get<CopyStore>().StoreFirmware(self.Id, vm.Id, vm.Protection!.Copy, update);
+            return Task.CompletedTask;
+        },
+        null,
+        token);
+
     public Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token) =>
         CallAsync(node, call => Task.FromResult(call.Get<VmOwnership>().HoldingOf(vm)), token);
 

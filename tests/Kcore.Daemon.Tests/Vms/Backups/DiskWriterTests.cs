@@ -96,7 +96,7 @@ public sealed class DiskWriterTests : IAsyncLifetime
         string variables = Path.Combine(_directory, "variables");
         File.WriteAllText(variables, "boot order");
         Assert.Throws<RefusedException>(() => _writer.Complete(VmSample.Record.Name, Received, "debian-12", "instance", [1, 2, 3]));
-        _writer.Complete(VmSample.Record.Name, Received, "debian-12", "instance", UefiVariables.Pack(variables));
+        _writer.Complete(VmSample.Record.Name, Received, "debian-12", "instance", FirmwareContent.Read(variables).Pack());
         Assert.Equal("restored", File.ReadAllText(_files.Disk));
         Assert.Equal("boot order", File.ReadAllText(_files.FirmwareVariables));
         _writer.Forget(VmSample.Record.Name, Received);

@@ -25,7 +25,8 @@ public sealed class HardwareChoiceTests
     [Fact]
     public void A_node_refuses_a_VM_only_if_it_lacks_what_a_user_requested()
     {
-        void Check(VmRecord vm, HostCapabilities host, HypervisorKind hypervisor = HypervisorKind.QemuKvm) => HardwareChoice.CheckRequested(vm, hypervisor, "node-b", host);
+        void Check(VmRecord vm, HostCapabilities host, HypervisorKind hypervisor = HypervisorKind.QemuKvm) =>
+            HardwareChoice.CheckRequested(vm, vm.Move is { HasTpm: true }, hypervisor, "node-b", host);
 
         // The firmware of a cloud image follows from its disk and the node.
         VmRecord cloud = VmSample.Record with { Firmware = VmFirmware.Uefi }, asked = cloud with { IsFirmwareRequested = true };

@@ -29,19 +29,20 @@ public sealed class SnapshotTransferTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_snapshot_arrives_on_another_node_with_its_time(bool hasVariables)
+    public async Task A_snapshot_arrives_on_another_node_with_its_time(bool hasFirmware)
     {
-        if (hasVariables)
+        if (hasFirmware)
         {
-            await File.WriteAllTextAsync(_sent.FirmwareVariables, "variables");
+            await File.WriteAllTextAsync(_sent.Firmware.Variables, "variables");
+            await File.WriteAllTextAsync(_sent.Firmware.Tpm, "keys");
         }
 
         SnapshotFiles received = await SendAsync(Node("b", hasStorage: false));
 
         Assert.Equal(_now, received.DescribeBoot("b").CreatedAt);
         Assert.Equal(await File.ReadAllBytesAsync(_sent.Disk), await File.ReadAllBytesAsync(received.Disk));
-        Assert.Equal(hasVariables, File.Exists(received.FirmwareVariables));
-        Assert.Equal(hasVariables ? 2 : 1, Directory.GetFiles(received.Vm.Directory).Length);
+        Assert.Equal(hasFirmware ? "variables keys" : "", string.Join(' ', received.Firmware.All.Where(File.Exists).Select(File.ReadAllText)));
+        Assert.Equal(hasFirmware ? 3 : 1, Directory.GetFiles(received.Vm.Directory).Length);
     }
 
     [Theory]

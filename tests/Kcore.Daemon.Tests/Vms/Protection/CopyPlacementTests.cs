@@ -1,6 +1,7 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -60,6 +61,16 @@ public sealed class CopyPlacementTests
         Assert.Equal(
             "VM 'web-01' cannot be protected: node node-c runs version 0.1.0, which keeps copies without labels",
             Assert.Throws<RefusedException>(() => CopyPlacement.Choose(Vm, A, new HashSet<NodeId>(), now)).Message);
+    }
+
+    [Fact]
+    public void A_node_that_would_lose_a_TPM_is_refused()
+    {
+        CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = 12 }), version: 2));
+        VmPlacement.CheckTakesTpm(Vm, B, now);
+        Assert.Equal(
+            "node node-c runs version 0.1.0 of Kcore, which cannot take the TPM of VM 'web-01' in a live move, a copy or a snapshot",
+            Assert.Throws<RefusedException>(() => VmPlacement.CheckTakesTpm(Vm, C, now)).Message);
     }
 
     private static NodeId MoveTo(NodeId node, CatalogSnapshot now) => MoveCheck.Check(MoveCheck.Find("web-01", "private", now, node), node, false, force: true, now).To;

@@ -29,6 +29,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     private ServedCopy _copy = null!;
     private ServedCopy? _second;
     private DiskMirror _mirror = null!;
+    private Func<CancellationToken, Task> _sendFirmware = _ => Task.CompletedTask;
 
     /// <summary>What the labels of the copies would say.</summary>
     private Dictionary<string, string> Bases => new[] { (Name: VmDisk.Boot, _copy.Base), (_data.Name, _second?.Base) }
@@ -392,13 +393,34 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.True(data.Content.AsSpan().SequenceEqual(copied), "the second copy equals its disk");
     }
 
+    [SkippableFact]
+    public async Task A_write_neither_reaches_the_copy_nor_completes_before_the_firmware_files_are_sent()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        byte[] before = [.. disk.Content];
+        TaskCompletionSource failed = new(), sent = new();
+        _sendFirmware = token => failed.TrySetResult() ? throw new IOException("no route to host") : sent.Task.WaitAsync(token);
+
+        Task writing = disk.WriteAsync(3);
+        await failed.Task.WaitAsync(Until.Patience);
+        await Task.Delay(TimeSpan.FromSeconds(1));
+
+        Assert.False(writing.IsCompleted);
+        byte[] copied = await File.ReadAllBytesAsync(_copy.Path);
+        Assert.True(before.AsSpan().SequenceEqual(copied), "the copy is unchanged");
+        sent.SetResult();
+        await writing;
+        AssertEqual(disk, "after the firmware files");
+    }
+
     /// <param name="second">The copy of the second disk. Null if the VM has only one.</param>
     private DiskMirror New(ServedCopy? second = null)
     {
         _second = second;
         return new DiskMirror(_monitor, 7, [Mirrored(VmSample.DiskAt(VmDisk.Boot, _files.Disk), _copy), .. second is null ? [] : new[] { Mirrored(VmSample.DiskAt(_data.Name, DataPath), second) }], TimeProvider.System);
 
-        MirroredDisk Mirrored(Disk disk, ServedCopy copy) => new(_monitor, _files, 7, disk, copy.ConnectAsync, TimeProvider.System);
+        MirroredDisk Mirrored(Disk disk, ServedCopy copy) => new(_monitor, _files, 7, disk, copy.ConnectAsync, t => _sendFirmware(t), TimeProvider.System);
     }
 
     private async Task<WrittenDisk> DiskAsync(int seed) => new(_writer, await File.ReadAllBytesAsync(_files.Disk), new Random(seed));

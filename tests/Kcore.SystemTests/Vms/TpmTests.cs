@@ -1,0 +1,45 @@
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Vms;
+using Xunit.Abstractions;
+using static Kcore.SystemTests.Vms.ProtectedCluster;
+
+namespace Kcore.SystemTests.Vms;
+
+public sealed class TpmTests(ITestOutputHelper output)
+{
+    private const string Vm = "win";
+
+    [SkippableFact]
+    public Task A_counter_in_the_TPM_never_goes_back_in_a_live_move_and_a_takeover() => RunAsync(output, async c =>
+    {
+        Skip.IfNot(File.Exists(TpmGuest.Program), "needs swtpm (./dev setup installs it)");
+        BootSector.WriteImage(c.Image, TpmGuest.Sector);
+        await c.CreateAsync(Vm, "--os", "windows");
+        await CountsOnAsync(c.A, 3);
+        (await c.A.KctlAsync("snapshot", "vm", Vm, "--name", "early")).OrThrow();
+        byte[] early = await File.ReadAllBytesAsync(FileOn(c.A, "snapshot-early.tpm"));
+
+        (await c.A.KctlAsync("move", "vm", Vm, "--to", c.B.Name)).OrThrow();
+
+        await ProtectedAsync(c.B, Vm);
+        int[] moved = await CountsOnAsync(c.B, CountsOn(c.B).Length + 10);
+        Assert.Equal(Enumerable.Range(1, moved.Length), moved);
+        Assert.Equal(early, await File.ReadAllBytesAsync(FileOn(c.B, "snapshot-early.tpm")));
+
+        await c.PowerOffAsync(c.B, Vm);
+
+        // The guest may have counted once more without reporting it.
+        int first = (await CountsOnAsync(c.A, 1))[0];
+        Assert.InRange(first - CountsOn(c.B)[^1], 1, 2);
+    });
+
+    private static string FileOn(LanNode node, string name) => Path.Combine(node.VmDirectory, "vms", Vm, name);
+
+    private static int[] CountsOn(LanNode node) => FileOn(node, "console.log") is var log && File.Exists(log) ? TpmGuest.CountsIn(File.ReadAllText(log)) : [];
+
+    private static async Task<int[]> CountsOnAsync(LanNode node, int atLeast)
+    {
+        await UntilAsync($"the guest has counted {atLeast} times on {node.Name}", () => CountsOn(node).Length >= atLeast);
+        return CountsOn(node);
+    }
+}
