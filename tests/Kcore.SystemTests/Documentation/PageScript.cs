@@ -204,6 +204,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Between = [("ip netns add", 1, Private)],
             After = "kctl detach nic box --network private; ip netns delete box",
         },
+        new("docs/witness.md") { Skipped = [("kctl node install", "WitnessPowerCutTests runs it")] },
         new("docs/ui.md") { Skipped = [("kctl ui", "UiTests runs it")] },
         new("docs/upgrade.md", Private) { Skipped = [("apt-get install", "PackageUpgradeTests runs it")], After = "rm /root/backup.yaml" },
     ];
