@@ -80,7 +80,7 @@ public sealed record DiskHardware(string Name, string Controller)
     /// <summary>The SCSI LUN, or the unit on a channel of IDE. Null means 0.</summary>
     public int? Unit { get; init; }
 
-    /// <summary>At most 36 printable ASCII characters. Guests see only 20 of them unless the controller is for SCSI.</summary>
+    /// <summary>At most 36 printable ASCII characters, without commas. Guests see only 20 of them unless the controller is for SCSI.</summary>
     public string? Serial { get; init; }
 
     /// <summary>16 hexadecimal digits, with or without <c>0x</c>. Not for <c>virtio-blk</c>.</summary>

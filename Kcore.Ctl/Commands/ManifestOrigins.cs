@@ -37,7 +37,11 @@ internal static class ManifestOrigins
             }
 
             CreateVmRequest copy = VmCopy.SpecOf(session, former ?? vm.Name);
-            return vm with { From = null, Request = vm.Request with { Disks = copy.Disks, Os = vm.Request.Os ?? copy.Os } };
+            return vm with
+            {
+                From = null,
+                Request = vm.Request with { Disks = copy.Disks, Os = vm.Request.Os ?? copy.Os, Hardware = vm.Request.Hardware ?? copy.Hardware },
+            };
         }
         catch (CommandFailure failure)
         {

@@ -25,10 +25,13 @@ internal static class VmCopy
             Cpu = given.Cpu ?? known.Cpu,
             MemoryBytes = given.MemoryBytes ?? known.MemoryBytes,
             StorageSizeBytes = given.StorageSizeBytes ?? known.StorageSizeBytes,
-            Nics = given.Nics ?? [.. (known.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })],
+            Nics = given.Nics is { } nics
+                ? [.. nics.Select((nic, i) => InPlaceOf(known.Nics?.ElementAtOrDefault(i), nic))]
+                : [.. (known.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })],
             Disks = source == original ? known.Disks : [.. (known.Disks ?? []).Where(d => d.Name is null), .. RemoteDisk.FurtherOf(session, source)],
             Os = given.Os ?? known.Os,
             Firmware = given.Firmware ?? known.Firmware,
+            Hardware = given.Hardware ?? known.Hardware,
             SshKeys = given.SshKeys ?? known.SshKeys,
 
             // The disk may still have the keys that were replaced, and so may the user data.
@@ -42,6 +45,10 @@ internal static class VmCopy
             Hypervisor = given.Hypervisor ?? known.Hypervisor,
         };
     }
+
+    /// <summary>Gives a NIC the card of the original, so that an imported guest recognises it.</summary>
+    public static VmNicRequest InPlaceOf(VmNicRequest? original, VmNicRequest nic) =>
+        nic with { Model = nic.Model ?? original?.Model, PciAddress = nic.PciAddress ?? original?.PciAddress };
 
     /// <returns>The <see cref="VmReceipt"/> in the JSON of the daemon.</returns>
     public static byte[] Create(Session session, string source, CreateVmRequest request)

@@ -95,14 +95,12 @@ internal sealed class Fields
     public ImmutableArray<T>? Each<T>(string name, Func<Fields, T> read)
     {
         int index = 0;
-        return List(name, form: null, node =>
-        {
-            var fields = new Fields(_source, $"{At(name)}[{index++}]", node);
-            T item = read(fields);
-            fields.End();
-            return item;
-        });
+        return List(name, form: null, node => Whole($"{At(name)}[{index++}]", node, read));
     }
+
+    /// <summary>Reads an optional mapping. Rejects fields that <paramref name="read"/> does not read.</summary>
+    public T? One<T>(string name, Func<Fields, T> read)
+        where T : class => Take(name, form: null) is { } node ? Whole(At(name), node, read) : null;
 
     /// <exception cref="CommandFailure">The field is missing or is not a mapping.</exception>
     public Fields Under(string name) => Take(name, form: null) is { } node ? new Fields(_source, At(name), node) : throw Wrong($"{At(name)} is required");
@@ -155,6 +153,14 @@ internal sealed class Fields
 
     private CommandFailure Failure(YamlNode at, string message, string? next = null, params ImmutableArray<string> details) =>
         CommandFailure.Invalid($"{_source}:{at.Start.Line}: {message}", next, details);
+
+    private T Whole<T>(string path, YamlNode node, Func<Fields, T> read)
+    {
+        var fields = new Fields(_source, path, node);
+        T item = read(fields);
+        fields.End();
+        return item;
+    }
 
     private YamlNode Find(string name) => _given.GetValueOrDefault(name, _node);
 

@@ -31,6 +31,7 @@ internal static class VmManifest
             Os = spec.Text("os"),
             Boot = spec.Text("boot"),
             Firmware = spec.Text("firmware"),
+            Hardware = spec.One("hardware", HardwareManifest.Read),
             SshKeys = Keys(spec),
             SshKeysRevision = spec.Number("sshKeysRevision"),
             PasswordHash = spec.Text("passwordHash"),
@@ -80,6 +81,7 @@ internal static class VmManifest
         MacAddress = nic.Text("macAddress"),
         Ip = nic.Text("ip"),
         AllowSpoofing = nic.Flag("allowSpoofing"),
+        PciAddress = nic.Text("pciAddress"),
     };
 
     /// <summary>

@@ -167,6 +167,7 @@ internal static class VmText
         if (vm.Spec is { Os: { } system } spec)
         {
             labels.Add("System", $"{system}, boots by {spec.Firmware switch { "bios" => "BIOS", "secure-boot" => "UEFI with Secure Boot", _ => "UEFI" }}");
+            HardwareText.Add(labels, spec);
             labels.Add("Screen", $"kctl console vm {summary.Name} --graphical");
             labels.Add("ISO files", $"{(spec.Isos ?? []).Length}").Indent((spec.Isos ?? []).Select(i => i.Image).OfType<string>());
         }

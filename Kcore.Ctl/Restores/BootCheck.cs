@@ -30,7 +30,7 @@ internal sealed class BootCheck(Session session, TimeSpan timeout)
             CreateVmRequest request = stored.Request with
             {
                 Name = name,
-                Nics = [new VmNicRequest { Network = name }],
+                Nics = [VmCopy.InPlaceOf(stored.Request.Nics?.FirstOrDefault(), new VmNicRequest { Network = name })],
                 DesiredState = "running",
                 Restart = "never",
                 After = null,

@@ -156,7 +156,7 @@ internal sealed class VmRestore(Session session, BackupPlace place)
                 $"an older version made the backup of VM '{was.Name}', so it has no groups and no schedules; the rules of a lost group no longer apply");
         }
 
-        if (stored.Member(BackupDescription.Tpm) is null && was.Os == "windows")
+        if (stored.Member(BackupDescription.Tpm) is null && was is { Os: "windows", Hardware: null })
         {
             notes.Warn($"the backup of VM '{was.Name}' has no TPM, so an encrypted disk needs its recovery key");
         }

@@ -57,6 +57,7 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
         // The highest level comes first.
         (string? added, int level) = wanted.After is not null && wanted.After != present?.After ? ("a start order", StartOrder.Level)
             : wanted.Processor is { Model: not VmProcessor.OfHost } && wanted.Processor != present?.Processor ? ("a processor type", VmProcessor.Level)
+            : wanted.Hardware is not null && present is null ? ("imported hardware", VmRecord.HardwareLevel)
             : wanted.Description is not null && wanted.Description != present?.Description ? ("a description", VmRecord.LabelsLevel)
             : wanted.Labels is not null && wanted.Labels != present?.Labels ? ("labels", VmRecord.LabelsLevel)
             : wanted.SshKeysRevision > (present?.SshKeysRevision ?? 0) ? ("other SSH keys", VmRecord.LabelsLevel)

@@ -37,6 +37,12 @@ internal sealed class VmChanges(
             locals.CheckReady(vm);
         }
 
+        if (request.Hardware is { Machine: { } type } hardware)
+        {
+            QemuMachines? machines = (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware).Machines;
+            request = request with { Hardware = hardware with { Machine = machines?.Nearest(type) } };
+        }
+
         request = request with { Nics = [.. request.Nics.Select(nic => AsRecorded(vm, nic))] };
         VmProcessor? processor = await ProcessorAsync(vm, asked.CpuType, token);
         StartOrder? after = StartOrders.Check(asked.After, asked.AfterTimeoutSeconds, vm.After);
@@ -67,7 +73,8 @@ internal sealed class VmChanges(
         int? cpus = VmRequest.CheckCpus(request.Cpu);
         long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: $"kctl set vm {name} --memory 2G"), disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: $"kctl describe vm {name}");
         VmRestart? restart = VmRequest.CheckRestart(request.Restart);
-        string? machine = request.Machine is null ? null : HardwareChoice.CheckMachine(name, request.Machine, await hypervisors.CapabilitiesAsync(token));
+        string? machine = request.Machine is null ? null
+            : HardwareChoice.CheckMachine(name, request.Machine, (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware));
         ImmutableArray<VmImage>? isos = VmRequest.CheckIsos(request.Isos, caller);
         bool? bootsFromIso = VmRequest.CheckBoot(request.Boot, vm.Os is not null || isos is { IsEmpty: false });
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
@@ -109,6 +116,7 @@ internal sealed class VmChanges(
     private async Task<VmReceipt> ApplyAsync(VmRecord vm, VmComparison difference, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
     {
         admission.CheckOrder(difference.Apply(vm), vm);
+        ImportedVmRules.Check(difference.Apply(vm));
         using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
         ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
         if (dryRun || fields.IsEmpty)

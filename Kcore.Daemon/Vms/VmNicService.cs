@@ -19,7 +19,7 @@ internal sealed class VmNicService(VmTable table, LocalVms locals, VmAdmission a
     public async Task<NicInfo> AttachAsync(string name, VmNicRequest request, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
-        VmNic asked = VmRequest.CheckNic(request);
+        VmNic asked = VmRequest.CheckNic(request, isImported: vm.Hardware is not null);
         LocalVm local = locals.Of(vm);
         Problem? Refusal(VmStatus s) => s.Nics?.Refused.GetValueOrDefault(asked.Network);
         Problem? before = Refusal(local.Status.Current);

@@ -195,7 +195,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
 
     /// <param name="hasUsers">Whether the VM has just been created with the disk of an earlier one, whose keys the request need not repeat.</param>
     public static ImmutableArray<string> WarningsOf(VmRecord vm, bool hasUsers = false) =>
-        !hasUsers && vm is { SshKeys.IsEmpty: true, Image.IsNone: false, UserData: null, PasswordHash: null or GuestPassword.Removed }
+        !hasUsers && vm is { SshKeys.IsEmpty: true, Image.IsNone: false, Hardware: null, UserData: null, PasswordHash: null or GuestPassword.Removed }
         ? [$"nobody can log in: the VM has no SSH key and no password; it gets a key with: kctl set vm {vm.Name} --ssh-key ~/.ssh/id_ed25519.pub"]
         : vm.SshKeys.Any(SshKeyLine.HasSeveralKeys) ? [$"an entry of the SSH keys {SshKeyLine.SeveralKeys}"]
         : [];

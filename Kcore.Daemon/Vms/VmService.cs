@@ -27,20 +27,22 @@ internal sealed class VmService(
     /// <summary>Creates a VM and reports the progress. The last report has the result. The creation continues if the caller disconnects.</summary>
     public async Task CreateAsync(VmRequest request, bool dryRun, Func<VmProgress, Task> report, CancellationToken token)
     {
-        HostCapabilities host = await hypervisors.CapabilitiesAsync(token);
+        HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(request.Hardware?.Fixed);
 
         // Only QEMU has a screen, CD drives, BIOS and Secure Boot.
         HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor ?? (request is { Os: null, Firmware: null or VmFirmware.Uefi } ? null : HypervisorChoice.Qemu));
         HardwareChoice.Check(request, choice.Kind, host);
         admission.Check(request);
         disks.CheckMounted(table.Current.Current);
-        ImmutableArray<string> keys = request.SshKeys ?? (request.UserData is null ? SshKeys.OfNode() : []);
+        ImmutableArray<string> keys = request.SshKeys ?? (request is { UserData: null, Hardware: null } ? SshKeys.OfNode() : []);
         VmRecord asked = NewRecord(request, choice.Kind, keys) with
         {
+            Machine = request.Hardware is null ? null : host.Machines?.Nearest(request.Hardware.Machine),
             Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn),
         };
         asked = asked with { Processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host) };
         admission.CheckOrder(asked, present: null);
+        ImportedVmRules.Check(asked);
         admission.CheckVersions(asked, present: null);
         VmAdmission.CheckProtected(asked);
         if (!asked.Disks.IsEmpty)
@@ -54,7 +56,7 @@ internal sealed class VmService(
         if (dryRun)
         {
             (VmRecord planned, kept) = disks.Settle(asked, dryRun);
-            await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], [.. kept, .. WarningsOf(planned, choice)]) });
+            await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], [.. kept, .. WarningsOf(request, planned, choice)]) });
             return;
         }
 
@@ -63,7 +65,7 @@ internal sealed class VmService(
             (VmRecord settled, kept) = disks.Settle(asked);
             return VmNicRules.WithPorts(settled);
         }) ?? throw VmAdmission.Exists(request.Name, self.Name);
-        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(vm, choice)];
+        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(request, vm, choice)];
         LocalVm local = locals.Of(vm);
         VmStatus status = await local.FollowAsync(IsSettled, report, token);
         if (status.Refusal is { } refusal)
@@ -117,10 +119,13 @@ internal sealed class VmService(
     private static bool IsSettled(VmStatus s) =>
         s.Refusal is not null || s.IsDelayed || s.State is VmState.Running or VmState.Stopped or VmState.Paused or VmState.Failed;
 
-    private ImmutableArray<string> WarningsOf(VmRecord created, HypervisorChoice choice) =>
+    private ImmutableArray<string> WarningsOf(VmRequest request, VmRecord created, HypervisorChoice choice) =>
         [
             .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers: created.InstanceId is not null), .. admission.OlderHardware(created),
             .. reports.OrderWarning(created) is { } order ? [order] : Array.Empty<string>(),
+            .. request.Hardware?.Machine is { } asked && created.Machine is { } nearest && asked != nearest
+                ? [$"VM '{created.Name}' has the machine type {nearest}, because QEMU on node {self.Name} does not provide {asked}"]
+                : Array.Empty<string>(),
             .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),
             .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
         ];
@@ -135,7 +140,8 @@ internal sealed class VmService(
         MemoryBytes = request.MemoryBytes,
         DiskBytes = request.DiskBytes,
         Hypervisor = hypervisor,
-        Identity = admission.NewIdentity(),
+        Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
+        Hardware = request.Hardware?.Fixed,
         Image = request.Image,
         Disks = request.Disks,
         HasPorts = hypervisor != HypervisorKind.CloudHypervisor,

@@ -57,6 +57,8 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
             HasVhostNet = IsUsable("/dev/vhost-net"),
             Uefi = Uefi(isArm ? _arm64 : _amd64, faults),
             SecureUefi = isArm ? null : Array.Find(_secure, AreThere),
+            SmallUefi = isArm ? null : Array.Find(_amd64, AreSmall),
+            SmallSecureUefi = isArm ? null : Array.Find(_secure, AreSmall),
             Tpm = InPath("swtpm"),
             CloudHypervisorFirmware = options.CloudHypervisorFirmware is { } named
                 ? Existing(named, faults)
@@ -99,6 +101,8 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
     }
 
     private static bool AreThere(UefiFirmware files) => File.Exists(files.Code) && File.Exists(files.Variables);
+
+    private static bool AreSmall(UefiFirmware files) => AreThere(files) && !files.Code.Contains("_4M", StringComparison.Ordinal);
 
     /// <summary>Whether the hypervisor, which does not run as root, can open a device. The daemon opens it too, because the kernel may lack its driver.</summary>
     private static bool IsUsable(string device)

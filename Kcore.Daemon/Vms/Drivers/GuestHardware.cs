@@ -44,7 +44,9 @@ internal static class GuestHardware
     }
 
     /// <summary>Returns the model of the boot disk with its place.</summary>
-    public static string Disk(GuestSystem? system) => HasVirtio(system) ? "virtio-blk-pci" : "ide-hd,bus=ide.0";
+    public static string Disk(VmLaunch launch) =>
+        launch.Hardware is { } hardware ? HotPlug.Option(hardware.Device(hardware.Find(VmDisk.Boot, isReadOnly: false)!))
+        : HasVirtio(launch.Os) ? "virtio-blk-pci" : "ide-hd,bus=ide.0";
 
     /// <summary>Returns the place of the boot disk in the order in which the firmware tries all devices.</summary>
     public static int DiskOrder(VmLaunch launch) => launch is { Os: not null, BootsFromIso: true } ? Drives + 1 : 1;
@@ -52,11 +54,12 @@ internal static class GuestHardware
     /// <summary>Returns the model of the seed. An installer must not offer it as a disk for the new system.</summary>
     public static string Seed(VmLaunch launch) => launch.HasSeedInDrive ? $"ide-cd,bus=ide.{SeedPort}" : "virtio-blk-pci";
 
+    /// <summary>Returns one of <see cref="DeviceModels.Nics"/>.</summary>
     public static string Nic(GuestSystem? system) => system switch
     {
         GuestSystem.Windows => "e1000e",
         GuestSystem.Other => "e1000",
-        _ => "virtio-net-pci",
+        _ => DeviceModels.VirtioNic,
     };
 
     public static bool HasVirtio(GuestSystem? system) => system is null or GuestSystem.Linux;
@@ -70,11 +73,13 @@ internal static class GuestHardware
         (launch.Processor is { } model ? $"{QemuCommand.Escape(model)},enforce" : VmProcessor.OfHost)
         + (launch.Os == GuestSystem.Windows ? ",hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-vpindex,hv-runtime,hv-time,hv-synic,hv-stimer" : "");
 
-    /// <summary>Windows 11 requires a TPM.</summary>
-    public static bool HasTpm(GuestSystem? system, HostCapabilities host) => system == GuestSystem.Windows && host.Tpm is not null;
+    /// <summary>Windows 11 requires a TPM. An imported VM has one only if it had one before.</summary>
+    public static bool HasTpm(VmRecord vm, HostCapabilities host) =>
+        vm.Hardware is { } hardware ? hardware.Tpm is not null : vm.Os == GuestSystem.Windows && host.Tpm is not null;
 
     /// <summary>Windows reads the clock of the computer as local time, all others as UTC.</summary>
-    public static string[] Clock(GuestSystem? system) => system == GuestSystem.Windows ? ["-rtc", "base=localtime,driftfix=slew"] : [];
+    public static string[] Clock(VmLaunch launch) =>
+        (launch.Hardware?.Clock ?? (launch.Os == GuestSystem.Windows ? "localtime" : null)) is { } clock ? ["-rtc", $"base={clock},driftfix=slew"] : [];
 
     /// <summary>
     /// Returns the screen, a pointer with absolute positions, and the CD drives. Other devices come first, so that they keep their addresses in a guest that gets these ones
@@ -85,14 +90,15 @@ internal static class GuestHardware
     [
         // The screen has no port, only a Unix socket. kcored connects users with it.
         "-vnc", $"unix:{QemuCommand.Escape(Path.Combine(launch.Sockets, VmSockets.Screen))}",
-        "-device", "VGA",
-        "-device", launch.Os == GuestSystem.Other ? "usb-ehci" : "qemu-xhci",
+        "-device", "VGA" + ImportedDevices.Screen(launch),
+        "-device", (launch.Os == GuestSystem.Other ? "usb-ehci" : "qemu-xhci") + launch.Hardware.At(OwnSlot.Usb),
         "-device", "usb-tablet",
         .. Enumerable.Range(0, Drives).SelectMany(i => (string[])
         [
             .. launch.Isos.ElementAtOrDefault(i) is { } iso ? blockDevice(Node + i, iso) : [],
             "-device",
-            $"ide-cd,bus=ide.{i + 1},id={Drive(i)}{(launch.Isos.ElementAtOrDefault(i) is null ? "" : $",drive={Node}{i}")},bootindex={i + (launch.BootsFromIso ? 1 : 2)}",
+            $"ide-cd,bus={launch.Hardware?.Drive(i) ?? $"ide.{i + 1}"},id={Drive(i)}"
+                + $"{(launch.Isos.ElementAtOrDefault(i) is null ? "" : $",drive={Node}{i}")},bootindex={i + (launch.BootsFromIso ? 1 : 2)}",
         ]),
     ];
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
@@ -37,6 +38,12 @@ internal sealed record HostCapabilities
     /// <summary>UEFI firmware for QEMU. If null, QEMU uses its built-in BIOS, which does not exist on arm64.</summary>
     public UefiFirmware? Uefi { get; init; }
 
+    /// <summary>The build of <see cref="Uefi"/> for 2 MB of flash memory, which older guests have. Null if it is not installed.</summary>
+    public UefiFirmware? SmallUefi { get; init; }
+
+    /// <summary>The same for <see cref="SecureUefi"/>.</summary>
+    public UefiFirmware? SmallSecureUefi { get; init; }
+
     /// <summary>Path of the UEFI firmware for Cloud Hypervisor, <c>CLOUDHV.fd</c>. Debian does not package it.</summary>
     public string? CloudHypervisorFirmware { get; init; }
 
@@ -44,6 +51,25 @@ internal sealed record HostCapabilities
     public ImmutableArray<string> Faults { get; init; } = [];
 
     public bool HasKvm => KvmFault is null;
+
+    /// <summary>Returns the host with the machine types and the firmware that suit <see cref="Records.VmRecord.Hardware"/>.</summary>
+    public HostCapabilities For(VmHardware? hardware)
+    {
+        HostCapabilities host = hardware?.UefiLayout is null ? this : this with
+        {
+            Uefi = SmallUefi,
+            SecureUefi = SmallSecureUefi,
+            Faults = SmallUefi is null ? Faults.Add("the VM needs the 2 MB build, /usr/share/OVMF/OVMF_CODE.fd, which newer packages lack") : Faults,
+        };
+        return !hardware.IsI440fx() ? host : host with
+        {
+            Machines = Machines is null ? null
+                : Machines with { Newest = Machines.Newest.Replace(QemuMachines.Q35, QemuMachines.I440fx, StringComparison.Ordinal) },
+
+            // It needs the system management mode of q35.
+            SecureUefi = null,
+        };
+    }
 }
 
 /// <param name="Path">Absolute path.</param>

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Vms.Records;
 
@@ -10,11 +11,12 @@ namespace Kcore.Daemon.Vms.Drivers;
 /// <param name="Id">Name of the block node and of the device in QMP.</param>
 /// <param name="Serial">With it, the guest recognises the disk.</param>
 /// <param name="HasDirectIo">As <see cref="VmLaunch.HasDirectIo"/>.</param>
-internal sealed record PluggedDisk(string Id, int Port, string Path, string Serial, bool HasDirectIo, bool IsReadOnly = false);
+/// <param name="Hardware">That of an imported VM. It may have another place for the disk.</param>
+internal sealed record PluggedDisk(string Id, int Port, string Path, string Serial, bool HasDirectIo, bool IsReadOnly = false, VmHardware? Hardware = null);
 
 /// <summary>
 /// Devices that a guest can get and lose while it runs. Each has a PCIe port, because no device can be added to the root bus of a running guest. The ports have fixed
-/// addresses behind all other devices, which therefore keep theirs. Pure.
+/// addresses behind all other devices, which therefore keep theirs. An imported VM has slots of one bridge instead (<see cref="OwnSlot"/>). Pure.
 /// </summary>
 internal static class HotPlug
 {
@@ -35,7 +37,7 @@ internal static class HotPlug
     public static IEnumerable<string> Arguments(VmLaunch launch, bool hasVhost) => !launch.HasPorts ? [] :
     [
         // Without a range of I/O ports, of which a machine has too few for this number of bridges. Devices of PCIe do not need them.
-        .. Enumerable.Range(0, VmRecord.Ports).SelectMany(i => (string[])
+        .. Enumerable.Range(0, launch.Hardware is null ? VmRecord.Ports : 0).SelectMany(i => (string[])
         [
             "-device", $"pcie-root-port,id={Port(i)},bus=pcie.0,addr=0x{FirstSlot + (i / Functions):x}.{i % Functions},multifunction=on,chassis={i + 1},io-reserve=0",
         ]),
@@ -67,14 +69,15 @@ internal static class HotPlug
     }
 
     /// <summary>Whether a hypervisor was started with vhost, so that NICs that it gets later can have it, too.</summary>
-    public static bool HasVhost(IEnumerable<string> arguments) => arguments.Any(a => a.Contains(Vhost, StringComparison.Ordinal));
+    public static bool HasVhost(IEnumerable<string> arguments) =>
+        arguments.Any(a => a.StartsWith("tap,", StringComparison.Ordinal) && a.Contains(Vhost, StringComparison.Ordinal));
 
     /// <summary>Returns the arguments of <c>netdev_add</c>.</summary>
     /// <param name="hasVhost">Whether the kernel of the host moves the packets.</param>
     public static JsonObject Backend(VmLaunchNic nic, bool hasVhost)
     {
         JsonObject backend = new() { ["type"] = "tap", ["id"] = nic.Id, ["ifname"] = nic.Device, ["script"] = "no", ["downscript"] = "no" };
-        if (hasVhost)
+        if (hasVhost && IsVirtio(nic))
         {
             backend["vhost"] = true;
         }
@@ -90,18 +93,17 @@ internal static class HotPlug
     /// <summary>Returns the arguments of <c>device_add</c>.</summary>
     public static JsonObject Device(VmLaunchNic nic)
     {
-        JsonObject device = new()
+        JsonObject device = OnPort(DeviceModels.Nics.Named(nic.Model ?? DeviceModels.VirtioNic).Driver, nic.Port!.Value, isImported: nic.Model is not null);
+        device["netdev"] = nic.Id;
+        device["id"] = nic.Id;
+        device["mac"] = DerivedNames.MacText(nic.Mac);
+        if (IsVirtio(nic))
         {
-            ["driver"] = GuestHardware.Nic(system: null),
-            ["bus"] = Port(nic.Port!.Value),
-            ["netdev"] = nic.Id,
-            ["id"] = nic.Id,
-            ["mac"] = DerivedNames.MacText(nic.Mac),
-            ["host_mtu"] = nic.Mtu,
+            device["host_mtu"] = nic.Mtu;
+        }
 
-            // As for the other NICs.
-            ["romfile"] = "",
-        };
+        // As for the other NICs.
+        device["romfile"] = "";
         if (nic.Queues > 1)
         {
             device["mq"] = true;
@@ -141,20 +143,29 @@ internal static class HotPlug
     };
 
     /// <summary>Returns the arguments of <c>device_add</c>.</summary>
-    public static JsonObject Device(PluggedDisk disk) => new()
+    public static JsonObject Device(PluggedDisk disk)
     {
-        ["driver"] = "virtio-blk-pci",
-        ["bus"] = Port(disk.Port),
-        ["drive"] = disk.Id,
-        ["id"] = disk.Id,
-        ["serial"] = disk.Serial,
+        DiskHardware? imported = disk.Hardware.Find(disk.Serial, disk.IsReadOnly);
+        JsonObject device = imported is null ? OnPort("virtio-blk-pci", disk.Port, isImported: disk.Hardware is not null) : disk.Hardware!.Device(imported);
+        device["drive"] = disk.Id;
+        device["id"] = disk.Id;
+        if (imported is null)
+        {
+            device["serial"] = disk.Serial;
+        }
 
         // As for the boot disk.
-        ["werror"] = "enospc",
-        ["rerror"] = "report",
-    };
+        device["werror"] = "enospc";
+        device["rerror"] = "report";
+        return device;
+    }
 
     /// <summary>Writes the arguments of <c>device_add</c> or <c>netdev_add</c> as an option. Older versions of QEMU accept no JSON there.</summary>
-    private static string Option(JsonObject device) => string.Join(',', device.Select(member =>
+    public static string Option(JsonObject device) => string.Join(',', device.Select(member =>
         (member.Key is "driver" or "type" ? "" : member.Key + "=") + (member.Value!.GetValueKind() == JsonValueKind.True ? "on" : QemuCommand.Escape(member.Value.ToString()))));
+
+    private static JsonObject OnPort(string driver, int port, bool isImported) =>
+        isImported ? ImportedDevices.OnPort(driver, port) : new JsonObject { ["driver"] = driver, ["bus"] = Port(port) };
+
+    private static bool IsVirtio(VmLaunchNic nic) => nic.Model is null or DeviceModels.VirtioNic;
 }

@@ -20,9 +20,6 @@ internal static class QemuCommand
     /// <summary>The first version with the option <c>-action</c>.</summary>
     private static readonly Version _panicAction = new(6, 0);
 
-    /// <summary>Hides the sleep states of ACPI. An idle desktop would otherwise suspend itself and leave the network.</summary>
-    private static readonly string[] _noSleep = ["-global", "ICH9-LPC.disable_s3=1", "-global", "ICH9-LPC.disable_s4=1"];
-
     /// <exception cref="RefusedException">FailedPrecondition: QEMU is not installed, or this architecture requires UEFI firmware that is missing.</exception>
     public static VmCommand For(VmLaunch launch, HostCapabilities host)
     {
@@ -39,7 +36,7 @@ internal static class QemuCommand
                 ErrorCode.FailedPrecondition, $"VM '{launch.Name}' needs UEFI firmware, which is not installed", next: HypervisorChoice.InstallQemu(host.Architecture));
         }
 
-        bool hasKvm = launch.Hypervisor == HypervisorKind.QemuKvm, hasVhost = hasKvm && host.HasVhostNet && GuestHardware.HasVirtio(launch.Os);
+        bool hasKvm = launch.Hypervisor == HypervisorKind.QemuKvm, hasVhost = hasKvm && host.HasVhostNet;
         return new VmCommand(
             qemu.Path,
             [
@@ -55,15 +52,16 @@ internal static class QemuCommand
 
                 // cloud-init can also find the seed by its label, but it looks for the label early, when the disk may not be available yet. Without dsmode=net, it
                 // would use the seed before the network is up, when it cannot fetch what an #include in the user data names.
-                "-smbios", "type=1,serial=ds=nocloud;dsmode=net",
+                .. launch.Hardware is null ? ["-smbios", "type=1,serial=ds=nocloud;dsmode=net"] : ImportedDevices.Smbios(launch.Hardware.Smbios),
+                .. ImportedDevices.Buses(launch),
                 .. Identity(launch, isArm),
-                .. isArm ? [] : _noSleep,
-                .. GuestHardware.Clock(launch.Os),
+                .. isArm ? [] : NoSleep(launch.Hardware.IsI440fx() ? "PIIX4_PM" : "ICH9-LPC"),
+                .. GuestHardware.Clock(launch),
                 .. Firmware(launch),
                 .. launch.HasSecureBoot ? (string[])["-global", GuestHardware.ProtectsVariables] : [],
                 .. Disks(launch),
-                .. launch.Nics.Where(n => n.Port is null).SelectMany((nic, i) => Nic(nic, i, launch.Os, hasVhost)),
-                "-device", "virtio-rng-pci",
+                .. launch.Nics.Where(n => n.Port is null).SelectMany((nic, i) => Nic(nic, i, launch, hasVhost)),
+                "-device", "virtio-rng-pci" + launch.Hardware.At(OwnSlot.Random),
                 .. Panic(qemu.Version, isArm),
                 .. Sockets(launch),
                 .. Tpm.Options(launch),
@@ -78,21 +76,26 @@ internal static class QemuCommand
 
     /// <summary>Returns the machine type. Without graphics, the BIOS and boot loaders write to the serial console.</summary>
     private static string Machine(VmLaunch launch, bool isArm, bool hasKvm) => string.Concat(
-        launch.Machine ?? QemuMachines.Family(isArm),
+        launch.Machine ?? (launch.Hardware.IsI440fx() ? "pc" : QemuMachines.Family(isArm)),
         isArm ? $",gic-version={(hasKvm ? "host" : "max")}" : launch.Os is null ? ",graphics=off" : "",
         launch.Firmware is null ? "" : ",pflash0=firmware",
         launch.FirmwareVariables is null ? "" : ",pflash1=variables",
         launch.HasSecureBoot ? ",smm=on" : "");
 
+    /// <summary>Hides the sleep states of ACPI. An idle desktop would otherwise suspend itself and leave the network.</summary>
+    private static string[] NoSleep(string chip) => ["-global", $"{chip}.disable_s3=1", "-global", $"{chip}.disable_s4=1"];
+
     private static string[] Identity(VmLaunch launch, bool isArm) => launch.Identity is not { } identity ? [] :
     [
         "-uuid", identity.Uuid.ToString(),
 
-        // QEMU has this device only for x86. It needs DMA for the firmware's configuration, which the oldest machine types lack.
-        .. isArm || launch.Machine is "pc-q35-2.4" or "pc-q35-2.5" ? [] : (string[])["-device", $"vmgenid,guid={identity.Generation}"],
+        // QEMU has this device only for x86.
+        .. isArm || !QemuMachines.HasGenerationId(launch.Machine) ? [] : (string[])["-device", $"vmgenid,guid={identity.Generation}"],
 
         // The guest reports its free pages, and QEMU returns them to the host. The slot is the last one before the ports, so other devices keep theirs.
-        .. GuestHardware.HasVirtio(launch.Os) ? (string[])["-device", "virtio-balloon-pci,id=balloon,addr=0x17,free-page-reporting=on"] : [],
+        .. GuestHardware.HasVirtio(launch.Os)
+            ? (string[])["-device", $"virtio-balloon-pci,id=balloon{launch.Hardware.At(OwnSlot.Balloon) ?? ",addr=0x17"},free-page-reporting=on"]
+            : [],
     ];
 
     private static IEnumerable<string> Firmware(VmLaunch launch) =>
@@ -107,9 +110,10 @@ internal static class QemuCommand
 
         // QEMU gives each virtio disk one queue for each processor, from the machine types of version 5.2 on.
         // If the disk of the host is full, pause the guest until there is space. Report other errors to the guest.
-        "-device", $"{GuestHardware.Disk(launch.Os)},drive={DiskNode},id={DiskNode},bootindex={GuestHardware.DiskOrder(launch)},werror=enospc,rerror=report",
-        .. BlockDevice("seed", launch.Seed, isReadOnly: true),
-        "-device", $"{GuestHardware.Seed(launch)},drive=seed,id=seed",
+        "-device", $"{GuestHardware.Disk(launch)},drive={DiskNode},id={DiskNode},bootindex={GuestHardware.DiskOrder(launch)},werror=enospc,rerror=report",
+        .. launch.Hardware is null
+            ? (string[])[.. BlockDevice("seed", launch.Seed, isReadOnly: true), "-device", $"{GuestHardware.Seed(launch)},drive=seed,id=seed"]
+            : [],
     ];
 
     private static string[] BlockDevice(string node, string path, bool isReadOnly) =>
@@ -124,14 +128,19 @@ internal static class QemuCommand
     ];
 
     // vhost moves packets inside the kernel. QEMU ends if it is requested without /dev/vhost-net. The option ROM is disabled, because no VM boots from the network.
-    private static string[] Nic(VmLaunchNic nic, int index, GuestSystem? system, bool hasVhost) =>
-    [
-        "-netdev", $"tap,id=nic{index},ifname={Escape(nic.Device)},script=no,downscript=no{(hasVhost ? ",vhost=on" : "")}"
-            + (nic.Queues > 1 ? $",queues={nic.Queues}" : ""),
-        "-device", $"{GuestHardware.Nic(system)},netdev=nic{index},mac={DerivedNames.MacText(nic.Mac)}"
-            + $"{(GuestHardware.HasVirtio(system) ? $",host_mtu={nic.Mtu}" : "")},romfile="
-            + (nic.Queues > 1 ? $",mq=on,vectors={NicQueues.Vectors(nic.Queues)}" : ""),
-    ];
+    private static string[] Nic(VmLaunchNic nic, int index, VmLaunch launch, bool hasVhost)
+    {
+        DeviceModel model = DeviceModels.Nics.Named(nic.Model ?? GuestHardware.Nic(launch.Os));
+        bool isVirtio = model.Name == DeviceModels.VirtioNic;
+        string? place = nic.PciAddress is null ? null : launch.Hardware?.At(PciAddress.Parse(nic.PciAddress));
+        return
+        [
+            "-netdev", $"tap,id=nic{index},ifname={Escape(nic.Device)},script=no,downscript=no{(hasVhost && isVirtio ? ",vhost=on" : "")}"
+                + (nic.Queues > 1 ? $",queues={nic.Queues}" : ""),
+            "-device", $"{model.Driver}{place},netdev=nic{index},mac={DerivedNames.MacText(nic.Mac)}{(isVirtio ? $",host_mtu={nic.Mtu}" : "")},romfile="
+                + (nic.Queues > 1 ? $",mq=on,vectors={NicQueues.Vectors(nic.Queues)}" : ""),
+        ];
+    }
 
     /// <summary>
     /// Adds a device that reports kernel panics. By default, QEMU would then exit without an error, as after an orderly shutdown, and the VM would stay off.
@@ -151,7 +160,7 @@ internal static class QemuCommand
 
         // This device comes last, so that all others keep their addresses in guests that did not have it.
         "-chardev", Socket(launch, VmSockets.Agent),
-        "-device", "virtio-serial-pci",
+        "-device", "virtio-serial-pci" + launch.Hardware.At(OwnSlot.Agent),
         "-device", $"virtserialport,chardev={VmSockets.Agent},name=org.qemu.guest_agent.0",
         "-chardev", $"{Socket(launch, VmSockets.Console)},logfile={Escape(launch.ConsoleLog)},logappend=on",
         "-serial", $"chardev:{VmSockets.Console}",

@@ -1,8 +1,9 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
-/// <summary>The TPM 2.0 of a VM, which the program swtpm emulates. Pure.</summary>
+/// <summary>The TPM of a VM, which the program swtpm emulates. Pure.</summary>
 internal static class Tpm
 {
     /// <summary>The device in the command line of QEMU.</summary>
@@ -19,7 +20,7 @@ internal static class Tpm
     [
         "-chardev", $"socket,id=tpm,path={QemuCommand.Escape(Path.Combine(launch.Sockets, VmSockets.Tpm))}",
         "-tpmdev", "emulator,id=tpm0,chardev=tpm",
-        "-device", Device,
+        "-device", launch.Hardware?.Tpm == "tis" ? "tpm-tis,tpmdev=tpm0" : Device,
     ];
 
     /// <summary>Whether a command line of QEMU has a TPM.</summary>
@@ -28,6 +29,10 @@ internal static class Tpm
     /// <summary>Returns a command that starts the TPM before the hypervisor.</summary>
     /// <param name="program">Path of swtpm.</param>
     /// <param name="state">The file with the secrets of the TPM.</param>
-    public static VmCommand Before(VmCommand hypervisor, string program, string state, string sockets) =>
-        new("/bin/sh", ["-c", Script.TrimEnd(), "sh", program, state, Path.Combine(sockets, VmSockets.Tpm), hypervisor.Program, .. hypervisor.Arguments]);
+    public static VmCommand Before(VmCommand hypervisor, string program, string state, string sockets, VmHardware? hardware = null) =>
+        new("/bin/sh", ["-c", ScriptFor(hardware), "sh", program, state, Path.Combine(sockets, VmSockets.Tpm), hypervisor.Program, .. hypervisor.Arguments]);
+
+    /// <summary>Without the option, swtpm emulates version 1.2.</summary>
+    private static string ScriptFor(VmHardware? hardware) =>
+        (hardware?.TpmVersion == "1.2" ? Script.Replace(" --tpm2", "", StringComparison.Ordinal) : Script).TrimEnd();
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net.NetworkInformation;
+using Kcore.Contracts;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Drivers;
@@ -31,6 +32,9 @@ internal sealed record VmLaunch(
 
     /// <inheritdoc cref="VmRecord.Identity"/>
     public MachineIdentity? Identity { get; init; }
+
+    /// <inheritdoc cref="VmRecord.Hardware"/>
+    public VmHardware? Hardware { get; init; }
 
     /// <summary>Null for a cloud image, which has no screen and no CD drives.</summary>
     public GuestSystem? Os { get; init; }
@@ -71,6 +75,12 @@ internal sealed record VmLaunchNic(string Device, PhysicalAddress Mac, int Mtu)
 {
     /// <summary>Number of its PCIe port (<see cref="HotPlug"/>). Null for a NIC that the guest has from its start to its end.</summary>
     public int? Port { get; init; }
+
+    /// <inheritdoc cref="VmNic.Model"/>
+    public string? Model { get; init; }
+
+    /// <inheritdoc cref="VmNic.PciAddress"/>
+    public string? PciAddress { get; init; }
 
     /// <summary>Number of queue pairs. QEMU cannot open a TAP device that was made for several queues with one, nor the reverse.</summary>
     public int Queues { get; init; } = 1;

@@ -32,7 +32,7 @@ internal sealed class GuestReceiver(
     /// <exception cref="RefusedException">The guest cannot continue on this node.</exception>
     public async Task<ContinuedGuest?> StartAsync(VmRecord vm, LiveGuest guest, CancellationToken token)
     {
-        HostCapabilities host = await hypervisors.CapabilitiesAsync(token);
+        HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware);
         guest.Check(vm, self.Name, host, HostProcessor.Read());
         await EndAsync(vm, token);
         VmFiles files = directories.Of(vm.Name);
@@ -44,7 +44,7 @@ internal sealed class GuestReceiver(
             host,
             [.. guest.Macs.Select(mac => present.FirstOrDefault(n => n?.Mac == mac)?.Device ?? throw Refused(vm, "a network device is missing"))],
             Host.Files.HasDirectIo(files.Disk),
-            [.. _store.Of(vm).Data.Select(GuestDisks.Of)]);
+            [.. _store.Of(vm).Data.Select(disk => GuestDisks.Of(disk, vm.Hardware))]);
         if (start.Obstacle(home) is { } obstacle)
         {
             throw Refused(vm, obstacle);

@@ -89,7 +89,7 @@ internal static partial class LiveGuests
             ]);
 
         // QEMU sends the state of the TPM with the memory, and the new swtpm writes it to its file.
-        command = Tpm.IsIn(guest.Arguments) ? Tpm.Before(command, host.Tpm!, files.Tpm, files.Sockets) : command;
+        command = Tpm.IsIn(guest.Arguments) ? Tpm.Before(command, host.Tpm!, files.Tpm, files.Sockets, vm.Hardware) : command;
         return new VmStart(
             vm.Name,
             LiveGuest.KindOf(guest.Arguments),

@@ -66,7 +66,7 @@ internal sealed class VmArrivals(
                 "kctl status");
         }
 
-        HostCapabilities host = await hypervisors.CapabilitiesAsync(token);
+        HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware);
         if (host.Architecture != architecture)
         {
             throw new RefusedException(

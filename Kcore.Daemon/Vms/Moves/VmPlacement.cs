@@ -87,7 +87,8 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}", ["the target node can get them again"], $"kctl set vm {vm.Name} --eject");
         }
 
-        if (vm.Os is not null && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.LiveLevel } outdated)
+        if (vm.Os is not null && now.View.Nodes.GetValueOrDefault(to) is { } outdated
+            && outdated.Level < (vm.Hardware is null ? VmMove.LiveLevel : VmRecord.HardwareLevel))
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,

@@ -20,7 +20,12 @@ internal sealed partial record LiveGuest(string Qemu, string Machine, ImmutableA
 
     /// <summary>The MAC addresses of the guest's NICs, in the order in which <see cref="Moves.LiveGuests.StartOn"/> expects their devices.</summary>
     [JsonIgnore]
-    public ImmutableArray<string> Macs => [.. Arguments.Where(a => a.Contains(",netdev=", StringComparison.Ordinal)).Select(a => Mac().Match(a).Groups["mac"].Value)];
+    public ImmutableArray<string> Macs =>
+    [
+        .. from pair in Arguments.Zip(Arguments.Skip(1))
+           where pair.First == "-device" && pair.Second.Contains(",netdev=", StringComparison.Ordinal)
+           select Mac().Match(pair.Second).Groups["mac"].Value,
+    ];
 
     /// <summary>Whether the guest runs with KVM. Older nodes name their processor also for an emulated guest that has moved to them.</summary>
     [JsonIgnore]

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Gossip;
@@ -16,7 +17,7 @@ internal static class VmJson
         new Row(
             r.Id.ToString("x32", CultureInfo.InvariantCulture), r.Name, r.Cpus, r.MemoryBytes, r.DiskBytes, (int)r.Hypervisor,
             RowOf(r.Image),
-            [.. r.Nics.Select(n => new NicRow(n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage, n.AllowSpoofing))],
+            [.. r.Nics.Select(n => new NicRow(n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage, n.AllowSpoofing, n.Model, n.PciAddress))],
             [.. r.SshKeys], r.UserData, (int)r.Restart, r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
             r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
                 m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits) : null,
@@ -24,7 +25,7 @@ internal static class VmJson
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
-            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash, r.NewName, r.Processor, r.After),
+            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash, r.NewName, r.Hardware, r.Processor, r.After),
         VmRowContext.Default.Row);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
@@ -56,6 +57,8 @@ internal static class VmJson
                         Port = n.Port,
                         Stage = (VmNicStage)n.Stage,
                         AllowSpoofing = n.AllowSpoofing,
+                        Model = n.Model,
+                        PciAddress = n.PciAddress,
                     }),
                 ],
                 Disks = [.. row.Disks ?? []],
@@ -76,6 +79,7 @@ internal static class VmJson
                 StopSeconds = row.StopSeconds,
                 Machine = row.Machine,
                 Identity = row.Identity,
+                Hardware = row.Hardware,
                 Firmware = (VmFirmware?)row.Firmware,
                 IsFirmwareRequested = row.IsFirmwareRequested,
                 Starts = row.Starts,
@@ -174,6 +178,7 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] int SshKeysRevision = 0,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? PasswordHash = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NewName = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmHardware? Hardware = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmProcessor? Processor = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] StartOrder? After = null);
 
@@ -189,7 +194,9 @@ internal static class VmJson
 
     internal sealed record NicRow(
         string Network, string? Mac, string? Address, int? Port = null, int Stage = 0,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool AllowSpoofing = false);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool AllowSpoofing = false,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Model = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? PciAddress = null);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

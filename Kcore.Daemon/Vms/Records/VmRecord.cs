@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
 using System.Net.NetworkInformation;
+using Kcore.Contracts;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Records;
@@ -59,6 +60,9 @@ internal sealed record VmRecord
     /// </summary>
     public const int LabelsLevel = 12;
 
+    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="Hardware"/>.</summary>
+    public const int HardwareLevel = 13;
+
     public required UInt128 Id { get; init; }
 
     public required string Name { get; init; }
@@ -68,7 +72,7 @@ internal sealed record VmRecord
 
     public string? Description { get; init; }
 
-    /// <summary>As from <see cref="Contracts.LabelText.Write"/>.</summary>
+    /// <summary>As from <see cref="LabelText.Write"/>.</summary>
     public string? Labels { get; init; }
 
     public required int Cpus { get; init; }
@@ -149,6 +153,11 @@ internal sealed record VmRecord
 
     /// <summary>Null for a VM with the hardware of an older version.</summary>
     public MachineIdentity? Identity { get; init; }
+
+    /// <summary>
+    /// The hardware of an imported VM, which never changes. It names only the family of <see cref="Machine"/>, and its ids are in <see cref="Identity"/>.
+    /// </summary>
+    public VmHardware? Hardware { get; init; }
 
     /// <summary>Chosen when the disk exists. Null until then, and for VMs of older versions until their next start is prepared.</summary>
     public VmFirmware? Firmware { get; init; }
@@ -237,7 +246,16 @@ internal sealed record VmNic(string Network, PhysicalAddress? Mac, IPAddress? Ad
     /// <summary>Number of its PCIe port. With one, the guest can get and lose the NIC while it runs, and finds it at the same address after each start.</summary>
     public int? Port { get; init; }
 
+    /// <summary>One of <see cref="Drivers.DeviceModels.Nics"/>. All NICs of a VM with <see cref="VmRecord.Hardware"/> have one, and no others.</summary>
+    public string? Model { get; init; }
+
+    /// <summary>Instead of a <see cref="Port"/>, in a VM with <see cref="VmRecord.Hardware"/>.</summary>
+    public string? PciAddress { get; init; }
+
     public VmNicStage Stage { get; init; }
+
+    /// <summary>Whether the NIC has the model and the PCI address of a request. What the request omits does not count as different.</summary>
+    public bool HasCardOf(VmNic asked) => (asked.Model ?? Model) == Model && (asked.PciAddress ?? PciAddress) == PciAddress;
 }
 
 /// <summary>Whether a VM has a NIC. The numbers are stored, so they must not change.</summary>

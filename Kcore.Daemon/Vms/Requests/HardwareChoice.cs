@@ -29,11 +29,18 @@ internal static class HardwareChoice
             GuestHardware.CheckDevices(request.Name, hypervisor, host, next: "kctl create vm --help");
         }
 
+        if (request.Hardware?.Fixed.Tpm is not null && host.Tpm is null)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{request.Name}' has a TPM, but swtpm is not installed", next: "apt-get install swtpm");
+        }
+
         string? obstacle = request.Firmware switch
         {
             VmFirmware.Bios when hypervisor == HypervisorKind.CloudHypervisor => "Cloud Hypervisor boots by UEFI",
             VmFirmware.Bios when host.Architecture == Architecture.Arm64 => "this node has arm64 processors, which boot by UEFI",
             VmFirmware.Uefi when hypervisor != HypervisorKind.CloudHypervisor && host.Uefi is null => "this node has no UEFI firmware",
+            VmFirmware.SecureUefi when request.Hardware?.Fixed.IsI440fx() == true => "the firmware for it needs the machine q35",
             VmFirmware.SecureUefi when hypervisor == HypervisorKind.CloudHypervisor || host.SecureUefi is null => "this node has no firmware for it",
             _ => null,
         };
@@ -61,14 +68,14 @@ internal static class HardwareChoice
             hypervisor == HypervisorKind.CloudHypervisor ? (needsQemu ? "QEMU" : null)
             : firmware == VmFirmware.SecureUefi && host.SecureUefi is null ? "firmware with Secure Boot"
             : firmware == VmFirmware.Uefi && host.Uefi is null ? "UEFI firmware"
-            : hasTpm && host.Tpm is null ? "swtpm"
+            : (hasTpm || vm.Hardware?.Tpm is not null) && host.Tpm is null ? "swtpm"
             : null;
         if (missing is not null)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot run on node {node}, which has no {missing}",
-                [$"the command installs it on node {node}", "another node may have it"],
+                [$"the command installs it on node {node}", "another node may have it", .. host.Faults],
                 missing == "swtpm" ? "apt-get install swtpm" : HypervisorChoice.InstallQemu(host.Architecture));
         }
     }

@@ -59,6 +59,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             request.DiskBytes,
             asked.Restart is null ? null : request.Restart,
             asked.DesiredState is null ? null : request.IsWanted,
+            machine: request.Hardware?.Machine,
             isos: asked.Isos is null ? null : request.Isos,
             bootsFromIso: asked.Boot is null ? null : request.BootsFromIso,
             spoofing: (asked.Nics is { IsDefault: false } nics ? nics : []).Zip(request.Nics).Where(n => n.First.AllowSpoofing is not null)
@@ -70,7 +71,9 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
 
             // The list itself can change (Networking.VmNicService).
             ("nics", request.Nics.Join(vm.Nics, n => n.Network, n => n.Network, (wanted, present) => (wanted, present), StringComparer.Ordinal)
-                .Any(p => (p.wanted.Mac is { } mac && !mac.Equals(p.present.Mac)) || (p.wanted.Address is { } ip && !ip.Equals(p.present.Address)))),
+                .Any(p => (p.wanted.Mac is { } mac && !mac.Equals(p.present.Mac)) || (p.wanted.Address is { } ip && !ip.Equals(p.present.Address))
+                    || !p.present.HasCardOf(p.wanted))),
+            ("hardware", request.Hardware?.Matches(vm) == false),
             ("disks", request.Image.Asked != vm.Image.Asked || (request.Image.Sha256 is { } sha256 && sha256 != vm.Image.Sha256)),
             ("os", asked.Os is not null && request.Os != vm.Os),
             ("firmware", request.Firmware is { } firmware && firmware != vm.Firmware),

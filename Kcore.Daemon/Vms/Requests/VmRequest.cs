@@ -81,6 +81,9 @@ internal sealed record VmRequest
     /// <summary>Null: it follows from the image.</summary>
     public VmFirmware? Firmware { get; init; }
 
+    /// <summary>Null unless the VM is imported.</summary>
+    public HardwareRequest? Hardware { get; init; }
+
     /// <inheritdoc cref="CreateVmRequest.Protect"/>
     public bool? Protect { get; init; }
 
@@ -113,7 +116,7 @@ internal sealed record VmRequest
         }
 
         ImmutableArray<VmImage> isos = CheckIsos(request.Isos, caller) ?? [];
-        GuestSystem? system = CheckSystem(request.Os) ?? (isos.IsEmpty ? null : GuestSystem.Linux);
+        GuestSystem? system = CheckSystem(request.Os) ?? (isos.IsEmpty && request.Hardware is null ? null : GuestSystem.Linux);
 
         // The first disk of a system that a user installs has no image. All given disks are then data disks.
         bool isEmpty = system is not null && (request.Disks is not { IsDefaultOrEmpty: false } disks || string.IsNullOrWhiteSpace(disks[0].Image));
@@ -127,7 +130,8 @@ internal sealed record VmRequest
             After = StartOrders.Check(request.After, request.AfterTimeoutSeconds),
             MemoryBytes = CheckMemory(request.MemoryBytes, KctlCommand.Of(request with { MemoryBytes = DefaultMemory })) ?? DefaultMemory,
             DiskBytes = CheckDisk(request.StorageSizeBytes, KctlCommand.Of(request with { StorageSizeBytes = null })),
-            Nics = CheckNics(request.Nics),
+            Nics = CheckNics(request.Nics, isImported: request.Hardware is not null),
+            Hardware = request.Hardware is null ? null : HardwareRequest.Check(request.Hardware),
             Image = isEmpty ? VmImage.None : CheckImage(name, request.Disks, caller),
             Disks = (request.Disks ?? []).Skip(isEmpty ? 0 : 1).ToImmutableArray() is { IsEmpty: false } dataDisks ? CheckDataDisks(name, dataDisks) : [],
             Isos = isos,
@@ -178,6 +182,7 @@ internal sealed record VmRequest
         Isos = vm.Isos.IsEmpty ? null : [.. vm.Isos.Select(RequestFor)],
         Os = vm.Os?.ToString().ToLowerInvariant(),
         Boot = vm.BootsFromIso ? "iso" : null,
+        Hardware = vm.Hardware is { } hardware ? hardware with { Machine = vm.Machine ?? hardware.Machine } : null,
 
         // The firmware of a cloud image follows from the image, unless the user has asked for one.
         Firmware = vm.Firmware is { } firmware && (vm.Os is not null || vm.IsFirmwareRequested || firmware == VmFirmware.SecureUefi) ? HardwareChoice.WordFor(firmware) : null,
@@ -197,6 +202,8 @@ internal sealed record VmRequest
     public static VmNicRequest RequestFor(VmNic nic) => new()
     {
         Network = nic.Network,
+        Model = nic.Model,
+        PciAddress = nic.PciAddress,
         MacAddress = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac),
         Ip = nic.Address?.ToString(),
         AllowSpoofing = nic.AllowSpoofing ? true : null,
@@ -286,7 +293,7 @@ internal sealed record VmRequest
         }
     }
 
-    private static ImmutableArray<VmNic> CheckNics(ImmutableArray<VmNicRequest>? asked)
+    private static ImmutableArray<VmNic> CheckNics(ImmutableArray<VmNicRequest>? asked, bool isImported)
     {
         if (asked is not { IsDefaultOrEmpty: false } nics)
         {
@@ -298,19 +305,18 @@ internal sealed record VmRequest
             throw Invalid($"a VM has at most {MaxNics} NICs, not {nics.Length}");
         }
 
-        ImmutableArray<VmNic> checkedNics = [.. nics.Select(CheckNic)];
+        ImmutableArray<VmNic> checkedNics = [.. nics.Select(nic => CheckNic(nic, isImported))];
         return checkedNics.GroupBy(n => n.Network, StringComparer.Ordinal).FirstOrDefault(g => g.Count() > 1) is { } twice
             ? throw Invalid($"network '{twice.Key}' is given twice; a VM has one NIC on each network")
             : checkedNics;
     }
 
     /// <exception cref="RefusedException">InvalidArgument.</exception>
-    public static VmNic CheckNic(VmNicRequest asked)
+    public static VmNic CheckNic(VmNicRequest asked, bool isImported)
     {
-        Word(asked.Model, "nics[].model", "virtio");
         string network = string.IsNullOrWhiteSpace(asked.Network) ? DefaultNetwork : asked.Network;
         NicRequest nic = NicRequest.Check(new AttachNicRequest { Name = "vm", Network = network, Mac = asked.MacAddress, Ip = asked.Ip });
-        return new VmNic(nic.Network, nic.Mac, nic.Address) { AllowSpoofing = asked.AllowSpoofing == true };
+        return HardwareRequest.CheckCard(new VmNic(nic.Network, nic.Mac, nic.Address) { AllowSpoofing = asked.AllowSpoofing == true }, asked, isImported);
     }
 
     private static VmImage CheckImage(string vm, ImmutableArray<VmDiskRequest>? asked, PathCaller? caller)
@@ -349,7 +355,7 @@ internal sealed record VmRequest
             : disks.Add(VmDisk.New(vm, disks, d.Name, bytes, string.IsNullOrWhiteSpace(d.StorageName) ? null : d.StorageName.Trim().ToLowerInvariant())));
 
     /// <summary>Validates a keyword and returns it in lower case; null if none was given.</summary>
-    private static string? Word(string? text, string field, params ReadOnlySpan<string> known)
+    public static string? Word(string? text, string field, params ReadOnlySpan<string> known)
     {
         if (string.IsNullOrWhiteSpace(text))
         {

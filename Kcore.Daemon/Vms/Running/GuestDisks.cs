@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
@@ -118,10 +119,12 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
         ImmutableHashSet<string> devices = await GuestDevices.ListAsync(guest, token);
         foreach (VmDisk disk in vm.Disks)
         {
-            string? reason = disk.IsLeaving ? await UnplugAsync(guest, disk, devices.Contains(disk.Id), token)
+            string? reason = !vm.Hardware.CanPlug(disk) && disk.IsLeaving == devices.Contains(disk.Id)
+                ? $"the disks of its controller change only at the next start (kctl restart vm {vm.Name})"
+                : disk.IsLeaving ? await UnplugAsync(guest, disk, devices.Contains(disk.Id), token)
                 : devices.Contains(disk.Id) ? null
-                : !devices.Contains(HotPlug.Port(disk.Port)) ? "the VM was started before it could get disks while it runs"
-                : await GuestDevices.PlugAsync(guest, Of(files.Of(vm.Name, disk)), token);
+                : vm.Hardware is null && !devices.Contains(HotPlug.Port(disk.Port)) ? "the VM was started before it could get disks while it runs"
+                : await GuestDevices.PlugAsync(guest, Of(files.Of(vm.Name, disk), vm.Hardware), token);
             if (reason is not null)
             {
                 waiting[disk.Name] = reason;
@@ -150,5 +153,6 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
     }
 
     /// <summary>Returns the description of a disk for the hypervisor.</summary>
-    public static PluggedDisk Of(Disk disk) => new(disk.Node, disk.Spec.Port, disk.Path, disk.Name, Host.Files.HasDirectIo(disk.Path), disk.Spec.IsReadOnly);
+    public static PluggedDisk Of(Disk disk, VmHardware? hardware = null) =>
+        new(disk.Node, disk.Spec.Port, disk.Path, disk.Name, Host.Files.HasDirectIo(disk.Path), disk.Spec.IsReadOnly, hardware);
 }

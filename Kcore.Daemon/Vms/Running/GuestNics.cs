@@ -140,7 +140,8 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
                 : isLeaving ? await UnplugAsync(guest, id, devices.Contains(id), token)
                 : devices.Contains(id) || info is null ? null
                 : info.State != nameof(ObjectState.Ready) ? Later(info)
-                : !devices.Contains(HotPlug.Port(port)) ? $"the VM was started before it could get NICs while it runs; it gets this one at its next start (kctl restart vm {vm.Name})"
+                : vm.Hardware is null && !devices.Contains(HotPlug.Port(port))
+                    ? $"the VM was started before it could get NICs while it runs; it gets this one at its next start (kctl restart vm {vm.Name})"
                 : await PlugAsync(guest, nics.LaunchOf(nic, info), HotPlug.HasVhost(arguments), token);
             if (reason is not null)
             {

@@ -99,7 +99,7 @@ internal sealed class VmBuilder(
             throw new VmStartException($"its disk belongs to another VM '{vm.Name}', which this node does not know; if it is the right disk: rm {files.Label}");
         }
 
-        ImmutableArray<PluggedDisk> data = [.. _store.AttachedOf(vm).Data.Select(GuestDisks.Of)];
+        ImmutableArray<PluggedDisk> data = [.. _store.AttachedOf(vm).Data.Select(disk => GuestDisks.Of(disk, vm.Hardware))];
         if (data.FirstOrDefault(d => !Host.Files.Exists(d.Path)) is { } lost)
         {
             Array.ForEach([.. vm.Disks.Where(d => !d.IsLeaving)], d => _store.CheckStorage(d.Storage, table.Current.Current));
@@ -113,7 +113,7 @@ internal sealed class VmBuilder(
 
         // Older versions wrote no label.
         disks.Claim(vm);
-        HostCapabilities host = await hypervisors.CapabilitiesAsync(token);
+        HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware);
         if (isStarting && HypervisorChoice.ForStart(vm.Hypervisor, host) is var kind && kind != vm.Hypervisor)
         {
             // The record names the kind of the running hypervisor, so it changes only now.
@@ -132,7 +132,7 @@ internal sealed class VmBuilder(
             UefiVariables.Ensure(files.FirmwareVariables, uefi.Variables);
         }
 
-        if (host.Tpm is null && files.Firmware.HasTpm)
+        if (host.Tpm is null && (files.Firmware.HasTpm || GuestHardware.HasTpm(vm, host)))
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed", next: "apt-get install swtpm");
         }
@@ -146,6 +146,7 @@ internal sealed class VmBuilder(
             Machine = vm.Machine,
             Processor = vm.Processor is { Model: not VmProcessor.OfHost and var model } ? host.Processors?.Find(model) ?? model : null,
             Identity = vm.Identity,
+            Hardware = vm.Hardware,
             HasDirectIo = Host.Files.HasDirectIo(files.Disk),
             HasPorts = vm.HasPorts,
             PluggedDisks = data,
@@ -153,7 +154,7 @@ internal sealed class VmBuilder(
             Isos = drives.PathsOf(vm),
             BootsFromIso = vm.BootsFromIso,
             HasSecureBoot = vm.Firmware == VmFirmware.SecureUefi,
-            HasTpm = GuestHardware.HasTpm(vm.Os, host),
+            HasTpm = GuestHardware.HasTpm(vm, host),
             HasSeedInDrive = vm.Os is not null && vm.Image.IsNone,
 
             // systemd may start the VM without the daemon, which must ask the log first whether another node has it.
@@ -162,7 +163,7 @@ internal sealed class VmBuilder(
         VmCommand command = vm.Hypervisor == HypervisorKind.CloudHypervisor ? CloudHypervisorCommand.For(launch, host) : QemuCommand.For(launch, host);
         if (launch.HasTpm)
         {
-            command = Tpm.Before(command, host.Tpm!, files.Tpm, files.Sockets);
+            command = Tpm.Before(command, host.Tpm!, files.Tpm, files.Sockets, vm.Hardware);
         }
 
         SystemUser? user = HypervisorUser.Find();
@@ -267,7 +268,7 @@ internal sealed class VmBuilder(
             await MakeDiskAsync(vm, Report, token);
         }
 
-        vm = await WithHardwareAsync(vm, files, await hypervisors.CapabilitiesAsync(token), token);
+        vm = await WithHardwareAsync(vm, files, (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware), token);
         local.Report(s => s with { State = VmState.Creating, Progress = null });
         await nics.AttachAsync(vm, token);
         if (vm.DiskBytes > Host.Files.LengthOf(files.Disk))
@@ -320,7 +321,7 @@ internal sealed class VmBuilder(
             UefiVariables.CopyFromKept(image.Source, directories.Of(vm.Name).FirmwareVariables, needsKeys: isSecure);
         }
 
-        if (Path.GetDirectoryName(image.Source) == directories.Kept && GuestHardware.HasTpm(vm.Os, await hypervisors.CapabilitiesAsync(token)))
+        if (Path.GetDirectoryName(image.Source) == directories.Kept && GuestHardware.HasTpm(vm, await hypervisors.CapabilitiesAsync(token)))
         {
             FirmwareFiles.Copy(FirmwareFiles.Beside(image.Source).Tpm, directories.Of(vm.Name).Tpm);
         }

@@ -14,7 +14,7 @@ internal static class VmNicRules
     private const int FirstPort = VmRecord.Ports - VmRequest.MaxNics;
 
     /// <summary>Gives the NICs of a new VM ports, so that its guest can lose them while it runs.</summary>
-    public static VmRecord WithPorts(VmRecord vm) => vm.Nics.Aggregate(vm with { Nics = [] }, (v, nic) => v with { Nics = v.Nics.Add(nic with { Port = PortFor(v) }) });
+    public static VmRecord WithPorts(VmRecord vm) => vm.Nics.Aggregate(vm with { Nics = [] }, (v, nic) => v with { Nics = v.Nics.Add(Placed(v, nic)) });
 
     /// <summary>Returns the record of a VM that gets a NIC.</summary>
     /// <exception cref="RefusedException">The VM has the maximum number of NICs.</exception>
@@ -26,8 +26,8 @@ internal static class VmNicRules
                 ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {VmRequest.MaxNics} NICs already, which is the limit", next: $"kctl describe vm {vm.Name}");
         }
 
-        int? port = PortFor(vm);
-        return vm with { Nics = vm.Nics.Add(nic with { Port = port, Stage = VmNicStage.Joining }), HasPorts = vm.HasPorts || port is not null };
+        VmNic added = Placed(vm, nic) with { Stage = VmNicStage.Joining };
+        return ImportedVmRules.Check(vm with { Nics = vm.Nics.Add(added), HasPorts = vm.HasPorts || added.Port is not null });
     }
 
     /// <summary>Returns the record of a VM that loses a NIC.</summary>
@@ -49,6 +49,7 @@ internal static class VmNicRules
     public static bool IsSame(VmNic present, VmNic asked) =>
         present.Network == asked.Network
         && present.Stage != VmNicStage.Leaving
+        && present.HasCardOf(asked)
         && (asked.Mac is null || asked.Mac.Equals(present.Mac))
         && (asked.Address is null || asked.Address.Equals(present.Address));
 
@@ -64,6 +65,12 @@ internal static class VmNicRules
         return vm.Os is not null || ordered.SequenceEqual(vm.Nics) ? vm : vm with { Nics = ordered, InstanceId = vm.InstanceId ?? instanceId };
     }
 
+    private static VmNic Placed(VmRecord vm, VmNic nic) => nic with
+    {
+        Port = nic.PciAddress is null ? PortFor(vm) : null,
+        Model = vm.Hardware is null ? null : nic.Model ?? GuestHardware.Nic(vm.Os),
+    };
+
     /// <summary>
     /// Returns a port that follows those of the present NICs, if there is one, because guests count their NICs in the order of the ports. Null if no port is free, or if the
     /// guest can get a NIC only at its start.
@@ -71,7 +78,7 @@ internal static class VmNicRules
     private static int? PortFor(VmRecord vm)
     {
         int last = vm.Nics.Max(n => n.Port) ?? FirstPort - 1;
-        return vm.Hypervisor == HypervisorKind.CloudHypervisor || !GuestHardware.HasVirtio(vm.Os) ? null
+        return vm.Hypervisor == HypervisorKind.CloudHypervisor || (vm.Hardware is null && !GuestHardware.HasVirtio(vm.Os)) ? null
             : vm.FreePorts.OrderBy(p => p > last ? 0 : p >= FirstPort ? 1 : 2).Select(p => (int?)p).FirstOrDefault();
     }
 }

@@ -108,6 +108,8 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
     public VmLaunchNic LaunchOf(VmNic nic, NicInfo info) => new(info.Device, PhysicalAddress.Parse(info.Mac), info.Mtu)
     {
         Port = nic.Port,
+        Model = nic.Model,
+        PciAddress = nic.PciAddress,
         Id = HotPlug.NicPrefix + nic.Network,
         Queues = nics.QueuesOf(info.Device),
     };

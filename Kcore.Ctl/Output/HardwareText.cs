@@ -1,0 +1,29 @@
+using Kcore.Contracts;
+
+namespace Kcore.Ctl.Output;
+
+/// <summary>The lines of <c>kctl describe vm</c> for the hardware of an imported VM.</summary>
+internal static class HardwareText
+{
+    public static void Add(Labels labels, CreateVmRequest spec)
+    {
+        if (spec.Hardware is not { } hardware)
+        {
+            return;
+        }
+
+        string tpm = hardware.Tpm is null ? "" : $", TPM {hardware.TpmVersion ?? "2.0"} ({hardware.Tpm})";
+        string?[] attached = [NbdClient.BootDisk, .. (spec.Disks ?? []).Select(d => d.Name)];
+        labels.Add("Hardware", $"imported, {hardware.Machine}{tpm}, no cloud-init seed").Indent(
+        [
+            .. (hardware.Disks ?? []).Where(d => attached.Contains(d.Name, StringComparer.Ordinal)).Select(Line),
+            .. (spec.Nics ?? []).Select(nic => $"NIC on {nic.Network}: {nic.Model}{Part(" at", nic.PciAddress)}"),
+        ]);
+    }
+
+    private static string Line(DiskHardware disk) => string.Concat(
+        $"disk {disk.Name}: {disk.Controller}{Part(" at", disk.PciAddress)}",
+        Part(", target", disk.Target), Part(", unit", disk.Unit), Part(", serial", disk.Serial), Part(", WWN", disk.Wwn), Part(", id", disk.DeviceId));
+
+    private static string Part(string name, object? value) => value is null ? "" : $"{name} {value}";
+}
