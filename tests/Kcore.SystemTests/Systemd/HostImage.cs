@@ -31,7 +31,7 @@ internal sealed class HostImage
         [DebianRelease.Bookworm] =
         [
             .. Common, "docker.io", "docker-compose", "crun", "jq", "iptables", "libvirt-daemon-system", "libvirt-clients", "wireguard-tools", "busybox-static",
-            "ufw", "firewalld", "openssh-server", "curl", "podman", "containernetworking-plugins", "needrestart",
+            "ufw", "firewalld", "openssh-server", "curl", "podman", "containernetworking-plugins", "needrestart", "swtpm-tools",
         ],
         [DebianRelease.Trixie] = [.. Common, "wireguard-tools", "qemu-system-x86", "qemu-utils", "ovmf", "lintian", "podman", "podman-compose", "containernetworking-plugins", "busybox-static", "curl"],
     };
