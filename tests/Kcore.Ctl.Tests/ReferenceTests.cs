@@ -19,7 +19,7 @@ public sealed class ReferenceTests
     [InlineData("create|vm|web|--network|=|network-b", "network-b")]
     [InlineData("create|vm|web|--restart|n", "never")]
     [InlineData("wait|vm|web|--for|Ru", "running")]
-    [InlineData("create|vm|web|--stopped|--cpu", "--cpus")]
+    [InlineData("create|vm|web|--stopped|--cpu", "--cpus --cpu-type")]
     [InlineData("create|vm|web|--ssh-key|~/.ss", Completion.File)]
     [InlineData("describe|node|", "node-a node-b")]
     [InlineData("logs|", "vm-a vm-b")]

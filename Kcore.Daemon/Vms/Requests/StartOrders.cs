@@ -30,13 +30,13 @@ internal static class StartOrders
     public static void CheckAcyclic(string vm, string after, Func<string, string?> awaitedBy)
     {
         List<string> chain = [vm];
-        string? next = after;
-        for (; next is not null && !chain.Contains(next, StringComparer.Ordinal); next = awaitedBy(next))
+        string? link = after;
+        for (; link is not null && !chain.Contains(link, StringComparer.Ordinal); link = awaitedBy(link))
         {
-            chain.Add(next);
+            chain.Add(link);
         }
 
-        if (next == vm)
+        if (link == vm)
         {
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
