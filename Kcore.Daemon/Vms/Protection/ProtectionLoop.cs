@@ -134,6 +134,13 @@ internal sealed class ProtectionLoop(
         ProtectedVm known = vms.Of(vm);
         GuestPresence guest = CopySource.PresenceOf(status);
         MirrorState mirror = known.MirrorOf(status.Process);
+        if (mirror == MirrorState.Whole && known.Disk is { IsConnected: false }
+            && locals.Of(vm).Monitor is null && status is { State: VmState.Running, Reason: not null, Process.IsStopped: false })
+        {
+            // A command of QEMU waits for a write to the copy. QEMU answers again only after the mirror was released.
+            mirror = MirrorState.Silent;
+        }
+
         if (known.LeaseEnd - Host.Uptime is var left && left > TimeSpan.Zero)
         {
             read.Within(left);
