@@ -9,7 +9,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Ctl.Backups;
 
-/// <summary>A qcow2 file of this host, which qemu-nbd serves until the object is disposed.</summary>
+/// <summary>A disk file of this host, which qemu-nbd serves until the object is disposed.</summary>
 internal sealed class LocalDisk : IDisposable
 {
     private const int DontNeed = 4; // POSIX_FADV_DONTNEED
@@ -45,12 +45,17 @@ internal sealed class LocalDisk : IDisposable
 
     public NbdClient Nbd { get; }
 
-    /// <summary>Opens a disk for reading.</summary>
+    /// <summary>Opens a qcow2 file for reading.</summary>
     /// <param name="hasBases">If false, the disk has only the data of this file.</param>
     /// <exception cref="IOException">The program cannot open the file.</exception>
     /// <exception cref="InvalidDataException">A file is damaged.</exception>
     public static LocalDisk Read(Session session, string path, bool hasBases = true) =>
         new(session, hasBases ? [.. DiskLayer.ChainOf(path)] : [path], NodeOf(path, hasBases), "--read-only");
+
+    /// <summary>Opens a disk of any format for reading.</summary>
+    /// <param name="node">The options of QEMU for the file.</param>
+    /// <exception cref="IOException">The program cannot open the file.</exception>
+    public static LocalDisk Read(Session session, string path, JsonObject node) => new(session, [path], node, "--read-only");
 
     /// <summary>
     /// Lets a method write whole blocks to a file. QEMU compresses them, with up to four threads. It refuses to overwrite a block that the file has, unless

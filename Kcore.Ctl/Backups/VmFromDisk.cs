@@ -1,4 +1,3 @@
-using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Commands;
@@ -33,8 +32,9 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
 
     /// <summary>Asks the node whether it would create the VM.</summary>
     /// <param name="bytes">The data on each disk. Null if it is not known yet.</param>
+    /// <returns>A <see cref="VmProgress"/> with the receipt, in the JSON of the daemon.</returns>
     /// <exception cref="CommandFailure">The node refuses.</exception>
-    public static void Check(Session session, CreateVmRequest request, IEnumerable<long>? bytes = null) => session.Client.Post(
+    public static byte[] Check(Session session, CreateVmRequest request, IEnumerable<long>? bytes = null) => session.Client.Post(
         Paths.With(Paths.With(Paths.With(Routes.Vms, "dryRun", "true"), "plannedDisk", "true"), "plannedBytes", bytes is null ? null : string.Join(',', bytes)),
         request,
         Replies.Json.CreateVmRequest);
@@ -45,31 +45,15 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     {
         // The name may be taken. Copying the disks can take hours, so ask first.
         request = Placed(session, request);
-        string id = Guid.NewGuid().ToString("n"), disks = $"{Routes.Disks}/{Uri.EscapeDataString(request.Name)}";
-        string OnNode(string path) => Paths.With(Paths.With(path, "id", id), "targetNode", request.TargetNode);
-        string target = OnNode(disks);
-        try
+        var upload = new DiskUpload(session, request);
+        return upload.OrUndo(Next, () =>
         {
             List<long> data = [];
             Open((_, source) => data.Add(source.DataBytes()));
             Check(session, request, data);
-            Open((name, source) =>
-            {
-                VmDiskRequest? further = RemoteDisk.Further(request).FirstOrDefault(d => d.Name == name);
-                long bytes = Math.Max(source.Size, (further is null ? request.StorageSizeBytes : further.SizeBytes) ?? 0);
-                RemoteDisk.Use(
-                    session,
-                    Paths.With(Paths.With(Paths.With(target, "bytes", bytes.ToString(CultureInfo.InvariantCulture)), "disk", further?.Name), "storage", further?.StorageName),
-                    disk => source.CopyTo(session, further is null ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", disk, Pace));
-            });
-            if (Tpm.Length > 0)
-            {
-                session.Client.Post(OnNode(disks + Routes.Tpm), Tpm);
-            }
-
-            string complete = Paths.With(target, "image", (request.Disks ?? []).FirstOrDefault()?.Image);
-            complete = Paths.With(Paths.With(complete, "backup", Backup), "copyOf", CopyOf);
-            session.Client.Post(Paths.With(Paths.With(complete, "instance", Instance), "uuid", Uuid), UefiVariables);
+            Open((name, source) => upload.Write(name, source.Size, disk =>
+                source.CopyTo(session, name == NbdClient.BootDisk ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", disk, Pace)));
+            upload.Complete(UefiVariables, Tpm, ("backup", Backup), ("copyOf", CopyOf), ("instance", Instance), ("uuid", Uuid));
             try
             {
                 return CreateVm.Send(session, Routes.Vms, request);
@@ -79,23 +63,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
                 Report(session, $"VM '{request.Name}' gets a new address: {failure.Problem.Message}");
                 return CreateVm.Send(session, Routes.Vms, request with { Nics = [.. nics.Select(n => n with { Ip = null })] });
             }
-        }
-        catch (Exception e) when (e is CommandFailure { ExitCode: not ExitCode.Interrupted } or IOException or InvalidDataException or OperationCanceledException)
-        {
-            // A disk that already belongs to a VM is not deleted. After an interruption of the last request, the daemon still creates the VM with the disks.
-            session.Client.ForCleanUp().Delete(target);
-            if (e is OperationCanceledException)
-            {
-                throw;
-            }
-
-            throw e as CommandFailure
-                ?? new CommandFailure(new Problem(
-                    ErrorCode.Unavailable,
-                    $"VM '{request.Name}' was not created: {e.Message}",
-                    ["the disk that was copied is not affected, and the command can be repeated"],
-                    Next));
-        }
+        });
     }
 
     /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, the data disks are placed in its usual directory.</summary>

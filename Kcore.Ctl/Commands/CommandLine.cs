@@ -112,6 +112,7 @@ internal static class CommandLine
         root.Add(new Command("restore", "Restore a VM or one of its disks from a backup.") { RestoreVm.Build(Open), RestoreVm.BuildDisk(Open) });
         root.Add(new Command("snapshot", "Take a snapshot of all disks of a VM.") { SnapshotCommands.BuildCreate(Open) });
         root.Add(new Command("rollback", "Restore the disks of a VM from a snapshot.") { SnapshotCommands.BuildRollback(Open) });
+        root.Add(new Command("import", "Bring a VM from Proxmox, libvirt or an OVA.") { ImportVm.Build(Open) });
         root.Add(new Command("export", "Copy the disk of a VM to a file.") { ExportVm.Build(Open) });
         root.Add(new Command("move", "Move a VM or a NIC to another node.") { VmCommands.BuildMove(Open), NicCommands.BuildMove(Open) });
         root.Add(new Command("rename", "Give a VM another name.") { RenameVm.Build(Open) });

@@ -50,7 +50,8 @@ internal static class UserFiles
             ? Path.GetFullPath(Expand(session, image))
             : value;
 
-    private static string Expand(Session session, string path) =>
+    /// <summary>Replaces <c>~/</c> by the home directory.</summary>
+    public static string Expand(Session session, string path) =>
         path.StartsWith("~/", StringComparison.Ordinal) && session.Surroundings.Variable("HOME") is { Length: > 0 } home ? Path.Join(home, path[2..]) : path;
 
     private static string Read(Session session, string flag, string path, string next) =>

@@ -24,6 +24,7 @@ internal static class Program
         .. CtlTargets.All,
         .. BackupTargets.All,
         .. ImageTargets.All,
+        .. ImportTargets.All,
         .. VmTargets.All,
     ];
 

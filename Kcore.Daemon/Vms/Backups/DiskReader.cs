@@ -194,17 +194,20 @@ internal sealed class DiskReader(
 
     /// <summary>Lets a client write a file that no hypervisor uses, until the client disconnects.</summary>
     /// <inheritdoc cref="OpenFileAsync"/>
-    public Task ReceiveFileAsync(VmFiles files, string disk, Func<Task<Stream>> accept, CancellationToken token) => OpenFileAsync(
-        files,
-        disk,
-        DiskPoint.Export,
-        isWritable: true,
-        async server =>
-        {
-            await using Stream client = await accept();
-            await server.ReceiveAsync(client, limit.Pace(time));
-        },
-        token);
+    public Task ReceiveFileAsync(VmFiles files, string disk, Func<Task<Stream>> accept, CancellationToken token) =>
+        OpenFileAsync(files, disk, DiskPoint.Export, isWritable: true, server => ReceiveAsync(server, accept), token);
+
+    /// <summary>Lets a client write a data disk of a VM that does not exist yet, also while it writes the other disks.</summary>
+    /// <param name="port">As <see cref="VmDisk.Port"/>.</param>
+    /// <inheritdoc cref="OpenFileAsync" path="/exception"/>
+    public Task ReceiveDataDiskAsync(VmFiles files, int port, string disk, Func<Task<Stream>> accept, CancellationToken token) =>
+        OpenAtAsync($"{files.Reading}-{port}", disk, DiskPoint.Export, isWritable: true, server => ReceiveAsync(server, accept), token);
+
+    private async Task ReceiveAsync(DiskConnection server, Func<Task<Stream>> accept)
+    {
+        await using Stream client = await accept();
+        await server.ReceiveAsync(client, limit.Pace(time));
+    }
 
     /// <summary>Serves a file that no hypervisor uses with qemu-nbd, which ends with the connection.</summary>
     /// <param name="files">Names the socket, which serves one file at a time.</param>
@@ -212,9 +215,14 @@ internal sealed class DiskReader(
     private async Task OpenFileAsync(VmFiles files, string disk, string export, bool isWritable, Func<DiskConnection, Task> use, CancellationToken token)
     {
         using RunningJob job = await jobs.BeginAsync(files.Name, Job.ServeFile, token);
-        OwnFiles.Delete(files.ReadingFile);
+        await OpenAtAsync(files.ReadingFile, disk, export, isWritable, use, token);
+    }
+
+    private async Task OpenAtAsync(string socket, string disk, string export, bool isWritable, Func<DiskConnection, Task> use, CancellationToken token)
+    {
+        OwnFiles.Delete(socket);
         using HostFile file = Host.Files.Open(disk, OpenMode.Read, followsLinks: true);
-        await programs.ServeAsync(disk, files.ReadingFile, export, isWritable, ended => ConnectAsync(files.ReadingFile, file, use, ended), token);
+        await programs.ServeAsync(disk, socket, export, isWritable, ended => ConnectAsync(socket, file, use, ended), token);
         file.Uncache();
     }
 

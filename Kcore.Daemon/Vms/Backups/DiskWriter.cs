@@ -45,7 +45,7 @@ internal sealed class DiskWriter(
         await ReceiveAsync(files, new DiskLabel(label, time.GetUtcNow(), IsRestored: false), bytes, accept, token);
     }
 
-    /// <summary>Serves an empty data disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have received the disk from which the VM boots.</summary>
+    /// <summary>Serves an empty data disk by NBD until the client disconnects. <see cref="ServeAsync"/> must have begun with the boot disk.</summary>
     /// <param name="disk">As <see cref="VmDisk.Name"/>.</param>
     /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
     /// <inheritdoc cref="ServeAsync"/>
@@ -65,7 +65,7 @@ internal sealed class DiskWriter(
 
         // Later than the file, because the disk of this name is deleted if the VM cannot be created.
         (label with { DataDisks = [.. present, added] }).Write(files.Label);
-        await reader.ReceiveFileAsync(files, UnfinishedOf(vm, added), accept, token);
+        await reader.ReceiveDataDiskAsync(files, added.Port, UnfinishedOf(vm, added), accept, token);
     }
 
     private async Task ReceiveAsync(VmFiles files, DiskLabel label, long bytes, Func<Task<Stream>> accept, CancellationToken token)

@@ -3,22 +3,22 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 
-namespace Kcore.Daemon.Vms.Images;
+namespace Kcore.Contracts;
 
 /// <summary>A file in a tar archive.</summary>
 /// <param name="Length">Length of the file in bytes.</param>
 /// <param name="Parts">The parts that the archive has, in ascending order. The file is zero between them.</param>
-internal sealed record ArchivedFile(string Name, long Length, ImmutableArray<ArchivedPart> Parts);
+public sealed record ArchivedFile(string Name, long Length, ImmutableArray<ArchivedPart> Parts);
 
 /// <param name="At">Offset of the part in the file.</param>
 /// <param name="Source">Offset of the part in the archive.</param>
-internal readonly record struct ArchivedPart(long At, long Source, long Length);
+public readonly record struct ArchivedPart(long At, long Source, long Length);
 
 /// <summary>
 /// Lists the files of a tar archive. Reads the formats ustar and pax (POSIX.1-2017, pax), and those of GNU tar ("Basic Tar Format" and "Storing Sparse Files" in
 /// its manual), because images for Google Cloud are stored as sparse files. The archive is foreign data.
 /// </summary>
-internal static class TarArchive
+public static class TarArchive
 {
     private const int Block = 512;
 

@@ -1,0 +1,21 @@
+using Kcore.Contracts;
+using Kcore.Ctl.Backups;
+
+namespace Kcore.Ctl.Imports;
+
+/// <summary>A foreign VM with the content of its disks. It is only read.</summary>
+internal interface IImportSource
+{
+    ForeignVm Vm { get; }
+
+    /// <summary>The bytes of each of <see cref="ForeignVm.Disks"/>.</summary>
+    IReadOnlyList<long> Sizes { get; }
+
+    /// <summary>Returns how many bytes of each disk are not holes. Null if this is known only after the copy.</summary>
+    IEnumerable<long>? DataBytes();
+
+    /// <summary>Writes and flushes all disks.</summary>
+    /// <param name="pace">Null is no limit.</param>
+    /// <exception cref="CommandFailure">The content is damaged or incomplete.</exception>
+    FirmwareState CopyTo(DiskUpload upload, SendingPace? pace);
+}
