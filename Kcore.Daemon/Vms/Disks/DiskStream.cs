@@ -38,9 +38,10 @@ internal static class DiskStream
     /// <param name="others">Paths of further files, of which each may be missing. Nodes before feature level 4 accept none.</param>
     /// <param name="isEmpty">Whether to send the disks without their data, because QEMU copies it.</param>
     /// <param name="pace">Limits the rate of the disks.</param>
+    /// <param name="growing">One of the further files, of which only so many bytes are sent, because the rest follows later.</param>
     public static async Task SendAsync(
         DiskSet disks, string variables, Stream to, Action<long> report, CancellationToken token, IReadOnlyList<string>? others = null, bool isEmpty = false,
-        SendingPace? pace = null)
+        SendingPace? pace = null, (string Path, long Bytes)? growing = null)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         if (Host.Files.Exists(variables))
@@ -52,7 +53,8 @@ internal static class DiskStream
         {
             if (Host.Files.Exists(others[i]))
             {
-                await SendFileAsync((byte)(Others + i), others[i], to, hash, _ => { }, token);
+                long most = growing is { } part && part.Path == others[i] ? part.Bytes : long.MaxValue;
+                await SendFileAsync((byte)(Others + i), others[i], to, hash, _ => { }, token, most: most);
             }
         }
 
@@ -126,11 +128,12 @@ internal static class DiskStream
 
     /// <param name="report">Receives the number of bytes of each piece.</param>
     private static async Task SendFileAsync(
-        byte file, string path, Stream to, IncrementalHash hash, Action<long> report, CancellationToken token, bool isEmpty = false, SendingPace? pace = null)
+        byte file, string path, Stream to, IncrementalHash hash, Action<long> report, CancellationToken token, bool isEmpty = false, SendingPace? pace = null,
+        long most = long.MaxValue)
     {
         await using HostFile source = Host.Files.Open(path, OpenMode.Read);
         byte[] piece = new byte[HeaderBytes + MaxPiece];
-        foreach ((long from, long end) in isEmpty ? [] : source.DataRanges())
+        foreach ((long from, long end) in isEmpty ? [] : source.DataRanges().Select(range => (range.From, Math.Min(range.To, most))))
         {
             for (long at = from; at < end;)
             {
@@ -150,7 +153,7 @@ internal static class DiskStream
             }
         }
 
-        WriteHeader(piece, file, source.Length, 0);
+        WriteHeader(piece, file, Math.Min(source.Length, most), 0);
         hash.AppendData(piece, 0, HeaderBytes);
         await to.WriteAsync(piece.AsMemory(0, HeaderBytes), token);
     }

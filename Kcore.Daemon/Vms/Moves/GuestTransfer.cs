@@ -41,7 +41,9 @@ internal sealed class GuestTransfer(
         _logSent = _log.Length;
         return destination.SendDiskAsync(
             move.Peer, vm.Id, copy is null ? null : new CopyBases([]),
-            (to, t) => DiskStream.SendAsync(disks, files.FirmwareVariables, to, _ => { }, t, files.Others, isEmpty: true), token);
+            (to, t) => DiskStream.SendAsync(
+                disks, files.FirmwareVariables, to, _ => { }, t, files.Others, isEmpty: true, growing: (files.ConsoleLog, _logSent)),
+            token);
     }
 
     /// <summary>Copies all disks while the guest uses them. Afterwards each write of the guest goes to both nodes, until the end of this object.</summary>
