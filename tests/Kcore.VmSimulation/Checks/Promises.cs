@@ -108,6 +108,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
             foreach (SimulatedQemu guest in node.Machine.Hypervisors.Where(qemu => qemu.Runs))
             {
                 Demand(running.Add(Wish.FirstNameOf(guest.Vm)) ? null : "a second guest runs", guest.Vm, node);
+                Demand(writes.FaultOfVariables(node.Machine, guest.Vm), guest.Vm, node);
                 foreach (GraphNode disk in guest.Blocks.Disks)
                 {
                     Demand(writes.FaultOf(guest.Vm, disk.Name, disk.File.Content), guest.Vm, node);
@@ -169,7 +170,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
 
     private string? FaultOfFiles(SimulatedNode node, VmRecord vm) => Store.Of(vm)
         .Select(disk => node.Machine.Find(disk.Path) is { } copy ? writes.FaultOf(vm.Name, disk.Node, copy.Content) : $"{node.Name} lacks {disk.Path}")
-        .FirstOrDefault(fault => fault is not null);
+        .FirstOrDefault(fault => fault is not null) ?? writes.FaultOfVariables(node.Machine, vm.Name);
 
     private string? FaultOfCopy(SimulatedNode owner, VmRecord vm)
     {

@@ -24,6 +24,8 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
     /// <summary>Whether guests write one place after the other. A gap in a copy then lasts longer, but the checks are slower.</summary>
     public bool IsSequential { get; set; }
 
+    public bool HasVariables { get; init; }
+
     private long[] Places => IsSequential ? ManyPlaces : FewPlaces;
 
     public long[] NumbersIn(FileContent content) => Array.ConvertAll(Places, at => NumberAt(content, at));
@@ -57,6 +59,19 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
         }
 
         return null;
+    }
+
+    /// <summary>Returns null unless the boot disk of a VM on a machine has a flushed write that is later than its UEFI variables.</summary>
+    public string? FaultOfVariables(Machine machine, string vm)
+    {
+        if (!HasVariables || machine.Find(Machine.Directories.Of(vm).Disk) is not { } disk)
+        {
+            return null;
+        }
+
+        long stored = SimulatedQemu.VariablesOf(machine, vm);
+        long later = NumbersIn(disk.Content).FirstOrDefault(n => n > stored && _precious.TryGetValue(n, out var place) && place.Vm == Wish.FirstNameOf(vm));
+        return later == 0 ? null : $"the UEFI variables have write {stored}, and the disk has write {later}";
     }
 
     /// <summary>Returns a check for a copy that begins now: it must have every write that is flushed by now, or a later one.</summary>

@@ -4,7 +4,7 @@ using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Qemu;
 
-/// <summary>The transfer of a guest between two <see cref="SimulatedQemu"/>. One byte stands for the passes, and a second one for the last part.</summary>
+/// <summary>The transfer of a guest between two <see cref="SimulatedQemu"/>. The UEFI variables are sent twice: for the passes and the last part.</summary>
 internal sealed class SimulatedMigration(SimulatedQemu qemu)
 {
     private string? _status;
@@ -49,7 +49,8 @@ internal sealed class SimulatedMigration(SimulatedQemu qemu)
 
     private async Task ReceiveAsync(Stream source)
     {
-        if (await source.ReadAtLeastAsync(new byte[2], 2, throwOnEndOfStream: false) < 2)
+        byte[] both = new byte[2 * sizeof(long)];
+        if (await source.ReadAtLeastAsync(both, both.Length, throwOnEndOfStream: false) < both.Length || !TryStore(BitConverter.ToInt64(both, sizeof(long))))
         {
             qemu.Process.Exit(1);
             return;
@@ -59,9 +60,26 @@ internal sealed class SimulatedMigration(SimulatedQemu qemu)
         Advance("completed");
     }
 
+    private bool TryStore(long variables)
+    {
+        try
+        {
+            if (variables > 0)
+            {
+                qemu.Variables = variables;
+            }
+
+            return true;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+    }
+
     private bool TrySend()
     {
-        _target!.Write(_target.IsClosed ? [] : [1]);
+        _target!.Write(_target.IsClosed ? [] : BitConverter.GetBytes(qemu.Variables));
         return !_target.IsClosed;
     }
 

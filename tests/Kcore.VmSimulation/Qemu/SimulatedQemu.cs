@@ -12,6 +12,9 @@ namespace Kcore.VmSimulation.Qemu;
 /// <summary>Chooses what guests write, and learns what they have flushed.</summary>
 internal interface IGuestObserver
 {
+    /// <summary>Whether guests store the content of each write in their UEFI variables, before they write it to a disk.</summary>
+    bool HasVariables { get; }
+
     /// <returns>The offset and the content of the next write, and what to call when it is flushed.</returns>
     (long At, byte[] Page, Action Flushed) BeginWrite(string vm, GraphNode disk);
 }
@@ -49,6 +52,17 @@ internal sealed class SimulatedQemu
     } = "";
 
     public bool Runs => State == "running" && Process.IsWorking;
+
+    /// <summary>The number in the UEFI variables. Zero if there are none.</summary>
+    public long Variables
+    {
+        get => VariablesOf(Process.Machine, Vm);
+        set => Process.Files.WriteDurably(Machine.Directories.Of(Vm).FirmwareVariables, BitConverter.GetBytes(value));
+    }
+
+    /// <inheritdoc cref="Variables"/>
+    public static long VariablesOf(Machine machine, string vm) =>
+        machine.Find(Machine.Directories.Of(vm).FirmwareVariables)?.Content.Pages.Values.FirstOrDefault() is { } page ? BitConverter.ToInt64(page) : 0;
 
     /// <exception cref="IOException">A file is missing or in use.</exception>
     public static SimulatedQemu Start(Machine machine, ImmutableArray<string> arguments)
@@ -118,6 +132,11 @@ internal sealed class SimulatedQemu
                 (long at, byte[] page, Action flushed) = observer.BeginWrite(Vm, disk);
                 try
                 {
+                    if (observer.HasVariables)
+                    {
+                        Variables = BitConverter.ToInt64(page);
+                    }
+
                     await Blocks.WriteAsync(disk, at, page);
                     Process.Deliver(flushed);
                 }

@@ -36,7 +36,7 @@ internal sealed class Story : IDisposable
     public Story(int seed, TextWriter? journal)
     {
         Scheduler = new Scheduler(seed, journal);
-        Writes = new WriteHistory(Scheduler);
+        Writes = new WriteHistory(Scheduler) { HasVariables = (seed - 1) % 200 >= 100 };
         _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness: (seed - 1) % 100 >= 80);
         _promises = new Promises(_cluster, Writes);
         Users = new Users(_cluster, _promises, Writes);
