@@ -26,7 +26,7 @@ Dictionary<string, int> numbers = new(StringComparer.Ordinal) { ["--rounds"] = 1
 numbers["--gibibytes"] = 4;
 for (int i = 0; i < args.Length; i++)
 {
-    if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm" or "big" or "protection" or "empty")
+    if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm" or "big" or "protection" or "empty" or "import")
     {
         words.Add(args[i]);
     }
@@ -39,6 +39,7 @@ for (int i = 0; i < args.Length; i++)
         Console.Error.WriteLine("usage: vms [create] [traffic] [moves] [backups] [memory] [--rounds N] [--vms N] [--backups N], vms protect [--cuts N], vms faults, or vms install");
         Console.Error.WriteLine("       vms storm [--minutes N] [--seed N]");
         Console.Error.WriteLine("       vms big [backups] [moves] [protection] [empty] [--gibibytes N]");
+        Console.Error.WriteLine("       vms import [--gibibytes N]");
         return 2;
     }
 }
@@ -46,6 +47,12 @@ for (int i = 0; i < args.Length; i++)
 if (words.Contains("storm"))
 {
     return await Storm.RunAsync(TimeSpan.FromMinutes(numbers["--minutes"]), numbers["--seed"]) ? 0 : 1;
+}
+
+if (words.Contains("import"))
+{
+    await Import.RunAsync(numbers["--gibibytes"]);
+    return 0;
 }
 
 if (words.Remove("big"))

@@ -86,10 +86,10 @@ internal static class DiskFormats
     [
         ("<html", "a web page (HTML)", "the download has probably failed, or its address leads to a page about the image"),
         ("git-lfs.github.com/spec", "a pointer of Git LFS", "git lfs pull fetches the file itself"),
-        ("<Envelope", "the description of a VM (OVF)", "use the disk that it names, which usually ends in .vmdk, or the whole OVA"),
+        ("<Envelope", "the description of a VM (OVF)", "use the disk that it names, which usually ends in .vmdk; kctl import vm takes the whole VM"),
         ("virtualHW.version", "the description of a VM of VMware", "use the disk that it names, which ends in .vmdk"),
         ("<VirtualBox", "the description of a VM of VirtualBox", "use the disk that it names, which usually ends in .vdi"),
-        ("<domain", "the description of a VM of libvirt", "use the disk that it names, which virsh domblklist also shows"),
+        ("<domain", "the description of a VM of libvirt", "use the disk that it names, which virsh domblklist also shows; kctl import vm takes the whole VM"),
         ("", "a text file", $"if it describes a VM or lists files, use the disk that it names; the formats are {Known}"),
     ];
 
