@@ -91,6 +91,16 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         {
             Skipped = [("kctl pull image ubuntu-24.04", Internet), ("kctl create vm erp", "ImageCommandTests does it"), ("systemctl edit", Interactive)],
         },
+        new("docs/import.md")
+        {
+            Skipped =
+            [
+                ("ssh root@pve", "needs Proxmox"),
+                ("virsh", "needs libvirt"),
+                ("kctl import vm", "ImportCommandTests does it"),
+                ("kctl start vm", "needs the imported VM"),
+            ],
+        },
         new("docs/install.md")
         {
             Skipped =
