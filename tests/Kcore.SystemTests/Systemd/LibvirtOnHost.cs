@@ -6,7 +6,7 @@ namespace Kcore.SystemTests.Systemd;
 /// <summary>Debian's libvirt on a booted host, with the hypervisor of this machine.</summary>
 internal static class LibvirtOnHost
 {
-    /// <summary>The hosts of the tests have no control groups for virtual machines, and no security module. Arguments: the name of the VM, and the bridge.</summary>
+    /// <summary>The hosts of the tests have no control groups for virtual machines, and no security module.</summary>
     private const string Start = """
         (cd /etc/systemd/system && rm -f libvirt* virtl*)
         systemctl daemon-reload
@@ -20,6 +20,10 @@ internal static class LibvirtOnHost
         stdio_handler = "file"
         END
         systemctl start libvirtd.service
+        """;
+
+    /// <summary>Arguments: the name of the VM, and the bridge.</summary>
+    private const string Create = """
         truncate --size=1G /root/disk.raw
         cat > /root/vm.xml <<END
         <domain type='qemu'>
@@ -42,12 +46,18 @@ internal static class LibvirtOnHost
 
     private const string NetworkConfig = "version: 2\nethernets:\n  nic0:\n    match:\n      macaddress: \"52:54:00:aa:bb:01\"\n    dhcp4: true\n";
 
+    public static async Task StartAsync(SystemdHost host)
+    {
+        await HypervisorFiles.InstallAsync(host);
+        (await host.TryAsync(["sh", "-euc", Start], TimeSpan.FromMinutes(2))).OrThrow();
+    }
+
     /// <summary>Starts the tiny guest as a VM that gets its address by DHCP.</summary>
     /// <param name="image">The result of <see cref="RequiresVms.TinyAsync"/>.</param>
     /// <param name="bridge">The bridge of a Kcore network.</param>
     public static async Task RunAsync(SystemdHost host, string image, string name, string bridge)
     {
-        await HypervisorFiles.InstallAsync(host);
+        await StartAsync(host);
         File.Copy(image, host.PathOf("/root/disk.raw"));
         string seed = Directory.CreateTempSubdirectory("kcore-seed-").FullName;
         try
@@ -61,6 +71,6 @@ internal static class LibvirtOnHost
             Directory.Delete(seed, recursive: true);
         }
 
-        (await host.TryAsync(["sh", "-euc", Start, "sh", name, bridge], TimeSpan.FromMinutes(2))).OrThrow();
+        (await host.TryAsync(["sh", "-euc", Create, "sh", name, bridge], TimeSpan.FromMinutes(2))).OrThrow();
     }
 }

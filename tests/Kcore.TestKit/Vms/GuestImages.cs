@@ -21,6 +21,7 @@ public static class GuestImages
 
     private static readonly Lazy<Task<GuestImage>> _tiny = new(() => BuildAsync("tiny"));
     private static readonly Lazy<Task<GuestImage>> _debian = new(() => BuildAsync("debian"));
+    private static readonly Lazy<Task<GuestImage>> _settled = new(() => BuildAsync("settled"));
     private static readonly Lazy<Task<GuestImage>> _installer = new(() => BuildAsync("installer"));
 
     /// <summary>
@@ -31,6 +32,9 @@ public static class GuestImages
 
     /// <summary>Debian 12 with its own cloud-init, as qcow2.</summary>
     public static Task<GuestImage> DebianAsync() => _debian.Value;
+
+    /// <summary>A raw image with udev, whose guest depends on the names of its card and its second disk, and seals a secret in its TPM.</summary>
+    public static Task<GuestImage> SettledAsync() => _settled.Value;
 
     /// <summary>An ISO file that installs Debian 12. Its directory <c>debian</c> is a repository with the kernel and the boot loader.</summary>
     public static Task<GuestImage> InstallerAsync() => _installer.Value;

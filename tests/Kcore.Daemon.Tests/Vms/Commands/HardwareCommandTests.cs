@@ -48,7 +48,7 @@ public sealed class HardwareCommandTests
         Has("cannot change: nics", (await ApplyAsync(bench, With("vmxnet3", "e1000"))).Stderr);
         Has("no cloud-init seed", (await ApplyAsync(bench, With("cpu: 1", "passwordHash: '!'"))).Stderr);
 
-        await bench.RunAsync($"backup vm db --to {Directory.CreateDirectory(bench.PathOf("backups")).FullName}");
+        await bench.RunAsync($"backup vm db --new --to {Directory.CreateDirectory(bench.PathOf("backups")).FullName}");
         await bench.RunAsync("delete vm db --force");
         await bench.RunAsync($"restore vm db --from {bench.PathOf("backups")}");
         HasHardware(bench);
@@ -78,6 +78,8 @@ public sealed class HardwareCommandTests
         await bench.RunAsync("detach disk db data");
         await bench.RunAsync($"attach disk db --name data --from {Assert.Single(await bench.DisksAsync(null)).Name}");
         await bench.RunAsync("set disk db data --size 12M");
+        File.Copy(bench.Directories.Of("db").Seed, bench.PathOf("any.iso"));
+        Assert.DoesNotContain("does not see", (await bench.RunAsync($"set vm db --iso {bench.PathOf("any.iso")}")).Stderr, StringComparison.Ordinal);
         VmDetail running = await bench.DescribeAsync("db");
         Assert.All(running.Nics.Select(n => n.Reason).Concat(running.Disks.Select(d => d.Reason)), Assert.Null);
 
@@ -88,6 +90,7 @@ public sealed class HardwareCommandTests
         await bench.RunAsync("attach disk db --name old --size 8M");
 
         Assert.Equal(["data Attached", "disk0 Attached", "more Attached", "old Waiting"], (await bench.DisksAsync("db")).Select(d => $"{d.Name} {d.State}"));
+        Has("id=cd0,drive=iso0", CommandLine(bench));
         Has("e1000e,bus=kcore", CommandLine(bench));
         Assert.DoesNotContain("-tpmdev", CommandLine(bench), StringComparison.Ordinal);
     }
