@@ -64,7 +64,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
 
     /// <summary>Wakes a guest that has suspended itself, and waits until its status says so.</summary>
     /// <returns>False if the guest is not suspended.</returns>
-    private async Task<bool> TryWakeAsync(LocalVm local, CancellationToken token)
+    private static async Task<bool> TryWakeAsync(LocalVm local, CancellationToken token)
     {
         try
         {
