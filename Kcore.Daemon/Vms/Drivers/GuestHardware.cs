@@ -69,8 +69,8 @@ internal static class GuestHardware
     /// (docs/system/i386/hyperv.rst in the sources of QEMU).
     /// </summary>
     public static string Processor(VmLaunch launch) =>
-        // Without "enforce", QEMU only warns about a missing feature, and a guest that has moved crashes when it uses it.
-        (launch.Processor is { } model ? $"{QemuCommand.Escape(model)},enforce" : VmProcessor.OfHost)
+        // Kcore checks the model itself. With "enforce", QEMU 10 also demands features that only describe the number of cores, such as cmp-legacy.
+        QemuCommand.Escape(launch.Processor ?? VmProcessor.OfHost)
         + (launch.Os == GuestSystem.Windows ? ",hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-vpindex,hv-runtime,hv-time,hv-synic,hv-stimer" : "");
 
     /// <summary>Windows 11 requires a TPM. An imported VM has one only if it had one before.</summary>

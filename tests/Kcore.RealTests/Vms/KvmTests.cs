@@ -7,11 +7,11 @@ namespace Kcore.RealTests.Vms;
 /// <summary>VMs with KVM and vhost. Each test takes one guest through several steps, because a guest of an emulated host needs a minute to boot.</summary>
 public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
-    /// <summary>An emulated host lacks the feature "vme", which all named models have and no 64-bit guest uses. This removes it from the models.</summary>
+    /// <summary>An emulated host lacks the feature "vme", which all named models have and no 64-bit guest uses. This lets QEMU conceal the lack.</summary>
     private const string WithoutVme = """
         cat > /usr/local/bin/qemu-system-x86_64 <<'TEXT'
         #!/bin/bash
-        [[ $* == *'-qmp stdio' ]] || exec /usr/bin/qemu-system-x86_64 "${@/,enforce/,enforce,vme=off}"
+        [[ $* == *'-qmp stdio' ]] || exec /usr/bin/qemu-system-x86_64 "$@"
         /usr/bin/qemu-system-x86_64 "$@" | sed 's/\["vme"\]/[]/g'
         TEXT
         chmod 755 /usr/local/bin/qemu-system-x86_64
