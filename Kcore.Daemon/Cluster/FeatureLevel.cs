@@ -22,7 +22,9 @@ namespace Kcore.Daemon.Cluster;
 /// Disks that are compared by checksums; moves onto a copy; NICs of VMs that may spoof; read-only disks; schedules that check their backups; tasks;
 /// descriptions, labels, passwords and replaced SSH keys of VMs.
 /// </description></item>
-/// <item><term>13</term><description>Findings in the catalog; renamed VMs; TPMs in live moves, copies and snapshots.</description></item>
+/// <item><term>13</term><description>
+/// Findings and processor models in the catalog; renamed VMs; imported hardware; start orders; TPMs in moves and copies; witnesses.
+/// </description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
