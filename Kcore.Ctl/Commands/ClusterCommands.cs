@@ -9,7 +9,11 @@ namespace Kcore.Ctl.Commands;
 internal static class ClusterCommands
 {
     public static Command Build(Func<ParseResult, Session> open) =>
-        new("cluster", "Show and change settings, keys, join tokens and voters (the nodes that keep the log of the cluster).") { Status(open), Set(open), TransferLeader(open), RecoverFinalize(open), Keys(open), RotateKey(open), Token(open), Join(open) };
+        new("cluster", "Show and change settings, keys, join tokens and voters (the nodes that keep the log of the cluster), or upgrade all hosts.")
+        {
+            Status(open), Set(open), TransferLeader(open), RecoverFinalize(open), Keys(open), RotateKey(open), Token(open), Join(open),
+            UpgradeCluster.Build(open),
+        };
 
     public static Command BuildDiscover(Func<ParseResult, Session> open)
     {

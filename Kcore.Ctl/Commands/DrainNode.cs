@@ -38,23 +38,27 @@ internal static class DrainNode
                 BytesPerSecond = limited.BytesPerSecond,
                 TimeoutSeconds = limited.TimeoutSeconds,
             };
-            byte[] body = session.Client.Post(Paths.With(Routes.Drain, "targetNode", parsed.GetValue(node)), request, Replies.Json.DrainRequest);
-            ChangeReceipt receipt = Replies.Read(body, Replies.Json.ChangeReceipt);
-            if (receipt.Task is { } task)
-            {
-                Follow(session, body, receipt, task);
-                return ExitCode.Done;
-            }
-
-            session.PrintReceipt(body);
-            if (session.IsText && receipt.Vms is { IsDefaultOrEmpty: false })
-            {
-                session.Out.Flush();
-                session.Surroundings.Error.WriteLine(Printable.Of($"This command moves them: kctl node drain {receipt.Name} --move"));
-            }
-
-            return ExitCode.Done;
+            Run(session, parsed.GetValue(node), request);
         });
+    }
+
+    /// <param name="node">Name or id. Null means the serving node.</param>
+    public static void Run(Session session, string? node, DrainRequest request)
+    {
+        byte[] body = session.Client.Post(Paths.With(Routes.Drain, "targetNode", node), request, Replies.Json.DrainRequest);
+        ChangeReceipt receipt = Replies.Read(body, Replies.Json.ChangeReceipt);
+        if (receipt.Task is { } task)
+        {
+            Follow(session, body, receipt, task);
+            return;
+        }
+
+        session.PrintReceipt(body);
+        if (session.IsText && receipt.Vms is { IsDefaultOrEmpty: false })
+        {
+            session.Out.Flush();
+            session.Surroundings.Error.WriteLine(Printable.Of($"This command moves them: kctl node drain {receipt.Name} --move"));
+        }
     }
 
     /// <param name="drained">The receipt of the drain, in the JSON of the daemon.</param>

@@ -3,6 +3,7 @@ using System.Text;
 using Kcore.Contracts;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
+using Kcore.Ctl.Upgrades;
 
 namespace Kcore.Ctl.Commands;
 
@@ -13,14 +14,6 @@ namespace Kcore.Ctl.Commands;
 internal static class InstallNode
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60), Interval = TimeSpan.FromMilliseconds(200);
-
-    /// <summary>
-    /// Shell commands for another host, to which the package is appended. A host that was just booted often has no package lists, or is installing updates. So the
-    /// lists are updated, and the commands wait for the locks of apt and dpkg. An edited configuration file of an earlier version stays as it is.
-    /// </summary>
-    private const string Install =
-        """export DEBIAN_FRONTEND=noninteractive; while LC_ALL=C apt-get update 2>&1 | grep -q "get lock"; do sleep 2; done; """
-        + "apt-get install --yes -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold";
 
     private const string JoinFile = "systemd/system/kcored.service.d/join.conf", WitnessFile = "systemd/system/kcored.service.d/witness.conf";
 
@@ -169,16 +162,15 @@ internal static class InstallNode
         string token = Replies.Read(session.Client.Post(Routes.ClusterToken), Replies.Json.JoinTokenReply).Token;
         string? hosts = settings.Hosts ?? status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
 
-        // The package recommends the programs for VMs and tunnels.
-        string install = settings.IsWitness == true ? $"{Install} --no-install-recommends" : Install;
+        bool isWitness = settings.IsWitness == true;
         if (package is not null)
         {
-            using Stream file = Open(package);
-            Run(around, "ssh", ["--", target, $"""sh -c 'f=$(mktemp --suffix=.deb) && cat >"$f" && chmod 644 "$f" && ({install} "$f") </dev/null >&2; code=$?; rm -f "$f"; exit $code'"""], file);
+            using Stream file = DebianPackage.Open(package);
+            Run(around, "ssh", ["--", target, $"sh -c '{DebianPackage.InstallFromInput(isWitness)}'"], file);
         }
         else
         {
-            Run(around, "ssh", ["--", target, $"sh -c 'command -v kctl >/dev/null || ({install} kcore) </dev/null >&2'"]);
+            Run(around, "ssh", ["--", target, $"sh -c 'command -v kctl >/dev/null || ({DebianPackage.Install(isWitness)} kcore) </dev/null >&2'"]);
         }
 
         // The token is a secret, so it must not appear in the process list.
@@ -250,18 +242,6 @@ internal static class InstallNode
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new CommandFailure(new Problem(ErrorCode.PermissionDenied, $"{path} cannot be written: {e.Message}. Run the command as root", [], null));
-        }
-    }
-
-    private static Stream Open(string package)
-    {
-        try
-        {
-            return File.OpenRead(package);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw CommandFailure.Invalid($"{package} cannot be read: {e.Message}", null);
         }
     }
 

@@ -86,6 +86,12 @@ internal sealed class SystemdHost : IAsyncDisposable
     {
         // The shutdown may end the command before it exits.
         await TryAsync("systemctl", verb);
+        await EndedAsync(within);
+    }
+
+    /// <summary>Waits until the host has shut down, and switches it off.</summary>
+    public async Task EndedAsync(TimeSpan within)
+    {
         await _owner.TakeCueAsync(within);
         await PowerOffAsync();
     }

@@ -21,6 +21,9 @@ internal sealed class SystemdLan : IAsyncDisposable
 
     public IReadOnlyList<SystemdHost> Hosts => _hosts;
 
+    /// <summary>A process in the network namespace of the switch.</summary>
+    public int SwitchPid => _switch.Pid;
+
     public static IPAddress AddressOf(int number) => new([10, 77, 0, (byte)number]);
 
     /// <summary>Returns the reason why hosts cannot be booted on this machine, or null.</summary>
