@@ -72,6 +72,8 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(CreateGroupRequest))]
 [JsonSerializable(typeof(ImmutableArray<GroupSummary>))]
 [JsonSerializable(typeof(GroupDetail))]
+[JsonSerializable(typeof(CreateAlertRequest))]
+[JsonSerializable(typeof(ImmutableArray<AlertSummary>))]
 [JsonSerializable(typeof(TaskReport))]
 [JsonSerializable(typeof(UsageReport))]
 [JsonSerializable(typeof(UsageSeries))]

@@ -203,6 +203,9 @@ public static class Routes
     /// <summary>Groups of guests, and who may connect to them.</summary>
     public const string Groups = "/v1/groups";
 
+    /// <summary>Receivers of the findings of the cluster.</summary>
+    public const string Alerts = "/v1/alerts";
+
     /// <summary>Long work of the daemons.</summary>
     public const string Tasks = "/v1/tasks";
 

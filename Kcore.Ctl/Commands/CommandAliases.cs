@@ -21,6 +21,7 @@ internal static class CommandAliases
         ["disk", "disks"],
         ["ip", "ips"],
         ["backup", "backups"],
+        ["alert", "alerts"],
     ];
 
     public static void AddTo(Command parent)

@@ -77,6 +77,7 @@ internal static class CommandLine
                 ManifestCommands.Creating(CreateNetwork.Build(Open), Open, m => m is Manifest.Network),
                 ManifestCommands.Creating(ScheduleCommands.BuildCreate(Open), Open, m => m is Manifest.Backup),
                 ManifestCommands.Creating(GroupCommands.BuildCreate(Open), Open, m => m is Manifest.Group),
+                AlertCommands.BuildCreate(Open),
             },
             Open));
         root.Add(ManifestCommands.BuildApply(Open));
@@ -86,6 +87,7 @@ internal static class CommandLine
             new Command("delete", "Delete a VM, kept disk, snapshot, network, image, group or backup schedule, or everything in a YAML file (-f).")
             {
                 VmCommands.BuildDelete(Open), DiskCommands.BuildDelete(Open), SnapshotCommands.BuildDelete(Open), DeleteNetwork.Build(Open), ImageCommands.BuildDelete(Open), ScheduleCommands.BuildDelete(Open), GroupCommands.BuildDelete(Open),
+                AlertCommands.BuildDelete(Open),
             },
             Open));
         root.Add(new Command("start", "Start a VM.") { VmCommands.BuildStart(Open) });

@@ -17,6 +17,7 @@ internal static class ForeignWords
         ("disk", "disk disks volume volumes"),
         ("ip", "ip ips address addresses addr lease leases"),
         ("backup", "backup backups schedule schedules"),
+        ("alert", "alert alerts notification notifications webhook webhooks"),
         ("group", "group groups securitygroup securitygroups acl acls firewall networkpolicy netpol"));
 
     /// <summary>Verbs with one counterpart, which takes the same words after it.</summary>

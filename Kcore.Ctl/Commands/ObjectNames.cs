@@ -47,6 +47,7 @@ internal static class ObjectNames
         "disk" => [.. Replies.Read(client.Get(Routes.Disks), Replies.Json.DiskReport).Disks.OrEmpty().Where(d => d.Vm is null).Select(d => d.Name)],
         "backup" => [.. Replies.ReadList(client.Get(Routes.Backups), Replies.Json.ImmutableArrayBackupSummary).Select(b => b.Name)],
         "group" => [.. Replies.ReadList(client.Get(Routes.Groups), Replies.Json.ImmutableArrayGroupSummary).Select(g => g.Name)],
+        "alert" => [.. Replies.ReadList(client.Get(Routes.Alerts), Replies.Json.ImmutableArrayAlertSummary).Select(a => a.Name)],
         "image" => [.. Replies.ReadList(client.Get(Routes.Images), Replies.Json.ImmutableArrayImageInfo).Select(i => i.Name)],
         _ => [],
     };

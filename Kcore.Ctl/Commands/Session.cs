@@ -146,6 +146,7 @@ internal static class NameArgument
             "image" => "kctl get images",
             "disk" => "kctl get disks",
             "backup" => "kctl get backups",
+            "alert" => "kctl get alerts",
             _ when parsed.CommandResult.Command.Name == "task" => "kctl get tasks",
             _ => "kctl get vms",
         };

@@ -24,6 +24,9 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
         }
     }
 
+    /// <summary>The text of the finding for a member that does not answer.</summary>
+    public static string TextOf(string node, MemberStatus status) => $"node {node} is {status.ToString().ToLowerInvariant()}";
+
     internal static IEnumerable<Finding> Membership(ClusterState state)
     {
         if (state.Phase != ClusterPhase.Member)
@@ -45,7 +48,10 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
         foreach (Member member in members.Members.Where(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead))
         {
             string status = member.Status.ToString().ToLowerInvariant();
-            yield return new Finding("members", Severity.Failure, $"node {member.Name} is {status}") { TextInCheck = $"{member.Name} ({member.Endpoint.Address}) is {status}" };
+            yield return new Finding("members", Severity.Failure, TextOf(member.Name, member.Status))
+            {
+                TextInCheck = $"{member.Name} ({member.Endpoint.Address}) is {status}",
+            };
         }
 
         if (cluster.LockedOut is { } lockedOut)

@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Metrics;
@@ -51,14 +52,7 @@ internal static class ApiRoom
             .AddSingleton<RingFingerprints>()
             .AddSingleton<KeyReports>()
             .AddSingleton<MeshReports>()
-            .AddSingleton<NodeMetrics>()
-            .AddSingleton<UsageMeter>()
-            .AddSingleton<UsageReports>()
-            .AddSingleton<EventReports>()
-            .AddSingleton<UsageArchive>()
-            .AddUpkeep<UsageHistory>()
-            .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))
-            .AddLoop<FindingFacts>((facts, token) => facts.RunAsync(token))
+            .AddMonitoring()
             .AddSingleton<TargetChoice>()
             .AddSingleton<RequestActors>()
             .AddSingleton(Tasks)
@@ -99,6 +93,23 @@ internal static class ApiRoom
                 .AddLoop<MetricsServer>((server, token) => server.RunAsync(token))
             : services;
     }
+
+    private static IServiceCollection AddMonitoring(this IServiceCollection services) => services
+        .AddSingleton<NodeMetrics>()
+        .AddSingleton<GuestMetrics>()
+        .AddSingleton<UsageMeter>()
+        .AddSingleton<UsageReports>()
+        .AddSingleton<EventReports>()
+        .AddSingleton<UsageArchive>()
+        .AddUpkeep<UsageHistory>()
+        .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))
+        .AddLoop<FindingFacts>((facts, token) => facts.RunAsync(token))
+        .AddSingleton<AlertStore>()
+        .AddSingleton<Webhook>()
+        .AddSingleton<Sendmail>()
+        .AddLoop<AlertReview>((review, token) => review.RunAsync(token))
+        .AddUpkeep<AlertDelivery>()
+        .AddSingleton<IApiEndpoints, AlertEndpoints>();
 
     private static NodeProxy Proxy(IServiceProvider p)
     {

@@ -18,7 +18,7 @@ namespace Kcore.Daemon.Api.Metrics;
 /// <summary>Exports what this node knows as metrics. Names of nodes, networks and NICs are labels; addresses never are.</summary>
 internal sealed class NodeMetrics(
     LocalNode self, StatusReports status, CatalogHub catalog, GossipReports gossip, DataplaneReports kernel, PathObservationSets paths, VmTable vms,
-    VmReports reports, ProtectionService protection, BackupSchedules backups, TimeProvider time)
+    VmReports reports, ProtectionService protection, BackupSchedules backups, GuestMetrics guests, TimeProvider time)
 {
     /// <summary>Number of hexadecimal digits of the digest that a double represents exactly (52 bits).</summary>
     private const int DigestDigits = 13;
@@ -47,6 +47,7 @@ internal sealed class NodeMetrics(
             "kcore_backup_last_success_timestamp_seconds",
             "Each VM of a backup schedule has a backup that is at least as new; 0 if a VM has none.",
             backups.Current.Where(s => s.Present.Any()).Select(s => new Sample(s.LastSuccess?.ToUnixTimeSeconds() ?? 0, ("schedule", s.Schedule.Name))));
+        guests.AddTo(text);
         AddCluster(text, now, known);
         AddLog(text, now.Consensus);
         AddDataplane(text, kernel.Status.Current);

@@ -1,0 +1,88 @@
+using System.Collections.Immutable;
+using System.CommandLine;
+using System.Globalization;
+using Kcore.Contracts;
+using Kcore.Ctl.Client;
+using Kcore.Ctl.Output;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>Commands for alerts, which send the problems of the cluster to a webhook or by mail.</summary>
+internal static class AlertCommands
+{
+    private const string List = "kctl get alerts";
+    private const string Example = "kctl create alert ops --to https://chat.example.org/hooks/abc123";
+
+    public static Command BuildCreate(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create("name of the alert");
+        var to = new Option<string?>("--to") { Description = "a webhook, or mail addresses with commas between them", HelpName = "URL" };
+        var heartbeat = new Option<string?>("--heartbeat")
+        {
+            Description = "request this URL once a minute, so that its server notices the loss of all hosts",
+            HelpName = "URL",
+        };
+        var plain = new Option<bool>("--plain") { Description = "send plain text to the webhook instead of JSON" };
+        var command = new CommandWithExamples(
+            "alert",
+            "Send each problem of the cluster and its end to a webhook or by mail. A test message is sent at once. Mail needs sendmail on every host.",
+            Example,
+            "kctl create alert mail --to mailto:ops@example.org",
+            "kctl create alert phone --to https://ntfy.example.org/ops --plain --heartbeat https://ping.example.org/abc123")
+        {
+            name, to, heartbeat, plain,
+        };
+        return command.Does(open, (parsed, session) =>
+        {
+            var request = new CreateAlertRequest(parsed.Required(name), parsed.Required(to))
+            {
+                Heartbeat = parsed.GetValue(heartbeat),
+                Plain = parsed.GetValue(plain),
+            };
+            session.PrintReceipt(session.Client.Post(Routes.Alerts, request, Replies.Json.CreateAlertRequest));
+        });
+    }
+
+    public static Command BuildGet(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create("only this alert");
+        var command = new CommandWithExamples("alerts", "List the receivers of problems, and how many messages wait for each.", List) { name };
+        return command.Does(open, (parsed, session) =>
+        {
+            byte[] all = session.Client.Get(Routes.Alerts);
+            if (parsed.GetValue(name)?.Trim() is { Length: > 0 } wanted)
+            {
+                byte[] one = OneOf.Find(all, Replies.Json.AlertSummary, "alert", List, wanted, a => [a.Name]);
+                session.Print(one, Replies.Json.AlertSummary, (output, a) => WriteList(output, [a]), a => a.Name);
+            }
+            else
+            {
+                session.PrintList(all, Replies.Json.ImmutableArrayAlertSummary, WriteList, a => a.Name);
+            }
+        });
+    }
+
+    public static Command BuildDelete(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create("the alert");
+        var command = new CommandWithExamples("alert", "Delete an alert and the messages that wait for its receiver.", "kctl delete alert ops") { name };
+        return command.Does(open, (parsed, session) =>
+            session.PrintReceipt(session.Client.Delete($"{Routes.Alerts}/{Uri.EscapeDataString(parsed.Required(name))}")));
+    }
+
+    private static void WriteList(TextWriter output, ImmutableArray<AlertSummary> alerts)
+    {
+        if (alerts.IsEmpty)
+        {
+            output.WriteLine($"There are no alerts. Create one: {Example}");
+            return;
+        }
+
+        Table.Write(
+            output,
+            [new("NAME"), new("TO"), new("HEARTBEAT"), new("SENDER"), new("OPEN"), new("WAITING")],
+            alerts.Select(a => (ImmutableArray<string>)[a.Name, a.To, a.Heartbeat ?? "-", a.Sender ?? "-", Number(a.Open), Number(a.Waiting)]));
+    }
+
+    private static string Number(int value) => value.ToString(CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,55 @@
+using System.Net.Mail;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
+
+namespace Kcore.Daemon.Api.Alerts;
+
+/// <summary>Checks the receivers that users name. Errors never repeat a URL, because it may contain a secret.</summary>
+internal static class AlertRequest
+{
+    private const string Mailto = "mailto:";
+    private const int LengthMax = 900;
+
+    /// <summary>Returns the request in the form in which it is stored.</summary>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static CreateAlertRequest Check(CreateAlertRequest request)
+    {
+        string name = ObjectName.CheckNew(request.Name, "alert"), to = (request.To ?? "").Trim();
+        string? mail = RecipientsOf(to) ?? (to.Contains('@', StringComparison.Ordinal) && !to.Contains(':', StringComparison.Ordinal) ? to : null);
+        to = mail is null ? Url(to, "the receiver is neither a mail address nor a URL that begins with https:// or http://") : Mailto + Addresses(mail);
+        string? heartbeat = string.IsNullOrWhiteSpace(request.Heartbeat)
+            ? null
+            : Url(request.Heartbeat.Trim(), "the heartbeat is not a URL that begins with https:// or http://");
+        return to.Length > LengthMax || heartbeat?.Length > LengthMax
+            ? throw Invalid($"the receiver and the heartbeat may each have at most {LengthMax} characters")
+            : new CreateAlertRequest(name, to) { Heartbeat = heartbeat, Plain = request.Plain == true && mail is null ? true : null };
+    }
+
+    /// <summary>Returns the addresses of a receiver of mail, or null for a webhook.</summary>
+    public static string? RecipientsOf(string to) => to.StartsWith(Mailto, StringComparison.OrdinalIgnoreCase) ? to[Mailto.Length..] : null;
+
+    /// <summary>Returns a receiver without the parts that may be secret.</summary>
+    public static string Redacted(string to) =>
+        RecipientsOf(to) is null && Uri.TryCreate(to, UriKind.Absolute, out Uri? url) ? $"{url.Scheme}://{url.Authority}" : to;
+
+    private static string Url(string text, string error) =>
+        !text.Any(char.IsControl) && Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https"
+            ? url.AbsoluteUri
+            : throw Invalid(error);
+
+    private static string Addresses(string text)
+    {
+        string[] addresses = text.Split([',', ';'], StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        return addresses.Length > 0 && addresses.All(IsAddress)
+            ? string.Join(',', addresses)
+            : throw Invalid("mail addresses must look like ops@example.org or mailto:root, in ASCII, with commas between them");
+    }
+
+    /// <summary>Stricter than RFC 5322, because mail servers can take an address with '|' or '/' for a program or a file.</summary>
+    private static bool IsAddress(string text) => text[0] != '-'
+        && text.All(c => char.IsAsciiLetterOrDigit(c) || c is '@' or '.' or '_' or '-' or '+' or '=' or '\'')
+        && (!text.Contains('@', StringComparison.Ordinal) || MailAddress.TryCreate(text, out _));
+
+    private static RefusedException Invalid(string message) => new(ErrorCode.InvalidArgument, message, next: "kctl help create alert");
+}

@@ -1,0 +1,39 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Usage;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Schedules;
+
+namespace Kcore.Daemon.Api.Metrics;
+
+/// <summary>Exports what the guests of this node use. The figures come from the host, so guests need no agent.</summary>
+internal sealed class GuestMetrics(UsageMeter meter, VmTable table, VmReports reports, BackupSchedules backups)
+{
+    public void AddTo(MetricsText text)
+    {
+        VmRecord[] vms = [.. table.Current.Current.Records.Values.Where(v => v.IsHere)];
+        ImmutableDictionary<string, GuestCounters> guests = meter.Read().Guests;
+        DiskInfo[] disks = [.. vms.SelectMany(vm => reports.DisksOf(vm))];
+
+        text.Gauge("kcore_vm_cpus", "Processors of a running VM.", OfGuests("vm", g => g.Processors));
+        text.Counter("kcore_vm_cpu_seconds_total", "Processor time of the hypervisor of a VM.", OfGuests("vm", g => g.CpuTime?.TotalSeconds));
+        text.Gauge("kcore_vm_memory_bytes", "Configured memory of a VM.", vms.Select(v => new Sample(v.MemoryBytes, ("vm", v.Name))));
+        text.Gauge("kcore_vm_memory_used_bytes", "Memory of the host that the hypervisor of a VM uses.", OfGuests("vm", g => g.MemoryBytes));
+        text.Gauge("kcore_vm_disk_bytes", "Size of a disk as the guest sees it.", OfDisks(d => d.SizeBytes));
+        text.Gauge("kcore_vm_disk_used_bytes", "Space that a disk uses on the host.", OfDisks(d => d.UsedBytes));
+        text.Counter("kcore_guest_received_bytes_total", "Traffic to all NICs of a guest.", OfGuests("guest", g => g.Received));
+        text.Counter("kcore_guest_sent_bytes_total", "Traffic from all NICs of a guest.", OfGuests("guest", g => g.Sent));
+        text.Gauge(
+            "kcore_vm_backup_timestamp_seconds",
+            "Beginning of the last complete backup of a VM by a schedule; 0 if the first one is due.",
+            from state in backups.Current
+            from backup in state.Present.IntersectBy(vms.Select(v => v.Name), b => b.Vm, StringComparer.Ordinal)
+            select new Sample(backup.Latest?.Made?.ToUnixTimeSeconds() ?? 0, ("vm", backup.Vm), ("schedule", state.Schedule.Name)));
+
+        IEnumerable<Sample> OfGuests(string label, Func<GuestCounters, double?> read) =>
+            guests.Where(g => read(g.Value) is not null).Select(g => new Sample(read(g.Value)!.Value, (label, g.Key)));
+
+        IEnumerable<Sample> OfDisks(Func<DiskInfo, long> read) => disks.Select(d => new Sample(read(d), ("vm", d.Vm!), ("disk", d.Name)));
+    }
+}
