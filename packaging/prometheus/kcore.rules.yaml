@@ -41,6 +41,21 @@ groups:
     for: 2m
     annotations:
       summary: "VM {{ $labels.vm }} on {{ $labels.instance }} is {{ $labels.state }}: kctl describe vm {{ $labels.vm }}"
+  - alert: KcoreVmNotProtected
+    expr: kcore_vm_copy_complete == 0
+    for: 15m
+    annotations:
+      summary: "VM {{ $labels.vm }} would not survive the loss of its host: kctl describe vm {{ $labels.vm }}"
+  - alert: KcoreVmBackupOld
+    expr: time() - max by (vm) (kcore_vm_backup_timestamp_seconds) > 24 * 3600
+    for: 6h
+    annotations:
+      summary: "VM {{ $labels.vm }} has no backup of the last day: kctl get backups"
+  - alert: KcoreVmBusy
+    expr: rate(kcore_vm_cpu_seconds_total[5m]) / kcore_vm_cpus > 0.95
+    for: 1h
+    annotations:
+      summary: "VM {{ $labels.vm }} has used all its processors for an hour: kctl top"
   - alert: KcoreProblem
     expr: max by (check) (kcore_findings{severity="failure"}) > 0
     for: 10m

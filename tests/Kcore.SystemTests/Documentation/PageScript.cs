@@ -19,6 +19,12 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         until kctl status | grep -q 'Consensus: leader'; do kctl cluster transfer-leader h1; sleep 0.5; done
         """;
 
+    /// <summary>Stands in for a mail program. Like Exim and Postfix, it fails inside the sandbox of kcored.service.</summary>
+    private const string Sendmail = """
+        printf '#!/bin/sh\n! grep kcored.service /proc/self/cgroup && grep -q ^Subject:\n' > /usr/local/sbin/sendmail
+        chmod +x /usr/local/sbin/sendmail
+        """;
+
     private const string Life = "OrdinaryLifeTests runs it", Internet = "needs the internet", Interactive = "needs a terminal or a guest with an SSH server";
 
     /// <summary>Whether a command waits for the guest of a VM. Otherwise, the image is a boot sector.</summary>
@@ -59,6 +65,11 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         {
             Between = [("kctl reserve nic db-01", 1, "kctl detach nic db-01 --network private")],
             Skipped = [("kctl network release-orphans", "needs an orphaned address: AddressTests"), ("getent hosts", "runs in a guest: ResolverTests")],
+        },
+        new("docs/alerts.md", Sendmail)
+        {
+            Skipped = [("kctl create alert chat", "needs a web server: AlertTests")],
+            After = "rm /usr/local/sbin/sendmail",
         },
         new("docs/cluster.md", Private, Lead)
         {

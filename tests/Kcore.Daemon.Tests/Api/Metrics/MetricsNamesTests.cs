@@ -6,13 +6,17 @@ namespace Kcore.Daemon.Tests.Api.Metrics;
 /// <summary>The documentation must list every metric, and the shipped alerts may use only metrics that exist.</summary>
 public sealed partial class MetricsNamesTests
 {
-    private static readonly HashSet<string> Served = Names("Kcore.Daemon/Api/Metrics/NodeMetrics.cs");
+    private static readonly HashSet<string> Served =
+        [.. Names("Kcore.Daemon/Api/Metrics/NodeMetrics.cs"), .. Names("Kcore.Daemon/Api/Metrics/GuestMetrics.cs")];
 
     [Fact]
     public void Every_metric_is_documented() => Assert.Superset(Served, Names("docs/monitoring.md"));
 
     [Fact]
     public void The_shipped_alerts_ask_for_metrics_that_are_served() => Assert.Subset(Served, Names("packaging/prometheus/kcore.rules.yaml"));
+
+    [Fact]
+    public void The_dashboard_asks_for_metrics_that_are_served() => Assert.Subset(Served, Names("packaging/grafana/kcore.dashboard.json"));
 
     private static HashSet<string> Names(string path) => [.. Metric().Matches(Repository.Read(path)).Select(m => m.Value)];
 
