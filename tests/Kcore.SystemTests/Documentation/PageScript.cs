@@ -146,6 +146,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Skipped =
             [
                 ("systemctl reboot", Life),
+                ("kctl cluster upgrade", "ClusterUpgradeTests runs it"),
                 ("apt-get install", Life),
                 ("kctl node leave", Life),
                 ("apt-get purge", Life),
@@ -227,6 +228,11 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         },
         new("docs/witness.md") { Skipped = [("kctl node install", "WitnessPowerCutTests runs it")] },
         new("docs/ui.md") { Skipped = [("kctl ui", "UiTests runs it")] },
-        new("docs/upgrade.md", Private) { Skipped = [("apt-get install", "PackageUpgradeTests runs it")], After = "rm /root/backup.yaml" },
+        new("docs/upgrade.md", Private)
+        {
+            Skipped = [("apt-get install", "PackageUpgradeTests runs it"), ("kctl cluster upgrade", "ClusterUpgradeTests runs it")],
+            After = "rm /root/backup.yaml",
+        },
+        new("docs/ansible.md") { Skipped = [("ansible", "AnsibleTests runs it")], After = "rm /root/kcore.sh" },
     ];
 }
