@@ -1,0 +1,122 @@
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text.Json;
+using Kcore.Contracts;
+using Kcore.SystemTests.Vms;
+using Kcore.TestKit;
+using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
+using Xunit.Abstractions;
+
+namespace Kcore.SystemTests.Systemd;
+
+[Trait("Category", "slow")]
+public sealed class ClusterUpgradeTests(ITestOutputHelper output)
+{
+    private const string Web = "10.250.0.2", Db = "10.250.0.3";
+
+    /// <summary>Makes a package whose daemon is a link to the released one. Arguments: the present package, and the new file.</summary>
+    private const string MakeReleased = """
+        dpkg-deb --raw-extract "$0" old
+        ln -sf /opt/released/kcored old/usr/sbin/kcored
+        sed -i 's/^Version: .*/Version: 0.1.0/' old/DEBIAN/control
+        dpkg-deb --build -Znone old "$1"
+        """;
+
+    /// <summary>Arguments: the root of a host, the directory of the released daemon, and that of the .NET runtime that it needs.</summary>
+    private const string CopyReleased = """
+        cp -r "$1" "$0/opt/released"
+        mkdir "$0/usr/share/dotnet"
+        cp -r "$2/../../../host" "$2/../../../shared" "$0/usr/share/dotnet"
+        """;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20), Soon = TimeSpan.FromMinutes(3);
+
+    [SkippableFact]
+    public async Task Three_hosts_are_upgraded_from_d4ee113_and_rebooted_while_two_guests_keep_their_connection()
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        string image = await RequiresVms.TinyAsync();
+        await using SystemdLan lan = await SystemdLan.BootAsync(3);
+        using Workstation desk = new(lan);
+        await desk.PrepareAsync();
+        await InstallReleasedAsync(lan, desk, image);
+        SystemdHost first = lan.Hosts[0];
+        await ConnectGuestsAsync(first);
+
+        string[] command = ["kctl", "cluster", "upgrade", "--package", Path.GetFullPath(PackageFile.Find()), "--reboot", "--timeout", "3m"];
+        Task<CommandResult> upgrade = desk.RunAsync(command);
+        foreach (SystemdHost host in lan.Hosts.OrderBy(h => h == first))
+        {
+            Task ended = host.EndedAsync(Patience);
+            await await Task.WhenAny(ended, upgrade);
+            Assert.True(ended.IsCompleted, $"{host.Name} was not rebooted");
+            await host.PowerOnAsync(Soon);
+        }
+
+        output.WriteLine((await upgrade).ToString());
+        await DataFlowsAsync(first);
+        VmDetail web = await DescribeAsync(first, "web-01"), db = await DescribeAsync(first, "db-01");
+        Assert.Equal(("h1", "h2"), (web.Summary.Node, db.Summary.Node));
+        await ProtectedAsync(first);
+        Assert.DoesNotContain("drained", await first.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
+        Assert.StartsWith("all nodes run version ", (await desk.RunAsync(command)).Stdout, StringComparison.Ordinal);
+    }
+
+    private static async Task InstallReleasedAsync(SystemdLan lan, Workstation desk, string image)
+    {
+        CommandResult built = (await Command.RunAsync(Path.Combine(Repository.Root, "bench/upgrade/release"), ["d4ee113"], limit: Patience)).OrThrow();
+        string released = Path.GetDirectoryName(built.Stdout.Trim())!, package = lan.Hosts[0].PathOf("/root/released.deb");
+        await desk.RunAsync("sh", "-euc", MakeReleased, Path.GetFullPath(PackageFile.Find()), package);
+        string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
+        await Task.WhenAll(lan.Hosts.Select(async host =>
+        {
+            await HypervisorFiles.InstallAsync(host);
+            File.Copy(image, host.PathOf("/root/tiny.raw"));
+            await Command.OutputAsync("sh", "-euc", CopyReleased, host.PathOf("/"), released, RuntimeEnvironment.GetRuntimeDirectory());
+
+            // The hosts reach no mirror, for which apt would wait.
+            await host.RunAsync("sh", "-euc", "rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*; systemctl enable ssh");
+            await InstalledCluster.InstallAsync(host, package, key);
+        }));
+        await Until.SeenAsync(Soon, "three voters", async () => await lan.Hosts[0].TryAsync("kctl", "cluster", "status") is var status
+            && status.Stdout.Contains("yes, 3 voters", StringComparison.Ordinal) ? null : status.ToString());
+    }
+
+    /// <summary>The receiver accepts only one connection, and no boot starts it or the sender. So data flows only while both guests keep it.</summary>
+    private static async Task ConnectGuestsAsync(SystemdHost host)
+    {
+        await host.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
+        await host.RunAsync(["kctl", .. TestVm.CreateWords("web-01", "private", "/root/tiny.raw")]);
+        await host.RunAsync(["kctl", .. TestVm.CreateWords("db-01", "private", "/root/tiny.raw", "--target-node", "h2", "--protect")]);
+        await TypeAsync(host, "db-01", Db, "sleep 9999 | nc -l -p 7000 > /www/received &");
+        await TypeAsync(host, "web-01", Web, $"while sleep 1; do while echo; do sleep 1; done | nc {Db} 7000; done &");
+        await DataFlowsAsync(host);
+        await ProtectedAsync(host);
+    }
+
+    private static async Task TypeAsync(SystemdHost host, string vm, string address, string line)
+    {
+        await Until.SeenAsync(Soon, $"{vm} has booted", async () => await GetAsync(host, address) is var name && name.Trim() == vm ? null : name);
+        await host.RunAsync("sh", "-c", """(sleep 1; echo "$1"; sleep 1) | kctl console vm "$0" """, vm, line);
+    }
+
+    private static Task DataFlowsAsync(SystemdHost host)
+    {
+        int? before = null;
+        return Until.SeenAsync("db-01 receives data from web-01", async () =>
+        {
+            int now = (await GetAsync(host, $"{Db}/received")).Length;
+            before ??= now;
+            return now > before ? null : $"{now} bytes";
+        });
+    }
+
+    private static Task ProtectedAsync(SystemdHost host) => Until.SeenAsync(Soon, "db-01 is protected", async () =>
+        (await DescribeAsync(host, "db-01")).Copy is var copy && copy is { IsComplete: true } ? null : $"{copy}");
+
+    private static Task<string> GetAsync(SystemdHost host, string url) => host.RunAsync("curl", "--silent", "--fail", "--max-time", "3", $"http://{url}");
+
+    private static async Task<VmDetail> DescribeAsync(SystemdHost host, string vm) =>
+        JsonSerializer.Deserialize(await host.RunAsync("kctl", "describe", "vm", vm, "-o", "json"), ApiJson.Default.VmDetail)!;
+}
