@@ -17,4 +17,7 @@ public enum ErrorCode
 
     /// <summary>The request is valid, but the cluster cannot serve it now, for example because it has no quorum.</summary>
     Unavailable,
+
+    /// <summary>The token or the login link is missing, unknown, revoked or expired.</summary>
+    Unauthenticated,
 }

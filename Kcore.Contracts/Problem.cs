@@ -15,6 +15,7 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
     public static int StatusOf(ErrorCode code) => code switch
     {
         ErrorCode.InvalidArgument => 400,
+        ErrorCode.Unauthenticated => 401,
         ErrorCode.PermissionDenied => 403,
         ErrorCode.NotFound => 404,
         ErrorCode.AlreadyExists => 409,

@@ -31,7 +31,7 @@ internal static class ExitCodes
         ErrorCode.InvalidArgument => ExitCode.Usage,
         ErrorCode.NotFound => ExitCode.NotFound,
         ErrorCode.AlreadyExists or ErrorCode.FailedPrecondition or ErrorCode.ResourceExhausted => ExitCode.Refused,
-        ErrorCode.PermissionDenied => ExitCode.PermissionDenied,
+        ErrorCode.PermissionDenied or ErrorCode.Unauthenticated => ExitCode.PermissionDenied,
         ErrorCode.Unavailable => ExitCode.Unavailable,
         _ => ExitCode.Internal,
     };

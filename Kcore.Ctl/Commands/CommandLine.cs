@@ -71,12 +71,13 @@ internal static class CommandLine
         globals.AddTo(root);
         HelpWithExamples.AddTo(root);
         root.Add(ManifestCommands.Creating(
-            new Command("create", "Create a VM, a network, a group of guests with firewall rules, or everything in a YAML file (-f).")
+            new Command("create", "Create a VM, a network, a group of guests with firewall rules, a user, a token, or everything in a YAML file (-f).")
             {
                 ManifestCommands.Creating(CreateVm.Build(Open), Open, m => m is Manifest.Vm),
                 ManifestCommands.Creating(CreateNetwork.Build(Open), Open, m => m is Manifest.Network),
                 ManifestCommands.Creating(ScheduleCommands.BuildCreate(Open), Open, m => m is Manifest.Backup),
                 ManifestCommands.Creating(GroupCommands.BuildCreate(Open), Open, m => m is Manifest.Group),
+                AccountCommands.Users.BuildCreate(Open), AccountCommands.Tokens.BuildCreate(Open),
                 AlertCommands.BuildCreate(Open),
             },
             Open));
@@ -84,9 +85,10 @@ internal static class CommandLine
         root.Add(GetCommands.Build(Open));
         root.Add(DescribeCommands.Build(Open));
         root.Add(ManifestCommands.Deleting(
-            new Command("delete", "Delete a VM, kept disk, snapshot, network, image, group or backup schedule, or everything in a YAML file (-f).")
+            new Command("delete", "Delete a VM, kept disk, snapshot, network, image, user, token, group or backup schedule, or everything in a YAML file (-f).")
             {
                 VmCommands.BuildDelete(Open), DiskCommands.BuildDelete(Open), SnapshotCommands.BuildDelete(Open), DeleteNetwork.Build(Open), ImageCommands.BuildDelete(Open), ScheduleCommands.BuildDelete(Open), GroupCommands.BuildDelete(Open),
+                AccountCommands.Users.BuildDelete(Open), AccountCommands.Tokens.BuildDelete(Open),
                 AlertCommands.BuildDelete(Open),
             },
             Open));

@@ -22,6 +22,7 @@ internal static class Completion
         KeyValuePair.Create("--encryption", "none wireguard"),
         KeyValuePair.Create("--address-reuse", "never quarantine"),
         KeyValuePair.Create("--adopt", "any reserved off"),
+        KeyValuePair.Create("--role", "viewer operator admin"),
         KeyValuePair.Create("--restart", "on-failure always never"),
         KeyValuePair.Create("--hypervisor", "qemu cloud-hypervisor"),
         KeyValuePair.Create("--state", string.Join(' ', VmSelection.States).ToLowerInvariant()),

@@ -148,6 +148,8 @@ internal static class NameArgument
             "backup" => "kctl get backups",
             "alert" => "kctl get alerts",
             _ when parsed.CommandResult.Command.Name == "task" => "kctl get tasks",
+            _ when parsed.CommandResult.Command.Name == "user" => "kctl get users",
+            _ when parsed.CommandResult.Command.Name == "token" => "kctl get tokens",
             _ => "kctl get vms",
         };
 

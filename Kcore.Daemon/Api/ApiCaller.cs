@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Connections.Features;
@@ -11,7 +12,16 @@ namespace Kcore.Daemon.Api;
 /// <summary>The user on whose behalf a request is made.</summary>
 internal sealed record ApiCaller(uint UserId, uint GroupId)
 {
+    /// <summary>The user and group id of a caller without any rights on the host.</summary>
+    public const uint Nobody = uint.MaxValue;
+
     private const uint Root = 0;
+
+    /// <summary>What the token of the request proves. Null without a valid token, and after forwarding.</summary>
+    public Grant? Grant { get; private init; }
+
+    /// <summary>True if the request needs a valid token, and has none.</summary>
+    public bool IsAnonymous { get; private init; }
 
     /// <summary>Id of the process that connected to the Unix socket; null when another node forwarded the request.</summary>
     public int? ProcessId { get; init; }
@@ -26,7 +36,11 @@ internal sealed record ApiCaller(uint UserId, uint GroupId)
     /// The user whose permissions apply when a file of this host is read. Null for a forwarded request of any user but root, because the same user id may
     /// belong to another person on another host.
     /// </summary>
-    public PathCaller? ForPaths => ForwardedBy is null || UserId == Root ? new PathCaller(UserId, GroupId) : null;
+    public PathCaller? ForPaths => (ForwardedBy is null && UserId != Nobody) || UserId == Root ? new PathCaller(UserId, GroupId) : null;
+
+    /// <summary>An admin acts as root on all hosts, and everybody else as <see cref="Nobody"/>.</summary>
+    public static ApiCaller WithToken(Grant? grant) =>
+        grant is { Account.Role: Role.Admin } ? new(Root, Root) { Grant = grant } : new(Nobody, Nobody) { Grant = grant, IsAnonymous = grant is null };
 
     /// <summary>
     /// Identifies the caller of a request. A forwarded request carries an <see cref="ApiCaller"/> among the features of its connection. Only this process can
@@ -40,7 +54,8 @@ internal sealed record ApiCaller(uint UserId, uint GroupId)
         features.Get<ApiCaller>() ?? (features.Get<IConnectionSocketFeature>()?.Socket is { } socket ? AtOtherEndOf(socket) : null);
 
     public override string ToString() =>
-        ForwardedBy is null ? $"pid {ProcessId} uid {UserId} gid {GroupId}" : $"uid {UserId} gid {GroupId} on node {ForwardedBy}";
+        Grant is { Account: var account } ? $"{Account.NameOf(account.Role)} {account.Name}"
+        : ForwardedBy is null ? $"pid {ProcessId} uid {UserId} gid {GroupId}" : $"uid {UserId} gid {GroupId} on node {ForwardedBy}";
 
     /// <summary>Reads process, user and group id of the process that connected (SO_PEERCRED, unix(7)).</summary>
     private static ApiCaller? AtOtherEndOf(Socket socket)

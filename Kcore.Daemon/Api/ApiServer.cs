@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Programs;
@@ -39,16 +40,19 @@ internal static partial class ApiServer
     public static void MapApi(this WebApplication app)
     {
         ILogger logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategory);
+        AccessGate access = app.Services.GetRequiredService<AccessGate>();
+        app.Use(access.IdentifyAsync);
         app.Use((context, next) => EndAsync(context, next, app.Lifetime.ApplicationStopping));
         app.Use((context, next) => AnswerAsync(context, next, logger));
         app.Use(SocketConnections.AnswerAsync);
+        app.Use(access.AuthoriseAsync);
         app.Use(app.Services.GetRequiredService<RequestActors>().ServeAsync);
         foreach (IApiEndpoints endpoints in app.Services.GetServices<IApiEndpoints>())
         {
             endpoints.Map(app);
         }
 
-        app.MapFallback((HttpContext _) => throw new RefusedException(ErrorCode.NotFound, "there is no such resource", ["docs/api.md lists the routes"]));
+        app.MapFallback((HttpContext _) => throw NoSuchResource());
     }
 
     /// <summary>
@@ -73,7 +77,7 @@ internal static partial class ApiServer
     /// </summary>
     internal static async Task AnswerAsync(HttpContext context, RequestDelegate next, ILogger logger)
     {
-        if (!HttpMethods.IsGet(context.Request.Method) && !CopyEndpoints.IsRoutine(context.Request.Path))
+        if (!HttpMethods.IsGet(context.Request.Method) && !CopyEndpoints.IsRoutine(context.Request.Path) && ApiCaller.Of(context) is not { IsAnonymous: true })
         {
             Log.Change(logger, context.Request.Method, context.Request.Path.ToUriComponent(), ApiCaller.Of(context)?.ToString() ?? "unknown");
         }
@@ -130,6 +134,8 @@ internal static partial class ApiServer
             await WriteAsync(context, Stopped().Problem);
         }
     }
+
+    internal static RefusedException NoSuchResource() => new(ErrorCode.NotFound, "there is no such resource", [$"GET {Routes.OpenApi} lists the routes"]);
 
     internal static RefusedException Stopped() => new(
         ErrorCode.Unavailable, "kcored stops before the request is complete", ["the command can be repeated when kcored runs again: nothing is done twice"]);

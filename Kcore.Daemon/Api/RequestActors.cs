@@ -25,8 +25,15 @@ internal sealed class RequestActors(LocalNode self, EventLog events, OwnKctl kct
         }
 
         EventActor? actor = caller.ForwardedBy is null ? Local(caller, request.Headers.UserAgent.ToString()) : caller.Actor;
-        string[] path = request.Path.StartsWithSegments(Routes.Vms, StringComparison.Ordinal, out PathString rest) ? rest.Value!.Split('/') : [];
-        (string vm, ImmutableArray<string> types) = path is [_, var name, .. var below] ? (name.Split('@')[0], EventsOf(request.Method, below)) : ("", []);
+        actor = actor is not null && caller.UserId == ApiCaller.Nobody ? actor with { IsLimited = true } : actor;
+
+        // Routing ignores case and a final slash. Another spelling must not hide the user.
+        string[] path = request.Path.StartsWithSegments(Routes.Vms, StringComparison.OrdinalIgnoreCase, out PathString rest)
+            ? rest.Value!.TrimEnd('/').Split('/')
+            : [];
+        (string vm, ImmutableArray<string> types) = path is [_, var name, .. var below]
+            ? (name.Split('@')[0], EventsOf(request.Method, [.. below.Select(segment => segment.ToLowerInvariant())]))
+            : ("", []);
         using IDisposable onBehalf = events.Actors.Begin(actor, vm, types);
         await next(context);
     }
@@ -47,12 +54,12 @@ internal sealed class RequestActors(LocalNode self, EventLog events, OwnKctl kct
     };
 
     private EventActor Local(ApiCaller caller, string client) => kctl.ActorOf(caller.ProcessId) ?? new(
-        SystemUser.NameOf(caller.UserId),
-        LoginOf(caller.ProcessId) is var login && login != NoLogin && login != caller.UserId ? SystemUser.NameOf(login) : null,
+        caller.Grant?.Account.Name ?? SystemUser.NameOf(caller.UserId),
+        caller.ProcessId is { } pid && LoginOf(pid) is not NoLogin and var login && login != caller.UserId ? SystemUser.NameOf(login) : null,
         self.Name,
         client switch { "kctl" => "kctl", "kctl-ui" => "page", _ => "api" });
 
-    private static uint LoginOf(int? process)
+    private static uint LoginOf(int process)
     {
         try
         {

@@ -17,7 +17,10 @@ internal static class RequestJson
     /// <exception cref="JsonException">The text is not JSON, or has other members than the request.</exception>
     /// <exception cref="FormatException">The bytes are not text.</exception>
     public static T? Parse<T>(ReadOnlySpan<byte> body, JsonTypeInfo<T> type)
-        where T : class
+        where T : class => (T?)Parse(body, (JsonTypeInfo)type);
+
+    /// <inheritdoc cref="Parse{T}"/>
+    public static object? Parse(ReadOnlySpan<byte> body, JsonTypeInfo type)
     {
         try
         {

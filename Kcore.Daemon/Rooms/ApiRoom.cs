@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Api.Forwarding;
@@ -54,7 +55,7 @@ internal static class ApiRoom
             .AddSingleton<MeshReports>()
             .AddMonitoring()
             .AddSingleton<TargetChoice>()
-            .AddSingleton<RequestActors>()
+            .AddAccess()
             .AddSingleton(Tasks)
             .AddLoop<TaskBoard>((tasks, token) => tasks.RunAsync(token))
             .AddSingleton<IVmMover, MoveTasks>()
@@ -110,6 +111,12 @@ internal static class ApiRoom
         .AddLoop<AlertReview>((review, token) => review.RunAsync(token))
         .AddUpkeep<AlertDelivery>()
         .AddSingleton<IApiEndpoints, AlertEndpoints>();
+
+    private static IServiceCollection AddAccess(this IServiceCollection services) => services
+        .AddSingleton<RequestActors>()
+        .AddSingleton<AccountService>()
+        .AddSingleton<AccessGate>()
+        .AddSingleton<IApiEndpoints, AccessEndpoints>();
 
     private static NodeProxy Proxy(IServiceProvider p)
     {

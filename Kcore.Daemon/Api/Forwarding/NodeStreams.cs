@@ -99,9 +99,8 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
 
     private async Task EnterAsync(PeerStream stream, RemoteNode node, ApiCaller? caller, CancellationToken token)
     {
-        const uint Nobody = uint.MaxValue;
         EventActor? actor = caller is null ? null : EventActors.Current;
-        var request = new ForwardRequest(caller?.UserId ?? Nobody, caller?.GroupId ?? Nobody, actor?.User, actor?.Login, actor?.Via);
+        var request = new ForwardRequest(caller?.UserId ?? ApiCaller.Nobody, caller?.GroupId ?? ApiCaller.Nobody, actor?.User, actor?.Login, actor?.Via);
         using var limit = new TimeLimit(AcceptLimit, time, token);
         StreamFrame? answer;
         try

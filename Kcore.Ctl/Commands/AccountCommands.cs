@@ -1,0 +1,87 @@
+using System.Collections.Immutable;
+using System.CommandLine;
+using Kcore.Contracts;
+using Kcore.Ctl.Client;
+using Kcore.Ctl.Output;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>Commands for users and for tokens.</summary>
+internal sealed class AccountCommands(string kind, string path, string example, string creation)
+{
+    public static AccountCommands Users { get; } = new(
+        "user", Routes.Users, "support", "Create a user of the web page, and print a login link that works once. An existing user gets another link.");
+
+    public static AccountCommands Tokens { get; } = new("token", Routes.Tokens, "ci", "Create a token for the API and for kctl on other computers.");
+
+    public Command BuildCreate(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create($"name of the {kind}, which events show");
+        var role = new Option<string?>("--role") { Description = "viewer reads, operator manages VMs, admin may do everything", HelpName = "ROLE" };
+        var vms = new Option<string[]>("--vms")
+        {
+            Description = "limit the role to these VMs; shop-* stands for all names that begin with shop-; repeatable",
+            HelpName = "PATTERN",
+        };
+        var expires = new Option<string?>("--expires")
+        {
+            Description = "end the access after this time (default: 90d for a token, never for a user)",
+            HelpName = "DURATION",
+        };
+        var command = new CommandWithExamples(
+            kind, creation, $"kctl create {kind} {example} --role viewer", $"kctl create {kind} shop --role operator --vms 'shop-*' --expires 30d")
+        {
+            name, role, vms, expires,
+        };
+        return command.Does(open, (parsed, session) =>
+        {
+            var request = new CreateAccountRequest
+            {
+                Name = parsed.Required(name),
+                Role = parsed.GetValue(role),
+                Vms = parsed.GetValue(vms) is { Length: > 0 } patterns ? [.. patterns.SelectMany(p => p.Split(','))] : null,
+                ExpiresAfterSeconds = parsed.GetValue(expires) is { } text ? (long)Durations.Parse(text, TimeSpan.FromDays(3650)).TotalSeconds : null,
+            };
+            if (session.Format == OutputFormat.Name)
+            {
+                throw CommandFailure.Instead("the secret is shown only once: -o name does not apply", "name", "json");
+            }
+
+            session.Print(session.Client.Post(path, request, Replies.Json.CreateAccountRequest), Replies.Json.AccountReceipt, Write, name: null);
+        });
+    }
+
+    public Command BuildGet(Func<ParseResult, Session> open) =>
+        new CommandWithExamples($"{kind}s", $"List the {kind}s with their roles.", $"kctl get {kind}s").Does(open, (_, session) => session.PrintList(
+            session.Client.Get(path), Replies.Json.ImmutableArrayAccountInfo, (output, all) => WriteList(output, all, session.Times), a => a.Name));
+
+    public Command BuildDelete(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create($"the {kind}");
+        var command = new CommandWithExamples(kind, $"Delete a {kind}, and end its open connections.", $"kctl delete {kind} {example}") { name };
+        return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.Delete($"{path}/{Uri.EscapeDataString(parsed.Required(name))}")));
+    }
+
+    private static void Write(TextWriter output, AccountReceipt receipt)
+    {
+        output.WriteLine(Printable.Of(receipt.Link is null
+            ? $"{receipt.Verb} Token '{receipt.Name}'. It is shown only now, and works until {EventText.Time(receipt.ExpiresAt)}:"
+            : $"{receipt.Verb} User '{receipt.Name}'. This link works once, until {EventText.Time(receipt.ExpiresAt)}:"));
+        output.WriteLine(Printable.Of(receipt.Link ?? receipt.Token ?? ""));
+    }
+
+    private void WriteList(TextWriter output, ImmutableArray<AccountInfo> accounts, TimeText times)
+    {
+        if (accounts.IsEmpty)
+        {
+            output.WriteLine($"There are no {kind}s.");
+            return;
+        }
+
+        Table.Write(output, [new("NAME"), new("ROLE"), new("VMS"), new("EXPIRES")], accounts.Select(a => ImmutableArray.Create(
+            a.Name,
+            a.Role,
+            a.Vms is { } vms ? string.Join(',', vms) : "*",
+            a.ExpiresAt is not { } end ? "never" : end <= times.Now ? "expired" : times.In(end))));
+    }
+}

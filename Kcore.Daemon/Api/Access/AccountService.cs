@@ -1,0 +1,196 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Net;
+using System.Text.Json;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Access;
+
+internal enum AccountKind
+{
+    User,
+    Token,
+}
+
+/// <summary>Creates and deletes users and tokens, and logs users in and out. None of this needs a quorum.</summary>
+internal sealed class AccountService(LocalNode self, ClusterLoop cluster, CatalogHub catalog, NodeProxy proxy, EventLog events, TimeProvider time)
+    : IDisposable
+{
+    /// <summary>A further link ends the oldest link of the user, and its login.</summary>
+    public const int LinksMax = 8;
+
+    /// <summary>Nodes with a lower feature level would run the restore of an operator with the rights of root.</summary>
+    private const int Level = 13;
+
+    private static readonly TimeSpan LinkLife = TimeSpan.FromDays(1), LoginLife = TimeSpan.FromDays(30), TokenLife = TimeSpan.FromDays(90);
+
+    /// <summary>How long a login waits until this node knows the token that another one has issued.</summary>
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    private readonly SemaphoreSlim _turn = new(1);
+
+    private StoredAccounts Stored => new(catalog.Current.Current.View);
+
+    public ImmutableArray<AccountInfo> List(AccountKind kind) => [.. Stored.All.Where(a => KindOf(a) == kind).Select(a => a.Describe())];
+
+    /// <exception cref="RefusedException">InvalidArgument, AlreadyExists, PermissionDenied or FailedPrecondition.</exception>
+    public Task<AccountReceipt> CreateAsync(AccountKind kind, CreateAccountRequest request, ApiCaller? caller, CancellationToken token) =>
+        InTurnAsync(() => StoreAsync(kind, request, caller), token);
+
+    /// <exception cref="RefusedException">NotFound.</exception>
+    public Task<ChangeReceipt> DeleteAsync(AccountKind kind, string name, CancellationToken token) => InTurnAsync(() => RemoveAsync(kind, name), token);
+
+    /// <summary>Exchanges the code of a link for a token. Only the node that created the link does this, so two nodes never both accept a code.</summary>
+    /// <exception cref="RefusedException">Unauthenticated, or Unavailable if that node cannot be reached.</exception>
+    public async Task<LoginReply> LoginAsync(LoginRequest request, CancellationToken token)
+    {
+        string code = (request.Code ?? "").Trim();
+        if (!NodeId.TryParse(LinkOf(code).Link.Node, out NodeId issuer) || issuer == self.Id)
+        {
+            return await InTurnAsync(() => RedeemAsync(code), token);
+        }
+
+        LoginReply reply = await proxy.SendAsync(
+            issuer, HttpMethod.Post, Routes.Login, request, ApiJson.Default.LoginRequest, ApiJson.Default.LoginReply, null, token);
+        await catalog.Current.WhenAsync(s => new StoredAccounts(s.View).Verify(reply.Token, time.GetUtcNow()) is not null, Patience, time, token);
+        return reply;
+    }
+
+    /// <summary>Ends one login of a user, or deletes a token.</summary>
+    public Task<ChangeReceipt> LogoutAsync(Grant grant, CancellationToken token) =>
+        InTurnAsync(() => grant.Link is { } link ? EndLoginAsync(grant.Account, link) : RemoveAsync(AccountKind.Token, grant.Account.Name), token);
+
+    public void Dispose() => _turn.Dispose();
+
+    private static AccountKind KindOf(Account account) => account.TokenHash is null ? AccountKind.User : AccountKind.Token;
+
+    private static string Word(AccountKind kind) => kind == AccountKind.User ? "user" : "token";
+
+    private static string RightsOf(Account account) =>
+        Account.NameOf(account.Role) + (account.Vms is { } vms ? $" of the VMs {string.Join(", ", vms)}" : "");
+
+    private static DateTimeOffset Within(Account account, DateTimeOffset end) => account.ExpiresAt is { } last && last < end ? last : end;
+
+    /// <summary>Returns the user if the request asks for nothing but another link.</summary>
+    private static Account Unchanged(Account present, AccountKind kind, CreateAccountRequest request, DateTimeOffset now) =>
+        kind == AccountKind.User && KindOf(present) == kind && request.ExpiresAfterSeconds is null
+        && (request is { Role: null, Vms: null } || RightsOf(Account.Of(request, now)) == RightsOf(present))
+            ? present
+            : throw new RefusedException(
+                ErrorCode.AlreadyExists,
+                $"{Word(KindOf(present))} '{present.Name}' exists already, as {RightsOf(present)}",
+                ["to change it, delete it and create it again", "a user gets another link if the command has no options"],
+                KindOf(present) == AccountKind.User ? $"kctl delete user {present.Name}" : $"kctl delete token {present.Name}");
+
+    private async Task<AccountReceipt> StoreAsync(AccountKind kind, CreateAccountRequest request, ApiCaller? caller)
+    {
+        DateTimeOffset now = time.GetUtcNow();
+        Account? present = Stored.Find(request.Name.Trim()) is { } found && (found.ExpiresAt is null || now < found.ExpiresAt) ? found : null;
+        Account account = present is null ? Account.Of(request, now) : Unchanged(present, kind, request, now);
+        CheckCreation(account, caller);
+        string secret = StoredAccounts.NewSecret(account.Name), hash = StoredAccounts.HashOf(secret);
+        AccountReceipt receipt;
+        if (kind == AccountKind.Token)
+        {
+            receipt = new AccountReceipt("created", account.Name, null, secret, account.ExpiresAt ?? now + TokenLife);
+            account = account with { TokenHash = hash, ExpiresAt = receipt.ExpiresAt };
+        }
+        else
+        {
+            int slot = account.Links is [.., var latest] ? (latest.Slot + 1) % LinksMax : 0;
+            var link = new LoginLink(slot, hash, Within(account, now + LinkLife), self.Id.ToString());
+            receipt = new AccountReceipt(present is null ? "created" : "updated", account.Name, $"{LoginPage()}#{secret}", null, link.ExpiresAt);
+            account = account with { Links = [.. account.Links.TakeLast(LinksMax - 1), link] };
+        }
+
+        await SetAsync(StoredAccounts.SettingOf(account.Name), JsonSerializer.Serialize(account, AccountJson.Default.Account));
+        events.Add(present is null ? $"{kind}Created" : "LoginLinkCreated", $"{Word(kind)} '{account.Name}': {RightsOf(account)}", self.Id.ToString());
+        return receipt;
+    }
+
+    private void CheckCreation(Account account, ApiCaller? caller)
+    {
+        if (account.Role == Role.Admin && caller is not { UserId: 0 })
+        {
+            throw new RefusedException(
+                ErrorCode.PermissionDenied, "only root and admins can give the role admin, because it includes the rights of root", ["it works with sudo"]);
+        }
+
+        if (OlderNodes.Below(Level, catalog.Current.Current) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version}, which does not know roles",
+                [$"upgrade kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+    }
+
+    private string LoginPage()
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        return ushort.TryParse(now.View.Settings.GetValueOrDefault("https")?.Value, NumberStyles.None, CultureInfo.InvariantCulture, out ushort port)
+            && now.Gossip.Members.Find(self.Id) is { } member
+                ? $"https://{new IPEndPoint(member.Endpoint.Address, port)}/login"
+                : throw new RefusedException(ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl cluster set --help");
+    }
+
+    private async Task<ChangeReceipt> RemoveAsync(AccountKind kind, string name)
+    {
+        Account account = Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw new RefusedException(
+            ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist", next: kind == AccountKind.User ? "kctl get users" : "kctl get tokens");
+        await SetAsync(StoredAccounts.SettingOf(account.Name), "");
+        events.Add($"{kind}Deleted", $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
+        ImmutableArray<string> late =
+        [
+            .. from member in catalog.Current.Current.Gossip.Members.Members
+               where member.Status is MemberStatus.Suspect or MemberStatus.Dead
+               select $"node {member.Name} does not answer, and accepts the {Word(kind)} until it is connected again",
+        ];
+        return new ChangeReceipt("deleted", kind.ToString(), account.Name, self.Name) { Warnings = late.IsEmpty ? null : late };
+    }
+
+    private (Account User, LoginLink Link) LinkOf(string code) => Stored.UnusedLink(code, time.GetUtcNow()) ?? throw new RefusedException(
+        ErrorCode.Unauthenticated, "this login link is unknown, was used already, or has expired", ["an admin creates another one with kctl create user"]);
+
+    private async Task<LoginReply> RedeemAsync(string code)
+    {
+        (Account user, LoginLink link) = LinkOf(code);
+        var reply = new LoginReply(StoredAccounts.NewSecret(user.Name), Within(user, time.GetUtcNow() + LoginLife));
+        await SetAsync(user, link, new LoginSession(link.Hash, StoredAccounts.HashOf(reply.Token), reply.ExpiresAt));
+        using IDisposable onBehalf = events.Actors.Begin(new EventActor(user.Name, null, self.Name, "page"), "", []);
+        events.Add("UserLoggedIn", $"user '{user.Name}' logged in", self.Id.ToString());
+        return reply;
+    }
+
+    private async Task<ChangeReceipt> EndLoginAsync(Account user, LoginLink link)
+    {
+        await SetAsync(user, link, new LoginSession(link.Hash, null, time.GetUtcNow()));
+        events.Add("UserLoggedOut", $"user '{user.Name}' logged out", self.Id.ToString());
+        return new ChangeReceipt("logged out", nameof(AccountKind.User), user.Name, self.Name);
+    }
+
+    private Task SetAsync(Account user, LoginLink link, LoginSession session) =>
+        SetAsync(StoredAccounts.SettingOf(user, link), JsonSerializer.Serialize(session, AccountJson.Default.LoginSession));
+
+    /// <summary>A client that disconnects does not cancel this, because the following change must see the result.</summary>
+    private Task SetAsync(string setting, string value) => ClusterSetting.SetAsync(self, cluster, catalog, setting, value, CancellationToken.None);
+
+    private async Task<T> InTurnAsync<T>(Func<Task<T>> change, CancellationToken token)
+    {
+        await _turn.WaitAsync(token);
+        try
+        {
+            return await change();
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+}
