@@ -12,6 +12,9 @@ public sealed record ClusterReport
 
     public required uint Epoch { get; init; }
 
+    /// <summary>Null if HTTPS is off.</summary>
+    public HttpsInfo? Https { get; init; }
+
     /// <summary>Name of the leader. Null if no leader is known.</summary>
     public string? Leader { get; init; }
 
@@ -92,9 +95,18 @@ public sealed record ClusterMember(
     long? DurableMilliseconds,
     string? State);
 
+/// <summary>How the answering node serves the web page and the API over HTTPS.</summary>
+/// <param name="Certificate"><c>cluster</c>, or the path of the user's file. Null if the node does not serve.</param>
+/// <param name="Pin">See <see cref="CertificatePin"/>.</param>
+/// <param name="Problem">Why the node does not serve, or still uses a former certificate.</param>
+public sealed record HttpsInfo(string Address, string? Certificate, string? Pin, string? Problem);
+
 /// <summary>Request of <c>kctl cluster set</c>. A request contains exactly one setting.</summary>
 public sealed record ClusterSettingsRequest
 {
+    /// <summary>The TCP port on which all nodes serve HTTPS, or <c>off</c>.</summary>
+    public string? Https { get; init; }
+
     /// <summary>Default encryption of <c>vxlan</c> networks that are created from now on: <c>none</c> or <c>wireguard</c>.</summary>
     public string? Encryption { get; init; }
 

@@ -1,9 +1,11 @@
+using System.Globalization;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon;
 using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
@@ -21,6 +23,11 @@ using Microsoft.Extensions.Logging;
 
 const int Failure = 1;
 HostAuthorities.Hide();
+
+if (args is [WebProgram.Verb, var directory, var number] && ushort.TryParse(number, CultureInfo.InvariantCulture, out ushort port))
+{
+    return await WebServer.RunAsync(new WebDirectory(directory), port);
+}
 
 return await CommandLine.InvokeAsync(args, async (file, flags, _) => await RunAsync(file, flags), Recover, UnitPrograms.RunAsync);
 

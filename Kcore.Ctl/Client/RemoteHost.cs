@@ -5,7 +5,7 @@ namespace Kcore.Ctl.Client;
 /// <summary>
 /// The daemon of another host, for <c>KCORE_HOST=ssh://root@node-a</c>. ssh forwards a local Unix socket to the socket of that daemon until the object is disposed.
 /// </summary>
-internal sealed class RemoteHost : IDisposable
+internal sealed class RemoteHost : IRemoteDaemon
 {
     public const string Variable = "KCORE_HOST";
 
@@ -25,7 +25,8 @@ internal sealed class RemoteHost : IDisposable
         if (!Destination.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) || Destination[Scheme.Length] == '-')
         {
             _directory.Delete();
-            throw CommandFailure.Invalid($"KCORE_HOST must be like ssh://root@node-a, not '{address}'", "ssh root@node-a kctl status");
+            throw CommandFailure.Invalid(
+                $"KCORE_HOST must be like ssh://root@node-a, not '{address}'", "ssh root@node-a kctl status", "with a token, https://node-a:8443 works too");
         }
 
         // -f returns when the socket is ready.
@@ -39,6 +40,10 @@ internal sealed class RemoteHost : IDisposable
     public string Destination { get; }
 
     public string Socket => Path.Combine(_directory.FullName, "kcored");
+
+    /// <summary>Connects by ssh or HTTPS, as the address says.</summary>
+    public static IRemoteDaemon Open(string address, Surroundings surroundings) =>
+        HttpsHost.IsAddress(address) ? new HttpsHost(address, surroundings) : new RemoteHost(address, surroundings);
 
     public void Dispose()
     {

@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Ctl.Client;
 using Kcore.Ctl.Consoles;
 using Kcore.Ctl.Output;
-using Kcore.Ctl.Ui;
 
 namespace Kcore.Ctl.Commands;
 

@@ -10,7 +10,7 @@ internal sealed class GlobalOptions : IDisposable
 {
     public const string SocketFlag = "--socket";
 
-    private RemoteHost? _remote;
+    private IRemoteDaemon? _remote;
 
     private readonly Option<string> _socket = new(SocketFlag)
     {
@@ -32,11 +32,11 @@ internal sealed class GlobalOptions : IDisposable
         root.Add(_output);
     }
 
-    /// <exception cref="CommandFailure">KCORE_HOST names another host, and ssh cannot connect to it.</exception>
+    /// <exception cref="CommandFailure">KCORE_HOST names another host, and kctl cannot connect to it.</exception>
     public string SocketPath(ParseResult parsed, Surroundings surroundings) =>
         parsed.GetValue(_socket) is { Length: > 0 } flag ? flag
         : surroundings.Variable("KCORE_SOCKET") is { Length: > 0 } fromEnvironment ? fromEnvironment
-        : surroundings.Variable(RemoteHost.Variable) is { Length: > 0 } host ? (_remote ??= new RemoteHost(host, surroundings)).Socket
+        : surroundings.Variable(RemoteHost.Variable) is { Length: > 0 } host ? (_remote ??= RemoteHost.Open(host, surroundings)).Socket
         : Routes.DefaultSocket;
 
     public void Dispose() => _remote?.Dispose();

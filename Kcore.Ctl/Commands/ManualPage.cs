@@ -48,7 +48,13 @@ internal static class ManualPage
             Unix socket of kcored.
             .TP
             .B KCORE_HOST
-            Another host whose daemon is used, by ssh, such as ssh://root@node\-a.
+            Another host whose daemon is used, such as ssh://root@node\-a or https://node\-a:8443.
+            .TP
+            .B KCORE_TOKEN
+            The token for HTTPS.
+            .TP
+            .B KCORE_PIN
+            The pin of the certificate for HTTPS, as kctl cluster status shows it.
             .TP
             .B NO_COLOR
             If it is set, the output has no colours.

@@ -39,7 +39,7 @@ internal static class ClusterText
             labels.Add("Upgrade", $"{older.Length} {(older.Length == 1 ? "node runs" : "nodes run")} an older version").Indent(older);
         }
 
-        labels.Write(output);
+        WithHttps(labels, report.Https).Write(output);
         output.WriteLine();
         Table.Write(
             output,
@@ -47,6 +47,20 @@ internal static class ClusterText
             voters.Select(v => Row(v, v.Name == report.Leader ? "leader" : "voter"))
                 .Concat(report.Learners.OrEmpty().Select(l => Row(l, "learner"))));
     }
+
+    public static void WriteHttps(TextWriter output, HttpsInfo? https)
+    {
+        if (https is not null)
+        {
+            WithHttps(new Labels(), https).Write(output);
+        }
+    }
+
+    private static Labels WithHttps(Labels labels, HttpsInfo? https) => https is null ? labels : labels
+        .Add("HTTPS", https.Address)
+        .Indent(https.Problem is { } problem ? [problem] : [])
+        .Add("Certificate", https.Certificate)
+        .Add("Pin", https.Pin);
 
     private static string Quorum(ClusterReport report, int voters) =>
         !report.Quorum ? $"NO{(report.Since is { } since ? $", since {EventText.Time(since)}" : "")}"

@@ -11,10 +11,6 @@ namespace Kcore.Ctl.Ui;
 /// <summary>Serves the page on loopback, and passes its requests on to the daemon. Ends with the command.</summary>
 internal sealed class UiServer : IDisposable
 {
-    /// <summary>The terminal creates styles of its own. They cannot load anything from other servers.</summary>
-    private const string Policy =
-        "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-
     private const int PortAttempts = 10;
 
     private readonly HttpListener _listener;
@@ -31,6 +27,9 @@ internal sealed class UiServer : IDisposable
 
         // The daemon records in its events that a change came from the page.
         _daemon.DefaultRequestHeaders.UserAgent.ParseAdd("kctl-ui");
+
+        // HttpsHost adds the token only to the first request of a connection.
+        _daemon.DefaultRequestHeaders.ConnectionClose = true;
     }
 
     public UiAccess Access { get; }
@@ -99,10 +98,11 @@ internal sealed class UiServer : IDisposable
         HttpListenerResponse response = context.Response;
         try
         {
-            response.AddHeader("Content-Security-Policy", Policy);
-            response.AddHeader("X-Content-Type-Options", "nosniff");
-            response.AddHeader("Referrer-Policy", "no-referrer");
-            response.AddHeader("Cache-Control", "no-store");
+            foreach ((string name, string value) in PageFiles.Headers)
+            {
+                response.AddHeader(name, value);
+            }
+
             string? path = Access.PathOf(context.Request);
             if (path is "" && Access.TryLogIn(context.Request.QueryString["token"], response))
             {
@@ -145,6 +145,7 @@ internal sealed class UiServer : IDisposable
         {
             request.Content = new StreamContent(context.Request.InputStream);
             request.Content.Headers.TryAddWithoutValidation("Content-Type", "application/json");
+            request.Content.Headers.ContentLength = context.Request.ContentLength64 > 0 ? context.Request.ContentLength64 : null;
         }
 
         HttpResponseMessage answer;
@@ -177,21 +178,14 @@ internal sealed class UiServer : IDisposable
 
     private static async Task FileAsync(HttpListenerResponse response, string name)
     {
-        await using Stream? file = ScreenFiles.Open(name) ?? Assembly.GetExecutingAssembly().GetManifestResourceStream($"ui/{name}");
+        await using Stream? file = PageFiles.Open(Assembly.GetExecutingAssembly(), name);
         if (file is null)
         {
             await TextAsync(response, HttpStatusCode.NotFound, "There is no such page.");
             return;
         }
 
-        response.ContentType = Path.GetExtension(name) switch
-        {
-            ".html" => "text/html; charset=utf-8",
-            ".css" => "text/css; charset=utf-8",
-            ".js" => "text/javascript; charset=utf-8",
-            ".svg" => "image/svg+xml",
-            _ => "application/octet-stream",
-        };
+        response.ContentType = PageFiles.MediaTypeOf(name);
         await file.CopyToAsync(response.OutputStream);
     }
 

@@ -1,5 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Departures;
+using Kcore.Daemon.Api.Web;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
@@ -9,15 +11,17 @@ namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of the cluster as a whole: members, settings, keys, joining and recovery.</summary>
 internal sealed class ClusterEndpoints(
-    ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures) : IApiEndpoints
+    ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures, HttpsSetting https)
+    : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet(Routes.Cluster, async context => await Reply(context, await cluster.ReportAsync(context.RequestAborted), ApiJson.Default.ClusterReport));
+        routes.MapGet(Routes.Cluster, async context => await Reply(
+            context, (await cluster.ReportAsync(context.RequestAborted)) with { Https = https.Report() }, ApiJson.Default.ClusterReport));
         routes.MapPost(Routes.ClusterSettings, async context =>
         {
             ClusterSettingsRequest request = await Body(context, ApiJson.Default.ClusterSettingsRequest);
-            await Reply(context, await networks.SetAsync(request, context.RequestAborted), ApiJson.Default.ChangeReceipt);
+            await Reply(context, await SetAsync(request, context.RequestAborted), ApiJson.Default.ChangeReceipt);
         });
         routes.MapPost(Routes.TransferLeader, async context =>
         {
@@ -41,4 +45,11 @@ internal sealed class ClusterEndpoints(
         });
         routes.MapGet(Routes.Neighbours, context => Reply(context, keys.Neighbours(), ApiJson.Default.ImmutableArrayLanNeighbour));
     }
+
+    private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, CancellationToken token) => request switch
+    {
+        { Https: null } => networks.SetAsync(request, token),
+        { Https: { } port, Encryption: null, TransitRange: null } => https.SetAsync(port, token),
+        _ => throw new RefusedException(ErrorCode.InvalidArgument, "the request has two settings", ["each setting needs a request of its own"]),
+    };
 }

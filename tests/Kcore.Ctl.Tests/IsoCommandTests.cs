@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.WebSockets;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Ctl.Ui;
 using static Kcore.Ctl.Tests.FakeDaemon;
 

@@ -1,6 +1,7 @@
-// Requests to the API of kcored. `kctl ui` passes them on, below the address of the page.
+// Requests to the API of kcored. `kctl ui` or the web process passes them on, below the address of the page.
 
 import { percent, size } from "./dom.js";
+import { request } from "./connection.js";
 
 export class Refused extends Error {
   constructor(problem) {
@@ -20,13 +21,13 @@ async function answer(response) {
 }
 
 /** @param limit Milliseconds until the request fails. A daemon that hangs accepts requests, but never answers. */
-export const get = async (path, limit = 20000) => (await answer(await fetch(`.${path}`, { signal: AbortSignal.timeout(limit) }))).json();
+export const get = async (path, limit = 20000) => (await answer(await request(path, { signal: AbortSignal.timeout(limit) }))).json();
 
-export const bytes = async path => new Uint8Array(await (await answer(await fetch(`.${path}`))).arrayBuffer());
+export const bytes = async path => new Uint8Array(await (await answer(await request(path))).arrayBuffer());
 
 /** Asks for a change. The page then reads its data again. */
 export async function send(method, path, body) {
-  const result = await (await answer(await fetch(`.${path}`, { method, body: body === undefined ? undefined : JSON.stringify(body), headers: { "Content-Type": "application/json" } }))).json();
+  const result = await (await answer(await request(path, { method, body: body === undefined ? undefined : JSON.stringify(body), headers: { "Content-Type": "application/json" } }))).json();
   dispatchEvent(new Event("changed"));
   return result;
 }
@@ -49,7 +50,7 @@ export async function each(objects, act, atOnce = 3) {
 
 /** Sends a request whose answer has one JSON object per line, and passes each of them on as it arrives. */
 export async function lines(path, options, take) {
-  const response = await answer(await fetch(`.${path}`, options));
+  const response = await answer(await request(path, options));
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (; ;) {

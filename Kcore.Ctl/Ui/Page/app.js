@@ -1,8 +1,10 @@
-// The page of `kctl ui`. Each view is a function of the data, which is read again after every event and every few seconds.
+// The web page. Each view is a function of the data, which is read again after every event and every few seconds.
 
 import { h, age, phone, update } from "./dom.js";
 import { get } from "./api.js";
+import { isHttps, openSocket } from "./connection.js";
 import { MILLISECONDS_PER_NODE } from "./parts.js";
+import { enter } from "./session.js";
 import { runningTasks } from "./tasks.js";
 import { views } from "./views.js";
 
@@ -38,6 +40,7 @@ export function draw(isNew = false) {
   const tasks = data.status ? runningTasks(data, () => draw()) : [];
   update(running, tasks);
   running.hidden = tasks.length === 0;
+  view.dataset.page = page;
   view.className = data.lost ? "old" : "";
   if (live) return;
   const made = data.status || make.isLive
@@ -61,11 +64,12 @@ export function draw(isNew = false) {
 
 /** Says why the data is old, and how old. */
 function explain(error) {
-  const isEnded = error instanceof TypeError;
+  const isEnded = error instanceof TypeError, server = isHttps ? location.host : "kctl ui";
   return [
-    h("strong", null, "Old data: ", isEnded ? "there is no connection to kctl ui" : error.name === "TimeoutError" ? "kcored does not answer" : error.message),
+    h("strong", null, "Old data: ", isEnded ? `there is no connection to ${server}`
+      : error.name === "TimeoutError" ? "kcored does not answer" : error.message),
     h("p", null, data.at && ["This page shows the state of ", h("b", null, data.at.toLocaleTimeString()), h("span", { "aria-live": "off" }, ` (${age(data.at)} ago). `)], "It continues by itself when there is an answer."),
-    h("p", null, "Next: ", h("code", null, isEnded ? "kctl ui" : error.next ?? "systemctl status kcored")),
+    h("p", null, "Next: ", h("code", null, isEnded && !isHttps ? "kctl ui" : error.next ?? "systemctl status kcored")),
   ];
 }
 
@@ -115,7 +119,7 @@ function soon(pause = 0) {
 /** Follows the events of the node, so that changes appear at once. */
 async function follow() {
   seen ||= (await get("/v1/events/recent?limit=1").catch(() => null))?.events[0]?.sequence ?? 0;
-  const socket = new WebSocket(`ws://${location.host}${location.pathname}v1/events?follow=true&since=${seen}`);
+  const socket = openSocket(`v1/events?follow=true&since=${seen}`);
   socket.onmessage = message => { seen = JSON.parse(message.data).sequence; soon(); };
   socket.onclose = () => { pulse(); setTimeout(follow, INTERVAL); };
 }
@@ -123,12 +127,14 @@ async function follow() {
 // The address names the page, so the link must not change it.
 document.querySelector(".skip").addEventListener("click", event => { event.preventDefault(); view.focus(); });
 opener.addEventListener("click", () => { opener.ariaExpanded = String(opener.ariaExpanded !== "true"); });
-addEventListener("hashchange", () => { detailsAt = -Infinity; draw(true); refresh(); });
-addEventListener("changed", refresh);
-phone.addEventListener("change", () => draw());
-setInterval(refresh, INTERVAL);
-setInterval(pulse, PULSE);
-document.addEventListener("visibilitychange", refresh);
-draw(true);
-refresh();
-follow();
+if (await enter()) {
+  addEventListener("hashchange", () => { detailsAt = -Infinity; draw(true); refresh(); });
+  addEventListener("changed", refresh);
+  phone.addEventListener("change", () => draw());
+  setInterval(refresh, INTERVAL);
+  setInterval(pulse, PULSE);
+  document.addEventListener("visibilitychange", refresh);
+  draw(true);
+  refresh();
+  follow();
+}

@@ -1,5 +1,6 @@
 import { h } from "./dom.js";
 import { name as escape } from "./api.js";
+import { openSocket } from "./connection.js";
 
 const RETRY = 2000;
 
@@ -11,11 +12,11 @@ export function screen(vm) {
   const connect = async () => {
     let RFB;
     try { RFB = (await import("./novnc/core/rfb.js")).default; } catch {
-      say("The node that runs kctl ui does not have noVNC, which draws the screen. Install it there, and load this page again: apt-get install novnc");
+      say("The node that serves this page does not have noVNC, which draws the screen. Install it there, and load this page again: apt-get install novnc");
       return;
     }
     if (isClosed) return;
-    const socket = new WebSocket(`ws://${location.host}${location.pathname}screen/${escape(vm)}`);
+    const socket = openSocket(`screen/${escape(vm)}`);
     let reason = "";
     socket.addEventListener("close", event => { reason = event.reason; });
     client = new RFB(area, socket, { shared: true });

@@ -1,5 +1,6 @@
 import { h, phone } from "./dom.js";
 import { bytes, name as escape } from "./api.js";
+import { openSocket } from "./connection.js";
 
 const RETRY = 2000;
 
@@ -36,7 +37,7 @@ export function terminal(vm) {
   const type = text => { if (socket?.readyState === WebSocket.OPEN) socket.send(new TextEncoder().encode(text)); };
   const connect = () => {
     if (isClosed) return;
-    socket = new WebSocket(`ws://${location.host}${location.pathname}console/${escape(vm)}`);
+    socket = openSocket(`console/${escape(vm)}`);
     socket.binaryType = "arraybuffer";
     socket.onmessage = event => {
       // The daemon first repeats the recent output. Programs in it that asked for the position of the cursor do not wait for an answer any more.

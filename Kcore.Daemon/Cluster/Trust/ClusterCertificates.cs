@@ -75,14 +75,16 @@ internal sealed class ClusterCertificates : IDisposable
         }
     }
 
+    internal static ECDsa DeriveAuthorityKey(ClusterSecret secret) => DeriveKey(secret, "kcore-tls-ca-v1"u8);
+
     /// <summary>
-    /// Derives the key of an authority. The scalar is 48 derived bytes modulo n - 1, plus one. The additional 128 bits make the bias negligible (FIPS
+    /// Derives a key for one purpose. The scalar is 48 derived bytes modulo n - 1, plus one. The additional 128 bits make the bias negligible (FIPS
     /// 186-5, A.2.1). OpenSSL computes the public point.
     /// </summary>
-    internal static ECDsa DeriveAuthorityKey(ClusterSecret secret)
+    internal static ECDsa DeriveKey(ClusterSecret secret, ReadOnlySpan<byte> purpose)
     {
         Span<byte> wide = stackalloc byte[48];
-        secret.Derive("kcore-tls-ca-v1"u8, wide);
+        secret.Derive(purpose, wide);
         BigInteger scalar = (new BigInteger(wide, isUnsigned: true, isBigEndian: true) % (Order - 1)) + 1;
         CryptographicOperations.ZeroMemory(wide);
         byte[] d = new byte[32];

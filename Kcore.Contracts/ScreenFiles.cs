@@ -1,9 +1,9 @@
 using System.Text.RegularExpressions;
 
-namespace Kcore.Ctl.Ui;
+namespace Kcore.Contracts;
 
 /// <summary>The files of noVNC, which draws the screens of VMs in the page. They come from the package <c>novnc</c> of the host.</summary>
-internal static partial class ScreenFiles
+public static partial class ScreenFiles
 {
     /// <summary>Directory of the package.</summary>
     private const string Installed = "/usr/share/novnc";

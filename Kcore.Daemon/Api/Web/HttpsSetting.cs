@@ -1,0 +1,75 @@
+using System.Globalization;
+using System.Net;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
+
+namespace Kcore.Daemon.Api.Web;
+
+/// <summary>The port on which all nodes serve HTTPS.</summary>
+internal sealed class HttpsSetting(
+    LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, Published<Underlay> underlay, EventLog events, TimeProvider time)
+{
+    private const string Name = "https", Off = "off";
+    private const int Level = 13;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);
+
+    /// <returns>Null if HTTPS is off.</returns>
+    public static int? PortOf(CatalogSnapshot now) => Number(now.View.Settings.GetValueOrDefault(Name)?.Value);
+
+    /// <returns>Null for <c>off</c>.</returns>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static int? Parse(string text) => text.Trim().Equals(Off, StringComparison.OrdinalIgnoreCase) ? null : Number(text.Trim())
+        ?? throw new RefusedException(ErrorCode.InvalidArgument, "https must be a port from 1 to 65535, or off", next: "kctl set cluster --https 8443");
+
+    /// <returns>Null if HTTPS is off.</returns>
+    public HttpsInfo? Report() => web.Status.Current is { Port: { } port } now
+        ? new HttpsInfo($"https://{new IPEndPoint(underlay.Current.Advertised.Address, port)}", now.Certificate?.Source, now.Certificate?.Pin, now.Obstacle)
+        : null;
+
+    /// <summary>Changes the setting, and waits until this node has applied it.</summary>
+    /// <exception cref="RefusedException">The value is invalid, the port is in use on this node, or a node is too old.</exception>
+    public async Task<ChangeReceipt> SetAsync(string text, CancellationToken token)
+    {
+        int? port = Parse(text), before = PortOf(catalog.Current.Current);
+        string value = TextOf(port);
+        if (port != before)
+        {
+            if (port is { } wanted)
+            {
+                Check(wanted);
+            }
+
+            await ClusterSetting.SetAsync(self, cluster, catalog, Name, port is null ? "" : value, token);
+            events.Add("ClusterSettingChanged", $"port for HTTPS: {TextOf(before)} -> {value}", self.Id.ToString(), Name, ("value", value));
+        }
+
+        await web.Status.WhenAsync(status => status.Port == port, Patience, time, token);
+        return new ChangeReceipt(port == before ? "unchanged" : "set", "Https", value, self.Name);
+    }
+
+    private static int? Number(string? text) =>
+        ushort.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out ushort port) && port > 0 ? port : null;
+
+    private static string TextOf(int? port) => port?.ToString(CultureInfo.InvariantCulture) ?? Off;
+
+    private void Check(int port)
+    {
+        if (OlderNodes.Below(Level, catalog.Current.Current) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {older.Name} runs version {older.Version}, which has no HTTPS", next: "kctl get nodes -o wide");
+        }
+
+        if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"port {port} of node {self.Name} is in use by {holder}", next: "ss -ltnp");
+        }
+    }
+}

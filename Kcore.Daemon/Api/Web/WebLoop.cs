@@ -1,0 +1,171 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Api.Web;
+
+/// <summary>The result of a check of the web process.</summary>
+/// <param name="Port">The setting at that time. Null if HTTPS is off.</param>
+/// <param name="Certificate">Null if no process serves.</param>
+/// <param name="Obstacle">Why the process is not as it should be.</param>
+internal sealed record WebStatus(int? Port, WebCertificate? Certificate, string? Obstacle);
+
+/// <summary>
+/// Runs the web process while HTTPS is on. Each start of the daemon replaces the process, so that both have the same version after an upgrade.
+/// </summary>
+internal sealed class WebLoop(
+    DaemonOptions options, LocalNode self, CatalogHub catalog, OwnKeys keys, Published<Underlay> underlay, IProgramSupervisor supervisor,
+    WebRequests requests, TimeProvider time, ILogger logger) : HostUpkeep("HTTPS", time, logger)
+{
+    private const UnixFileMode GroupReads = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
+
+    /// <summary>The interval at which the user's certificate is read, and a failed start is repeated.</summary>
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(15);
+
+    private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(30), Look = TimeSpan.FromMilliseconds(50), ExpiryNotice = TimeSpan.FromDays(2);
+
+    private readonly WebDirectory _directory = WebDirectory.Beside(options.Node.Socket);
+    private Serving? _serving;
+
+    public Published<WebStatus> Status { get; } = new(new WebStatus(null, null, null));
+
+    public override IEnumerable<Finding> Findings => Status.Current switch
+    {
+        { Obstacle: { } obstacle } => [new Finding("https", Severity.Warning, $"HTTPS: {obstacle}", "kctl cluster status")],
+        { Certificate: { } used } when used.Expires - Time.GetUtcNow() < ExpiryNotice =>
+            [new Finding("https", Severity.Warning, $"HTTPS: the certificate {used.Source} is valid only until {used.Expires:u}", "kctl cluster status")],
+        _ => base.Findings,
+    };
+
+    protected override async Task CheckAsync(Watch read, CancellationToken token)
+    {
+        int? wanted = HttpsSetting.PortOf(read.Read(catalog.Current, HttpsSetting.PortOf));
+        string? obstacle = null;
+        try
+        {
+            if (_serving is null || _serving.Port != wanted || _serving.Ended.IsCompleted)
+            {
+                await StopAsync(token);
+            }
+
+            // If the user's file is invalid, for example in the middle of its renewal, the process continues with the former certificate.
+            if (wanted is { } port && Certificate(read) is var certificate && certificate != _serving?.Certificate)
+            {
+                await StopAsync(token);
+                _serving = new Serving(port, certificate, (await StartAsync(port, certificate, token)).EndedAsync());
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or SocketException)
+        {
+            obstacle = e.Message;
+        }
+
+        Status.Replace(new WebStatus(wanted, _serving?.Certificate, obstacle));
+        if (_serving is not null)
+        {
+            read.Until(_serving.Ended);
+        }
+
+        if (wanted is not null || obstacle is not null)
+        {
+            read.Within(Interval);
+        }
+    }
+
+    private static async Task<bool> ListensAsync(int port, CancellationToken token)
+    {
+        using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await probe.ConnectAsync(IPAddress.Loopback, port, token);
+            return true;
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
+    }
+
+    private WebCertificate Certificate(Watch read)
+    {
+        string own = Path.Join(Path.GetDirectoryName(options.Cluster.KeyFile), "https.pem");
+        return File.Exists(own) ? WebCertificate.Read(own) : WebCertificate.OfCluster(
+            read.Read(keys.Status).Content.ActiveKey.Secret,
+            self.Name,
+            read.Read(underlay).Advertised.Address,
+            Path.Combine(options.Node.DataDir, "https.crt"),
+            Time.GetUtcNow());
+    }
+
+    private ProgramDescription Describe(int port, string user) => WebProgram.Describe(Environment.ProcessPath ?? "/usr/sbin/kcored", _directory, port, user);
+
+    /// <summary>Returns the process when it listens.</summary>
+    private async Task<RunningProcess> StartAsync(int port, WebCertificate certificate, CancellationToken token)
+    {
+        if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
+        {
+            throw new IOException($"port {port} is in use by {holder}");
+        }
+
+        // Without the package, its user does not exist. The process must never run as the user of the daemon.
+        string name = SystemUser.Find(WebProgram.User) is null ? "nobody" : WebProgram.User;
+        SystemUser user = SystemUser.Find(name) ?? throw new IOException($"kcored cannot start a process as the user {WebProgram.User}");
+        Directory.CreateDirectory(_directory.Root);
+        File.SetUnixFileMode(_directory.Root, GroupReads | UnixFileMode.UserExecute | UnixFileMode.GroupExecute);
+        DurableFile.Write(_directory.Certificate, Encoding.UTF8.GetBytes(certificate.Pem), GroupReads);
+        await requests.OpenAsync(_directory.Socket, token);
+        File.SetUnixFileMode(_directory.Socket, GroupReads | UnixFileMode.GroupWrite);
+        user.Share(_directory.Socket);
+        user.Share(_directory.Certificate);
+        user.Share(_directory.Root);
+
+        ProgramDescription program = Describe(port, name);
+        if (await supervisor.StartAsync(program, token) is { } failure)
+        {
+            throw new IOException(failure);
+        }
+
+        var process = RunningProcess.Find((await supervisor.ReadAsync([program], token))[program.Unit].Pid, _ => true);
+        for (TimeSpan end = Now + StartLimit; process is { IsAlive: true } && Now < end; await Task.Delay(Look, Time, token))
+        {
+            if (await ListensAsync(port, token))
+            {
+                return process;
+            }
+        }
+
+        string log = supervisor.Restarts ? $"journalctl -u {program.Unit}" : _directory.Log;
+        throw new IOException($"the web process does not listen on port {port} ({log})");
+    }
+
+    /// <summary>Also ends the process of an earlier daemon. Without the directory, there is none.</summary>
+    private async Task StopAsync(CancellationToken token)
+    {
+        bool exists = Directory.Exists(_directory.Root);
+        if (exists || _serving is not null)
+        {
+            _serving = null;
+            await requests.CloseAsync();
+
+            // This fails for a unit that has ended already. A process that stays has lost its socket, and the next start finds its port in use.
+            _ = await supervisor.StopAsync(Describe(port: 0, WebProgram.User), UnitCommands.Patience, token);
+        }
+
+        if (exists)
+        {
+            Directory.Delete(_directory.Root, recursive: true);
+        }
+    }
+
+    private sealed record Serving(int Port, WebCertificate Certificate, Task Ended);
+}

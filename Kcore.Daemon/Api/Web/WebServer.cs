@@ -1,0 +1,144 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Hosting;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Api.Web;
+
+/// <summary><c>kcored web</c>, the web process. It has no privileges and grants no rights: the daemon checks the token of each request.</summary>
+internal static class WebServer
+{
+    public const int ConnectionsPerAddress = 128;
+
+    private const int Connections = 512, HeaderBytes = 16 * 1024, BufferBytes = 64 * 1024, KeepAliveSeconds = 60;
+
+    /// <summary>The limit for the TLS handshake, and for the headers of a request.</summary>
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    /// <summary>Serves until SIGTERM.</summary>
+    /// <returns>The exit code.</returns>
+    public static async Task<int> RunAsync(WebDirectory directory, int port)
+    {
+        using var log = new DaemonLog("warn");
+        using var daemon = new DaemonProxy(directory.Socket);
+        try
+        {
+            SslStreamCertificateContext certificate = Load(await File.ReadAllTextAsync(directory.Certificate));
+            WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { Args = [] });
+            builder.Logging.AddProvider(log.Provider);
+            builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(1));
+            builder.WebHost.UseKestrelCore()
+                .UseSockets(sockets => sockets.MaxReadBufferSize = BufferBytes)
+                .ConfigureKestrel(kestrel => Listen(kestrel, port, certificate));
+            await using WebApplication server = builder.Build();
+            server.UseWebSockets();
+            server.Run(context => ServeAsync(context, daemon));
+            await server.RunAsync();
+            return 0;
+        }
+        catch (Exception e) when (e is IOException or SocketException or UnauthorizedAccessException)
+        {
+            await Console.Error.WriteLineAsync($"kcored web: {e.Message}");
+            return 1;
+        }
+    }
+
+    private static SslStreamCertificateContext Load(string pem)
+    {
+        var chain = new X509Certificate2Collection();
+        chain.ImportFromPem(pem);
+        return SslStreamCertificateContext.Create(X509Certificate2.CreateFromPem(pem, pem), chain, offline: true);
+    }
+
+    private static void Listen(KestrelServerOptions kestrel, int port, SslStreamCertificateContext certificate)
+    {
+        var places = new Places<IPAddress>(ConnectionsPerAddress, Connections);
+        kestrel.AddServerHeader = false;
+        kestrel.Limits.MaxRequestHeadersTotalSize = HeaderBytes;
+        kestrel.Limits.RequestHeadersTimeout = Patience;
+        kestrel.Limits.KeepAliveTimeout = 2 * Patience;
+        kestrel.ListenAnyIP(port, listen =>
+        {
+            // With HTTP/1.1, the limit of connections also limits the requests.
+            listen.Protocols = HttpProtocols.Http1;
+            listen.Use(serve => connection => AdmitAsync(connection, places, serve));
+            listen.UseHttps(new TlsHandshakeCallbackOptions
+            {
+                HandshakeTimeout = Patience,
+                OnConnection = _ => ValueTask.FromResult(new SslServerAuthenticationOptions { ServerCertificateContext = certificate }),
+            });
+        });
+    }
+
+    /// <summary>Closes a connection above the limits before it costs a handshake.</summary>
+    private static async Task AdmitAsync(ConnectionContext connection, Places<IPAddress> places, ConnectionDelegate serve)
+    {
+        if (connection.RemoteEndPoint is not IPEndPoint client || !places.TryEnter(client.Address))
+        {
+            return;
+        }
+
+        try
+        {
+            // Otherwise the idle console of a computer that has vanished would keep its place forever.
+            Socket socket = connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
+            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, optionValue: true);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
+            await serve(connection);
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The client has closed the connection already.
+        }
+        finally
+        {
+            places.Leave(client.Address);
+        }
+    }
+
+    private static Task ServeAsync(HttpContext context, DaemonProxy daemon)
+    {
+        foreach ((string name, string value) in PageFiles.Headers)
+        {
+            context.Response.Headers[name] = value;
+        }
+
+        // Browsers add Origin to each request to another site that could carry a token or change something.
+        HttpRequest request = context.Request;
+        if (request.Headers.Origin is { Count: > 0 } origin && !string.Equals(origin, $"https://{request.Headers.Host}", StringComparison.OrdinalIgnoreCase))
+        {
+            return DaemonProxy.RefuseAsync(context, ErrorCode.PermissionDenied, "the request comes from another site");
+        }
+
+        return context.WebSockets.IsWebSocketRequest || request.Path.StartsWithSegments("/v1", StringComparison.Ordinal) || request.Path == Routes.Metrics
+            ? daemon.ServeAsync(context)
+            : FileAsync(context, request.Path.Value is null or "" or "/" or "/login" ? "index.html" : request.Path.Value[1..]);
+    }
+
+    private static async Task FileAsync(HttpContext context, string name)
+    {
+        await using Stream? file = context.Request.Method is "GET" or "HEAD" ? PageFiles.Open(typeof(WebServer).Assembly, name) : null;
+        if (file is null)
+        {
+            await DaemonProxy.RefuseAsync(context, ErrorCode.NotFound, "there is no such page");
+            return;
+        }
+
+        context.Response.ContentType = PageFiles.MediaTypeOf(name);
+        await file.CopyToAsync(context.Response.Body, context.RequestAborted);
+    }
+}
