@@ -30,7 +30,7 @@ internal static class SshCommand
             return session.Surroundings.Run(new ProgramCall(
                 "ssh",
                 [
-                    .. jump() is { } host ? (string[])["-J", host.Trim().TrimEnd('/')["ssh://".Length..]] : [],
+                    .. jump() is { } host && !HttpsHost.IsAddress(host) ? (string[])["-J", host.Trim().TrimEnd('/')["ssh://".Length..]] : [],
                     .. login is not null ? (string[])["-l", login] : [],
                     address, "--", .. parsed.GetValue(words) ?? [],
                 ],

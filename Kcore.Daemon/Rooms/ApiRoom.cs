@@ -7,6 +7,7 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Metrics;
 using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Api.Usage;
+using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
@@ -33,6 +34,10 @@ internal static class ApiRoom
         services
             .AddSingleton(p => new ForwardedRequests(node => p.GetRequiredService<CatalogHub>().Current.Current.NameOf(node)))
             .AddSingleton<IConnectionListenerFactory>(p => p.GetRequiredService<ForwardedRequests>())
+            .AddSingleton<WebRequests>()
+            .AddSingleton<IConnectionListenerFactory>(p => p.GetRequiredService<WebRequests>())
+            .AddUpkeep<WebLoop>()
+            .AddSingleton<HttpsSetting>()
             .AddSingleton<TargetNode>()
             .AddSingleton(Proxy)
             .AddSingleton<NetworkReports>()
@@ -86,6 +91,7 @@ internal static class ApiRoom
             {
                 ApiServer.ListenOn(options.Node.Socket, kestrel);
                 ForwardedRequests.ListenOn(kestrel);
+                WebRequests.ListenOn(kestrel);
             });
         return options.Node.Metrics is { } collectors
             ? services
