@@ -133,6 +133,7 @@ internal static class CommandLine
         root.Add(NodeViews.BuildPlan(Open));
         root.Add(TopCommand.Build(Open));
         root.Add(UiCommand.Build(parsed => globals.SocketPath(parsed, surroundings), surroundings));
+        root.Add(InventoryCommand.Build(Open));
         root.Add(EventsCommand.Build(Open));
         root.Add(WaitCommand.Build(Open));
         root.Add(NodeViews.BuildVersion(Open));

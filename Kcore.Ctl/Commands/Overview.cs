@@ -17,7 +17,7 @@ internal static class Overview
         ("Disks, addresses and network interfaces of guests (NICs)", ["attach", "detach", "publish", "unpublish", "reserve", "unreserve", "network"]),
         ("Hosts and the cluster", ["node", "cluster", "discover", "confirm"]),
         ("Health", ["status", "doctor", "plan", "top", "events"]),
-        ("Other", ["ui", "version", "completion", "help"]),
+        ("Other", ["ui", "inventory", "version", "completion", "help"]),
     ];
 
     public static readonly ImmutableArray<(int Code, string Meaning)> ExitCodes =
