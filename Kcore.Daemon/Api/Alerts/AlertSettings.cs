@@ -54,7 +54,7 @@ internal sealed class AlertSettings(ImmutableSortedDictionary<string, SettingFac
     public static FindingInfo Limited(FindingInfo finding) => finding with
     {
         Text = FactText.Shortened(AlertMessage.OneLine(finding.Text), TextBytes)!,
-        Next = finding.Next is { } command && Encoding.UTF8.GetByteCount(command) <= CommandBytes && !command.Any(char.IsControl) ? command : null,
+        Next = finding.Next is { } command && Encoding.UTF8.GetByteCount(command) <= CommandBytes && !command.Any(char.IsControl) ? finding.Next : null,
     };
 
     /// <summary>Returns the facts that a node withdraws: replaced ones, expired incidents, and incidents of deleted alerts.</summary>
