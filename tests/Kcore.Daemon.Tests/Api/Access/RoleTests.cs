@@ -1,0 +1,176 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tests.Vms.Commands;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Kcore.Daemon.Tests.Api.Access;
+
+public sealed class RoleTests
+{
+    /// <summary>The operations of each role, written down independently of <see cref="RouteTable"/>. All others are for admins.</summary>
+    private const string Viewing = """
+        logIn logOut whoAmI listVms getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
+        listAddresses listNics listNodes getNode getCluster getVersion getOpenApi getStatus getDoctor getDigest getUsage getUsageHistory streamEvents
+        listEvents listTasks
+        """;
+
+    private const string Operating = """
+        createVm setVm deleteVm startVm stopVm restartVm renameVm copyVm moveVm failOverVm attachVmNic detachVmNic openConsole openScreen getVmLog
+        attachDisk setDisk detachDisk createSnapshot deleteSnapshot rollBackVm readDisk getUefiVariables getTpm readSnapshotDisk getSnapshotUefiVariables
+        getSnapshotTpm runSchedule restoreBackup followTask cancelTask
+        """;
+
+    private const string ViewingAll = "getPlan getMetrics", OperatingAll = "deleteKeptDisk createGroup deleteGroup";
+
+    /// <summary>Requests of the operator of <c>shop-*</c> for the VM <c>bank</c>, or for the host.</summary>
+    private const string Forbidden = """
+        GET /v1/vms/BANK
+        GET /V1/VMS/bank/
+        GET /v1/vms/bank@node-a
+        GET /v1/vms/bank@shop-1
+        GET /v1/disks?vm=shop-1&VM=bank
+        GET /v1/snapshots?vm=bank
+        GET /v1/events/recent?vm=bank
+        GET /v1/usage/history?guest=bank
+        GET /v1/backups/nightly/vms/bank
+        POST /v1/vms?update=true {'name':' bank '}
+        POST /v1/vms {'n\u0061me':'bank'}
+        POST /v1/vms {'name':'shop-2','after':'bank'}
+        POST /v1/vms {'name':'shop-2','disks':[{'image':' /nowhere/disk0.raw'}]}
+        POST /v1/vms {'name':'shop-2','isos':[{'image':'https://images.invalid/a.iso'}]}
+        POST /v1/vms {'name':'shop-2','nics':[{'allowSpoofing':true}]}
+        POST /v1/vms {'name':'shop-2','hardware':{}}
+        PATCH /v1/vms/shop-1 {'after':'bank'}
+        PATCH /v1/vms/shop-1 {'allowSpoofing':true}
+        PATCH /v1/vms/shop-1 {'isos':[{'image':'/nowhere/a.iso'}]}
+        POST /v1/vms/shop-1/nics {'macAddress':'52:54:00:00:00:01'}
+        POST /v1/vms/shop-1/rename {'name':'bank-2'}
+        POST /v1/vms/shop-1/copy {'name':'bank-2'}
+        POST /v1/vms/bank/copy {'name':'shop-2'}
+        POST /v1/vms/bank/snapshots/first/rollback {}
+        POST /v1/vms/shop-1/disks {'from':'bank-data'}
+        DELETE /v1/kept-disks/bank-data
+        POST /v1/backups/nightly/run {}
+        POST /v1/backups/nightly/run {'vms':['shop-1','bank']}
+        POST /v1/backups/nightly/restore {'vm':'bank','as':'shop-2'}
+        POST /v1/backups/nightly/restore {'vm':'shop-1','as':'bank','replace':true}
+        POST /v1/backups/nightly/restore {'vm':'shop-1','disk':'disk0','attachTo':'bank'}
+        POST /v1/groups {'name':'shop-all','members':['bank']}
+        POST /v1/networks/private {'publish':['2222:bank:22']}
+        """;
+
+    private const string Invalid = """
+        POST /v1/vms {'name':'shop-2','name':'bank'}
+        POST /v1/vms {'name':'shop-2','Name':'bank'}
+        GET /v1/vms/shop-1%2F..%2Fbank
+        POST /v1/vms/shop-1/copy {'name':'shop-2','snapshot':'../bank'}
+        POST /v1/backups/nightly/restore {'vm':'shop-1/../bank'}
+        POST /v1/backups/nightly/restore {'vm':'shop-1','disk':'../bank/disk0'}
+        """;
+
+    [SkippableFact]
+    public async Task Every_route_names_its_role_and_refuses_lower_ones()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        TokenClient root = new(bench.Socket), admin = await root.CreateAsync("admin", "admin"), stranger = root with { Token = "wrong" };
+        (TokenClient Client, string Allowed)[] roles =
+        [
+            (await root.CreateAsync("some-viewer", "viewer", "shop-*"), Viewing),
+            (await root.CreateAsync("viewer", "viewer"), $"{Viewing} {ViewingAll}"),
+            (await root.CreateAsync("some-operator", "operator", "shop-*"), $"{Viewing} {Operating}"),
+            (await root.CreateAsync("operator", "operator"), $"{Viewing} {ViewingAll} {Operating} {OperatingAll}"),
+            (admin, string.Join(' ', RouteTable.All.Select(r => r.Id))),
+        ];
+        ILookup<bool, string> betweenNodes = (
+            from endpoint in bench.Services.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>()
+            from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? []
+            select $"{method} {endpoint.RoutePattern.RawText}").ToLookup(route => route.Split('/') is [_, _, "arrivals" or "copies", ..]);
+        Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), RouteTable.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
+        await AllAsync(admin, 404, betweenNodes[true].Select(route => Filled(route, "1")));
+
+        // No object has this name, and no request has a body, so the permitted requests change nothing.
+        foreach (ApiRoute route in RouteTable.All.OrderBy(r => r.Id == "logOut"))
+        {
+            string line = Filled($"{route.Method} {route.Path}", "shop-none");
+            await AllAsync(stranger, route.Id == "logIn" ? 400 : 401, [line]);
+            foreach ((TokenClient client, string allowed) in roles)
+            {
+                RawAnswer answer = await client.SendAsync(line);
+                bool isRight = allowed.Split(' ', '\n').Contains(route.Id) ? answer.Status is not (401 or 403 or 500) : answer.Status == 403;
+                Assert.True(isRight, $"{client.Token}: {line}: {answer}");
+            }
+        }
+    }
+
+    [SkippableFact]
+    public async Task An_operator_reaches_no_other_VM_and_a_viewer_no_secret()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        TokenClient root = new(bench.Socket), shop = await root.CreateAsync("shop", "operator", "Shop-*"), viewer = await root.CreateAsync("look", "viewer");
+        await bench.CreateAsync("bank", "--stopped");
+        await bench.RunAsync("snapshot vm bank");
+        await AllAsync(shop, 200,
+        [
+            "POST /v1/vms {'name':'shop-1','disks':[{'image':'guest.raw'}],'nics':[{'network':'private'}],'desiredState':'stopped','cpu':1,"
+                + "'memoryBytes':'160M','storageSizeBytes':'16M','firmware':'bios','userData':'#cloud-config\\nfqdn: secret'}",
+            "POST /v1/vms/shop-1@node-a/snapshots {}",
+        ]);
+        await AllAsync(root, 200, ["PATCH /v1/vms/bank {'password':'opens the bank'}"]);
+        string task = (string)(await root.SendAsync("GET /v1/tasks")).Json["tasks"]![0]!["id"]!;
+
+        await AllAsync(shop, 403, [.. Forbidden.Split('\n'), $"GET /v1/tasks/{task}", $"DELETE /v1/tasks/{task}"]);
+        await AllAsync(shop, 400, Invalid.Split('\n'));
+        await Until.SeenAsync("events name the operator", async () =>
+            (await shop.SendAsync("GET /v1/events")).Text is var text && text.Contains("\"user\":\"shop\"", StringComparison.Ordinal) ? null : text);
+        foreach (string list in (string[])["vms", "nics", "disks", "disks?local=true", "snapshots", "tasks", "events", "events/recent?all=true"])
+        {
+            string text = (await shop.SendAsync($"GET /v1/{list}")).Text;
+            Assert.Contains("shop-1", text, StringComparison.Ordinal);
+            Assert.DoesNotContain("bank", text, StringComparison.Ordinal);
+        }
+
+        foreach ((string vm, string secret) in ((string, string)[])[("shop-1", "userData"), ("bank", "passwordHash")])
+        {
+            Assert.NotNull((await root.SendAsync($"GET /v1/vms/{vm}")).Json["spec"]![secret]);
+            Assert.Null((await viewer.SendAsync($"GET /v1/vms/{vm}")).Json["spec"]![secret]);
+        }
+    }
+
+    [Fact]
+    public void A_viewer_sees_no_credentials_in_URLs()
+    {
+        var viewer = new Account("look", Role.Viewer, null, null, "", []);
+        var pulled = System.Text.Json.Nodes.JsonNode.Parse("""{"message":"from https://me:secret@images.invalid/a.raw?key=secret today"}""");
+
+        Assert.Equal("from https://images.invalid/a.raw today", (string?)AnswerFilter.For(viewer, typeof(EventInfo))!(pulled!)!["message"]);
+    }
+
+    [Theory]
+    [InlineData("GET", Routes.Networks, false)]
+    [InlineData("POST", Routes.Vms, false)]
+    [InlineData("POST", Routes.Networks, true)]
+    [InlineData("POST", Routes.Groups, true)]
+    [InlineData("POST", Routes.Backups, true)]
+    public void The_restore_of_an_operator_changes_only_VMs(string method, string path, bool isRefused)
+    {
+        var context = new DefaultHttpContext { Request = { Method = method, Path = path } };
+
+        Assert.Equal(isRefused, Record.Exception(() => AccessRules.CheckOwnKctl("shop", context.Request)) is RefusedException);
+    }
+
+    private static string Filled(string route, string name) => string.Join('/', route.Split('/').Select(part => part.StartsWith('{') ? name : part));
+
+    private static async Task AllAsync(TokenClient client, int status, IEnumerable<string> lines)
+    {
+        foreach (string line in lines)
+        {
+            RawAnswer answer = await client.SendAsync(line);
+            Assert.True(answer.Status == status, $"{line}: {answer}");
+        }
+    }
+}
