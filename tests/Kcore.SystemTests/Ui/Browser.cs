@@ -9,7 +9,7 @@ using Command = Kcore.TestKit.Processes.Command;
 
 namespace Kcore.SystemTests.Ui;
 
-/// <summary>Debian's Chromium with the page of a node, which <c>kctl ui</c> serves.</summary>
+/// <summary>Debian's Chromium with the page of a node, which <c>kctl ui</c> or the web process serves.</summary>
 internal sealed class Browser : IAsyncDisposable
 {
     private const string Program = "/usr/lib/chromium/chromium-headless-shell", DriverProgram = "/usr/bin/chromedriver";
@@ -21,9 +21,9 @@ internal sealed class Browser : IAsyncDisposable
     private static string? _screenFiles;
 
     private readonly ChromeDriver _driver;
-    private BackgroundProcess _server;
+    private BackgroundProcess? _server;
 
-    private Browser(ChromeDriver driver, BackgroundProcess server, string address) => (_driver, _server, Address) = (driver, server, address);
+    private Browser(ChromeDriver driver, BackgroundProcess? server, string address) => (_driver, _server, Address) = (driver, server, address);
 
     /// <summary>The address that the command printed, with the token.</summary>
     public string Address { get; }
@@ -37,13 +37,14 @@ internal sealed class Browser : IAsyncDisposable
 
     /// <summary>Lets pages show the screens of VMs. Unpacks Debian's package novnc, which would install a web server and Node.js with it.</summary>
     /// <param name="directory">For the files.</param>
-    public static async Task RequireScreenAsync(string directory)
+    /// <returns>The directory of noVNC.</returns>
+    public static async Task<string> RequireScreenAsync(string directory)
     {
         string packages = Path.Combine(directory, "novnc");
         Directory.CreateDirectory(packages);
         CommandResult got = await Command.RunAsync("sh", ["-c", "cd \"$1\" && apt-get -qq -o APT::Sandbox::User=root download novnc && dpkg-deb -x novnc_*.deb .", "sh", packages]);
         Skip.If(got.ExitCode != 0, $"cannot download the package novnc: {got.Stderr}");
-        _screenFiles = Path.Combine(packages, "usr/share/novnc");
+        return _screenFiles = Path.Combine(packages, "usr/share/novnc");
     }
 
     /// <param name="socket">Socket of the daemon.</param>
@@ -54,17 +55,7 @@ internal sealed class Browser : IAsyncDisposable
         (BackgroundProcess server, string address) = await ServeAsync(socket, directory, port);
         try
         {
-            ChromeOptions options = new() { BinaryLocation = Program };
-            options.AddArguments(
-                "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900",
-                isDark ? "--force-dark-mode" : "--lang=en");
-            var service = ChromeDriverService.CreateDefaultService(Path.GetDirectoryName(DriverProgram), Path.GetFileName(DriverProgram));
-            service.SuppressInitialDiagnosticInformation = true;
-            ChromeDriver driver = new(service, options, 2 * Patience);
-            driver.Manage().Timeouts().AsynchronousJavaScript = Patience;
-            driver.ExecuteCdpCommand("Emulation.setEmulatedMedia", new Dictionary<string, object?> { ["features"] = new[] { new Dictionary<string, object> { ["name"] = "prefers-color-scheme", ["value"] = isDark ? "dark" : "light" } } });
-            driver.Navigate().GoToUrl(address);
-            Browser browser = new(driver, server, address);
+            Browser browser = new(Start(address, isDark), server, address);
             await browser.FindsAsync("#menu a");
             return browser;
         }
@@ -75,6 +66,9 @@ internal sealed class Browser : IAsyncDisposable
         }
     }
 
+    /// <summary>Opens a login link of the web process, and accepts its certificate.</summary>
+    public static Browser OpenLink(string link) => new(Start(link, isDark: false), server: null, link);
+
     /// <summary>Ends <c>kctl ui</c> and starts it again.</summary>
     public async Task RestartServerAsync(string socket, string directory, int port)
     {
@@ -83,7 +77,7 @@ internal sealed class Browser : IAsyncDisposable
     }
 
     /// <summary>Address of the page without the token.</summary>
-    public string Page => Address[..Address.IndexOf('?', StringComparison.Ordinal)];
+    public string Page => new Uri(new Uri(Address), ".").AbsoluteUri;
 
     /// <summary>Shows a page, and returns when the former one is gone.</summary>
     public void Go(string page)
@@ -228,6 +222,24 @@ internal sealed class Browser : IAsyncDisposable
         """,
         wanted);
 
+    private static ChromeDriver Start(string address, bool isDark)
+    {
+        ChromeOptions options = new() { BinaryLocation = Program, AcceptInsecureCertificates = true };
+        options.AddArguments(
+            "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900",
+            isDark ? "--force-dark-mode" : "--lang=en");
+        var service = ChromeDriverService.CreateDefaultService(Path.GetDirectoryName(DriverProgram), Path.GetFileName(DriverProgram));
+        service.SuppressInitialDiagnosticInformation = true;
+        ChromeDriver driver = new(service, options, 2 * Patience);
+        driver.Manage().Timeouts().AsynchronousJavaScript = Patience;
+        driver.ExecuteCdpCommand("Emulation.setEmulatedMedia", new Dictionary<string, object?>
+        {
+            ["features"] = new[] { new Dictionary<string, object> { ["name"] = "prefers-color-scheme", ["value"] = isDark ? "dark" : "light" } },
+        });
+        driver.Navigate().GoToUrl(address);
+        return driver;
+    }
+
     private static async Task<(BackgroundProcess Server, string Address)> ServeAsync(string socket, string directory, int port)
     {
         string log = Path.Combine(directory, $"ui-{Guid.NewGuid():N}.log");
@@ -248,9 +260,9 @@ internal sealed class Browser : IAsyncDisposable
         }
     }
 
-    private static async Task StopAsync(BackgroundProcess server)
+    private static async Task StopAsync(BackgroundProcess? server)
     {
-        server.Signal(Signal.Terminate);
-        await server.DisposeAsync();
+        server?.Signal(Signal.Terminate);
+        await (server?.DisposeAsync() ?? ValueTask.CompletedTask);
     }
 }

@@ -1,0 +1,46 @@
+using System.Net;
+using System.Security.Cryptography;
+using Kcore.Daemon.Api.Web;
+using Kcore.Daemon.Catalog;
+using Kcore.Gossip.Wire.Sealing;
+
+namespace Kcore.Daemon.Tests.Api.Web;
+
+/// <summary>The port and the certificate for HTTPS.</summary>
+public sealed class WebSettingsTests : IDisposable
+{
+    private readonly string _file = Path.GetTempFileName();
+    private readonly ClusterSecret _secret = new(RandomNumberGenerator.GetBytes(ClusterSecret.Size));
+
+    public void Dispose() => File.Delete(_file);
+
+    [Theory]
+    [InlineData("0")]
+    [InlineData("65536")]
+    [InlineData("on")]
+    [InlineData("")]
+    public void Only_a_port_or_off_is_accepted(string text) => Assert.Throws<RefusedException>(() => HttpsSetting.Parse(text));
+
+    [Fact]
+    public void Nodes_keep_their_certificates_and_share_one_pin_until_the_cluster_key_changes()
+    {
+        WebCertificate first = Make(_secret, "node-a");
+
+        Assert.Equal(first, Make(_secret, "node-a"));
+        Assert.Equal(first.Pin, Make(_secret, "node-b").Pin);
+        Assert.NotEqual(first.Pin, Make(new ClusterSecret(RandomNumberGenerator.GetBytes(ClusterSecret.Size)), "node-b").Pin);
+    }
+
+    [Fact]
+    public void The_file_of_a_user_needs_the_key_and_may_come_from_Windows()
+    {
+        WebCertificate made = Make(_secret, "node-a");
+        Assert.Throws<IOException>(() => WebCertificate.Read(_file));
+
+        File.WriteAllText(_file, "\ufeff" + made.Pem.ReplaceLineEndings("\r\n"));
+        Assert.Equal(made.Pin, WebCertificate.Read(_file).Pin);
+    }
+
+    private WebCertificate Make(ClusterSecret secret, string node) =>
+        WebCertificate.OfCluster(secret, node, IPAddress.Loopback, _file, DateTimeOffset.UnixEpoch);
+}
