@@ -85,7 +85,8 @@ internal static class CommandLine
         root.Add(GetCommands.Build(Open));
         root.Add(DescribeCommands.Build(Open));
         root.Add(ManifestCommands.Deleting(
-            new Command("delete", "Delete a VM, kept disk, snapshot, network, image, user, token, group or backup schedule, or everything in a YAML file (-f).")
+            new Command(
+                "delete", "Delete a VM, kept disk, snapshot, network, image, user, token, group or backup schedule, or everything in a YAML file (-f).")
             {
                 VmCommands.BuildDelete(Open), DiskCommands.BuildDelete(Open), SnapshotCommands.BuildDelete(Open), DeleteNetwork.Build(Open), ImageCommands.BuildDelete(Open), ScheduleCommands.BuildDelete(Open), GroupCommands.BuildDelete(Open),
                 AccountCommands.Users.BuildDelete(Open), AccountCommands.Tokens.BuildDelete(Open),

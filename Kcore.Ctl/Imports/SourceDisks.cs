@@ -70,7 +70,8 @@ internal sealed class SourceDisks(Session session) : IDisposable
         if (file.Length is { } length)
         {
             // QEMU needs whole sectors, to which tar pads each file.
-            content = new() { ["driver"] = "raw", ["offset"] = file.At, ["size"] = (length + SectorBytes - 1) / SectorBytes * SectorBytes, ["file"] = content };
+            content =
+                new() { ["driver"] = "raw", ["offset"] = file.At, ["size"] = (length + SectorBytes - 1) / SectorBytes * SectorBytes, ["file"] = content };
         }
 
         return new JsonObject { ["driver"] = format, ["file"] = content };

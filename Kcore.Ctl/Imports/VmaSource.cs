@@ -26,7 +26,8 @@ internal sealed class VmaSource : IImportSource
             throw CommandFailure.Invalid("a backup contains its disks, so --file can only leave one out", "kctl help import vm");
         }
 
-        Vm.Lost.AddRange(archive.Files.Keys.Where(name => name != Configuration).Select(name => name == "qemu-server.fw" ? "the rules of the firewall" : name));
+        Vm.Lost.AddRange(
+            archive.Files.Keys.Where(name => name != Configuration).Select(name => name == "qemu-server.fw" ? "the rules of the firewall" : name));
         Vm.Lost.AddRange(archive.Devices.Except(Vm.Files.Select(DeviceOf)).Select(unused => $"{unused!.Name} in the backup"));
         choices.LeaveOut(Vm);
         if (Vm.Disks is [var boot, ..] && DeviceOf(boot.File) is null)

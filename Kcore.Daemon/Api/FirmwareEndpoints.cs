@@ -9,7 +9,8 @@ using Microsoft.AspNetCore.Routing;
 namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the <see cref="FirmwareFiles"/> of VMs and of their snapshots, for backups and copies.</summary>
-internal sealed class FirmwareEndpoints(VmRoutes vmRoutes, LocalVms locals, VmSnapshots snapshots, VmDirectories directories, TimeProvider time) : IApiEndpoints
+internal sealed class FirmwareEndpoints(
+    VmRoutes vmRoutes, LocalVms locals, VmSnapshots snapshots, VmDirectories directories, TimeProvider time) : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {

@@ -21,7 +21,8 @@ internal sealed class NicRenames(LocalNode self, AttachmentTable table, IProposa
             return;
         }
 
-        if (!nic.Local && await proposals.ProposeAsync(new LedgerCommand.RenameLease(nic.Id, self.Id, newName), Timeout, token) is LedgerResult.Refused refused)
+        if (!nic.Local
+            && await proposals.ProposeAsync(new LedgerCommand.RenameLease(nic.Id, self.Id, newName), Timeout, token) is LedgerResult.Refused refused)
         {
             throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: "kctl cluster status");
         }

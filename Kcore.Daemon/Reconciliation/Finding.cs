@@ -12,7 +12,9 @@ internal sealed record Finding(string Check, Severity Severity, string Text, str
     /// <summary>The text below the name of the check, which already says what the finding is about. The same as <see cref="Text"/> unless it is set.</summary>
     public string TextInCheck { get => field ?? Text; init; }
 
-    /// <summary>Each node derives this finding from its own view of the cluster. All other findings are published, so that the other nodes show them.</summary>
+    /// <summary>
+    /// Each node derives this finding from its own view of the cluster. All other findings are published, so that the other nodes show them.
+    /// </summary>
     public bool IsClusterWide { get; init; }
 
     /// <summary>Marks findings as <see cref="IsClusterWide"/>.</summary>

@@ -126,7 +126,8 @@ internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalo
         if (vm is { Protection: not null, Hypervisor: HypervisorKind.CloudHypervisor })
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot be protected, because it runs with Cloud Hypervisor", ["a VM that was created with --hypervisor qemu can be protected"], $"kctl describe vm {vm.Name}");
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot be protected, because it runs with Cloud Hypervisor",
+                ["a VM that was created with --hypervisor qemu can be protected"], $"kctl describe vm {vm.Name}");
         }
     }
 

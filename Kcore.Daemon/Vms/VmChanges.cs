@@ -71,7 +71,8 @@ internal sealed class VmChanges(
     {
         VmRecord vm = locals.Find(name);
         int? cpus = VmRequest.CheckCpus(request.Cpu);
-        long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: $"kctl set vm {name} --memory 2G"), disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: $"kctl describe vm {name}");
+        long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: $"kctl set vm {name} --memory 2G");
+        long? disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: $"kctl describe vm {name}");
         VmRestart? restart = VmRequest.CheckRestart(request.Restart);
         string? machine = request.Machine is null ? null
             : HardwareChoice.CheckMachine(name, request.Machine, (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware));
@@ -182,13 +183,15 @@ internal sealed class VmChanges(
         // A booting host starts the VM from files, so report success only when the change is in them.
         try
         {
-            await local.WithinAsync(t => local.Status.WhenAsync(s => stored.Equals(s.Prepared) || s.NextStartProblem is not null || s.State == VmState.Failed, t), Grace, token);
+            await local.WithinAsync(
+                t => local.Status.WhenAsync(s => stored.Equals(s.Prepared) || s.NextStartProblem is not null || s.State == VmState.Failed, t), Grace, token);
             drives.DeleteUnused(stored, vm.Isos);
             return receipt;
         }
         catch (RefusedException)
         {
-            return receipt with { Warnings = [.. receipt.Warnings, $"the next start of VM {vm.Name} is not prepared yet, so a reboot may start it as it was"] };
+            string late = $"the next start of VM {vm.Name} is not prepared yet, so a reboot may start it as it was";
+            return receipt with { Warnings = [.. receipt.Warnings, late] };
         }
     }
 

@@ -58,7 +58,8 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
     /// <summary>Waits for the end of a roll back, and for the start of the VM if it is supposed to run.</summary>
     public async Task<VmReceipt> RolledBackAsync(VmRecord vm, CancellationToken token)
     {
-        await locals.Of(vm).WithinAsync(t => table.Current.WhenAsync(s => s.Find(vm.Name) is not { Phase: VmPhase.RollingBack }, t), VmRecord.UsualStop + Grace, token);
+        await locals.Of(vm).WithinAsync(
+            t => table.Current.WhenAsync(s => s.Find(vm.Name) is not { Phase: VmPhase.RollingBack }, t), VmRecord.UsualStop + Grace, token);
         return vm.IsWanted ? await StartAsync(vm.Name, token) : reports.Receipt("stopped", locals.Find(vm.Name), []);
     }
 
@@ -112,5 +113,6 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
     };
 
     private static RefusedException Failed(VmRecord vm, VmStatus status) => new(
-        ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not start: {status.Reason}", [$"kctl logs {vm.Name} shows what the guest has written"], $"kctl describe vm {vm.Name}");
+        ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not start: {status.Reason}", [$"kctl logs {vm.Name} shows what the guest has written"],
+        $"kctl describe vm {vm.Name}");
 }

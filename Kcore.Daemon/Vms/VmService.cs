@@ -93,7 +93,12 @@ internal sealed class VmService(
 
         int snapshots = SnapshotFiles.Of(directories.Of(name)).Length;
         ImmutableArray<string> dataDisks = disks.Owns(vm) ? [.. _store.Of(name).Select(f => _store.Kept.NameFor(name, f.Name))] : [];
-        VmReceipt receipt = reports.Receipt("deleted", vm, []) with { KeptDisk = keepDisk ? disks.KeptPathOf(vm) : null, Snapshots = snapshots == 0 ? null : snapshots, KeptDisks = dataDisks.IsEmpty ? null : dataDisks };
+        VmReceipt receipt = reports.Receipt("deleted", vm, []) with
+        {
+            KeptDisk = keepDisk ? disks.KeptPathOf(vm) : null,
+            Snapshots = snapshots == 0 ? null : snapshots,
+            KeptDisks = dataDisks.IsEmpty ? null : dataDisks,
+        };
         locals.EditUnlessLeaving(vm, v => v with { Phase = VmPhase.Deleting, IsWanted = false, KeepDisk = keepDisk });
         if (!await GoneAsync(vm, token))
         {

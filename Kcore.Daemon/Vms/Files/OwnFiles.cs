@@ -135,17 +135,24 @@ internal static partial class OwnFiles
     private static partial Regex CacheNames();
 
     // The copy of a data disk has the names of the snapshot and of the disk.
-    [GeneratedRegex(@"^snapshot-[0-9A-Za-z_-]{1,63}\.(raw(\.part)?|(fd|tpm|json)(\.new)?|[0-9A-Za-z_-]{1,63}\.raw)\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    [GeneratedRegex(@"^snapshot-[0-9A-Za-z_-]{1,63}\.(raw(\.part)?|(fd|tpm|json)(\.new)?|[0-9A-Za-z_-]{1,63}\.raw)\z", RegexOptions.ExplicitCapture,
+        matchTimeoutMilliseconds: 1000)]
     private static partial Regex SnapshotNames();
 
-    [GeneratedRegex(@"^(snapshot-[0-9A-Za-z_-]{1,63}\.(raw\.part|(fd|tpm|json)\.new)|disk0\.raw\.part|attached-[0-9A-Za-z_-]{1,63}\.raw\.part|(uefi-vars\.fd|tpm\.state)\.part(\.new)?)\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    [GeneratedRegex(
+        @"^(snapshot-[0-9A-Za-z_-]{1,63}\.(raw\.part|(fd|tpm|json)\.new)|disk0\.raw\.part|attached-[0-9A-Za-z_-]{1,63}\.raw\.part"
+            + @"|(uefi-vars\.fd|tpm\.state)\.part(\.new)?)\z",
+        RegexOptions.ExplicitCapture,
+        matchTimeoutMilliseconds: 1000)]
     private static partial Regex UnfinishedNames();
 
     [GeneratedRegex(@"^overwritten-[0-9A-Za-z_-]{1,63}\.tmp\z", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex OverwrittenNames();
 
     [GeneratedRegex(
-        @"^((disk0\.raw|uefi-vars\.fd)\.part(\.new)?|(disk0\.json|uefi-vars\.fd)\.new|(seed\.iso|start\.json)(\.new)?|console\.log(\.1)?|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory)|mirror(-[0-9]{1,2})?|reading(-file|-[0-9]{1,2})?|copying|kcore-guard\.[0-9A-Za-z_-]{1,63}|overwritten\.tmp|tpm\.state(\.new)?|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?)\z",
+        @"^((disk0\.raw|uefi-vars\.fd)\.part(\.new)?|(disk0\.json|uefi-vars\.fd)\.new|(seed\.iso|start\.json)(\.new)?|console\.log(\.1)?"
+            + @"|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory)|mirror(-[0-9]{1,2})?|reading(-file|-[0-9]{1,2})?|copying"
+            + @"|kcore-guard\.[0-9A-Za-z_-]{1,63}|overwritten\.tmp|tpm\.state(\.new)?|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?)\z",
         RegexOptions.ExplicitCapture,
         matchTimeoutMilliseconds: 1000)]
     private static partial Regex ReplaceableNames();

@@ -7,8 +7,9 @@ using Kcore.Daemon.Platform;
 namespace Kcore.Daemon.Vms.Files;
 
 /// <summary>
-/// The files of a snapshot: the disk from which the VM boots, and its <see cref="FirmwareFiles"/>, at one moment. They are beside the disk of the VM. The snapshot exists as
-/// soon as its disk has the final name. The time of its last change is the time of the snapshot. <see cref="Disks.SnapshotDisks"/> has the data disks.
+/// The files of a snapshot: the disk from which the VM boots, and its <see cref="FirmwareFiles"/>, at one moment. They are beside the disk of the
+/// VM. The snapshot exists as soon as its disk has the final name. The time of its last change is the time of the snapshot.
+/// <see cref="Disks.SnapshotDisks"/> has the data disks.
 /// </summary>
 internal sealed partial record SnapshotFiles(VmFiles Vm, string Name)
 {

@@ -58,7 +58,8 @@ public sealed class SnapshotFilesTests : IDisposable
         _disks.Replace(before, _now);
         _disks.Replace(before, _now);
 
-        Assert.Equal(["old", "old variables", "new", "new variables"], new[] { _files.Disk, _files.FirmwareVariables, before.Disk, before.Firmware.Variables }.Select(File.ReadAllText));
+        Assert.Equal(["old", "old variables", "new", "new variables"],
+            new[] { _files.Disk, _files.FirmwareVariables, before.Disk, before.Firmware.Variables }.Select(File.ReadAllText));
         Assert.Equal(4, Directory.GetFiles(_files.Directory).Length);
     }
 

@@ -61,7 +61,8 @@ public static partial class TpmGuest
     private static byte[] Counter => [1, 0, 0, 1];
 
     /// <summary>Returns the values that the guest has reported in a log of its console.</summary>
-    public static int[] CountsIn(string log) => [.. Line().Matches(log).Select(m => m.Value[1..].Aggregate(0, (number, digit) => (16 * number) + digit - 'a'))];
+    public static int[] CountsIn(string log) =>
+        [.. Line().Matches(log).Select(m => m.Value[1..].Aggregate(0, (number, digit) => (16 * number) + digit - 'a'))];
 
     /// <summary>Returns the argument of the BIOS for a command of the owner, who has an empty password.</summary>
     private static byte[] Call(byte code, byte[] handle, byte[] parameters)

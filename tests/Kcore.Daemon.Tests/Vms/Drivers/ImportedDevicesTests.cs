@@ -30,7 +30,8 @@ public sealed class ImportedDevicesTests : IDisposable
     [InlineData("q35", "mptsas", "05")]
     public async Task A_guest_boots_from_the_controller(string machine, string controller, string? address)
     {
-        var disk = new DiskHardware("disk0", controller) { PciAddress = address, Serial = "S 1", Wwn = controller == "virtio-blk" ? null : "F000c50015ea71ad" };
+        var disk =
+            new DiskHardware("disk0", controller) { PciAddress = address, Serial = "S 1", Wwn = controller == "virtio-blk" ? null : "F000c50015ea71ad" };
         await using QemuGuest guest = await StartAsync("a", new VmHardware { Machine = machine, Disks = [disk] });
         await using IVmMonitor monitor = await guest.ConnectAsync();
         await BootedAsync(guest);
@@ -125,7 +126,8 @@ public sealed class ImportedDevicesTests : IDisposable
         string folder = Directory.CreateDirectory(Path.Combine(_directory, name)).FullName;
         VmHardware hardware = HardwareRequest.Check(asked).Fixed;
         PluggedDisk Data(DiskHardware disk, int port) =>
-            new(VmDisk.NodePrefix + disk.Name, port, BootSector.WriteImage(Path.Combine(folder, disk.Name)), disk.Name, HasDirectIo: false, Hardware: hardware);
+            new(VmDisk.NodePrefix + disk.Name, port, BootSector.WriteImage(Path.Combine(folder, disk.Name)), disk.Name, HasDirectIo: false,
+                Hardware: hardware);
         VmLaunch Imported(VmLaunch launch) => launch with
         {
             Machine = null,

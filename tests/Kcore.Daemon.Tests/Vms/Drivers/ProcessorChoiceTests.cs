@@ -82,7 +82,8 @@ public sealed class ProcessorChoiceTests
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
         (string answers, _) = await new UnitCommands(TimeProvider.System).AnswerAsync(
-            "qemu-system-x86_64", ProcessorModels.Arguments.Replace("kvm", "tcg", StringComparer.Ordinal), default, TimeSpan.FromMinutes(1), ProcessorModels.Question);
+            "qemu-system-x86_64", ProcessorModels.Arguments.Replace("kvm", "tcg", StringComparer.Ordinal), default, TimeSpan.FromMinutes(1),
+            ProcessorModels.Question);
 
         ProcessorModels models = ProcessorModels.Parse("GenuineIntel", answers)!;
         Assert.Contains("Westmere-v1", models.Ranked);

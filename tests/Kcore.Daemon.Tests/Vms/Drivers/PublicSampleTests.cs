@@ -10,7 +10,9 @@ using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
-/// <summary>Takes the test files of other projects through the import, up to the command line of QEMU. docs/internals/import.md says how to get them.</summary>
+/// <summary>
+/// Takes the test files of other projects through the import, up to the command line of QEMU. docs/internals/import.md says how to get them.
+/// </summary>
 public sealed class PublicSampleTests(ITestOutputHelper output)
 {
     /// <summary>A disk for the samples that have only NICs.</summary>

@@ -59,7 +59,8 @@ public sealed class FirmwareMirrorTests : IAsyncLifetime
         await WriteAsync(Own.Tpm, "key 2");
         FirmwareUpdate late = _sent[0], next = late with { ReadAt = TimeSpan.MaxValue };
 
-        Assert.Equal(ErrorCode.Unavailable, Assert.Throws<RefusedException>(() => _node.Store.StoreFirmware(TestFacts.B, CopyNode.Vm.Id, 1, late)).Problem.Code);
+        Assert.Equal(
+            ErrorCode.Unavailable, Assert.Throws<RefusedException>(() => _node.Store.StoreFirmware(TestFacts.B, CopyNode.Vm.Id, 1, late)).Problem.Code);
         Assert.Throws<RefusedException>(() => _node.Store.StoreFirmware(TestFacts.C, CopyNode.Vm.Id, 1, next));
         _node.Table.Change(_node.Record, vm => vm with { Phase = VmPhase.Ready });
         Assert.Throws<RefusedException>(() => _node.Store.StoreFirmware(TestFacts.B, CopyNode.Vm.Id, 1, next));
@@ -73,7 +74,8 @@ public sealed class FirmwareMirrorTests : IAsyncLifetime
     [InlineData(19, 255)] // The section ends behind the file.
     public async Task A_state_that_swtpm_is_resizing_is_not_sent(int at, byte value)
     {
-        byte[] whole = [.. "nilmptws"u8, 1, 0, 192, 0, 192, 0, 0, 0, 13, 0, 0, 0, 32, .. new byte[171], 2, 1, 0, 10, 0, 0, 0, 0, 0, 13, 7, 7, 7, .. new byte[19]];
+        byte[] whole =
+            [.. "nilmptws"u8, 1, 0, 192, 0, 192, 0, 0, 0, 13, 0, 0, 0, 32, .. new byte[171], 2, 1, 0, 10, 0, 0, 0, 0, 0, 13, 7, 7, 7, .. new byte[19]];
         byte[] torn = [.. whole];
         torn[at] = value;
         await File.WriteAllBytesAsync(Own.Tpm, torn);
