@@ -27,7 +27,8 @@ export const bytes = async path => new Uint8Array(await (await answer(await requ
 
 /** Asks for a change. The page then reads its data again. */
 export async function send(method, path, body) {
-  const result = await (await answer(await request(path, { method, body: body === undefined ? undefined : JSON.stringify(body), headers: { "Content-Type": "application/json" } }))).json();
+  const options = { method, body: body === undefined ? undefined : JSON.stringify(body), headers: { "Content-Type": "application/json" } };
+  const result = await (await answer(await request(path, options))).json();
   dispatchEvent(new Event("changed"));
   return result;
 }

@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Storage.Events;
@@ -134,10 +134,10 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
     private string LoginPage()
     {
         CatalogSnapshot now = catalog.Current.Current;
-        return ushort.TryParse(now.View.Settings.GetValueOrDefault("https")?.Value, NumberStyles.None, CultureInfo.InvariantCulture, out ushort port)
+        return HttpsSetting.PortOf(now) is { } port
             && now.Gossip.Members.Find(self.Id) is { } member
                 ? $"https://{new IPEndPoint(member.Endpoint.Address, port)}/login"
-                : throw new RefusedException(ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl cluster set --help");
+                : throw new RefusedException(ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl set cluster --https 8443");
     }
 
     private async Task<ChangeReceipt> RemoveAsync(AccountKind kind, string name)
