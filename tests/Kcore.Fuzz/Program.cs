@@ -25,6 +25,7 @@ internal static class Program
         .. BackupTargets.All,
         .. ImageTargets.All,
         .. ImportTargets.All,
+        .. HardwareTargets.All,
         .. VmTargets.All,
     ];
 
