@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.TestKit;
+using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Xunit.Abstractions;
 
@@ -16,6 +17,9 @@ public sealed class AlertTests(ITestOutputHelper output)
     {
         await using var receivers = new AlertReceivers(lan);
         await StartAsync(lan, await receivers.StartAsync());
+
+        // Until all nodes vote, the loss of the first one would also end the quorum, which is a second problem.
+        await FaultCourse.VotersAsync(lan, 3);
         LanNode a = lan.Nodes[0], b = lan.Nodes[1], c = lan.Nodes[2];
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "watched", "10.69.0");
         await RunAsync(a, $"create alert hook --to {AlertReceivers.UrlOf("hook")}");

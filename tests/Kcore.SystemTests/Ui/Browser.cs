@@ -17,8 +17,8 @@ internal sealed class Browser : IAsyncDisposable
     /// <summary>Long enough for a machine that is busy with other tests.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    /// <summary>Directory with the files of Debian's package novnc. Null if no page shows the screen of a VM.</summary>
-    private static string? _screenFiles;
+    /// <summary>Where <see cref="RequireScreenAsync"/> puts noVNC, below the directory of a page.</summary>
+    private const string ScreenFolder = "novnc/usr/share/novnc";
 
     private readonly ChromeDriver _driver;
     private BackgroundProcess? _server;
@@ -36,7 +36,7 @@ internal sealed class Browser : IAsyncDisposable
         Skip.IfNot(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium-headless-shell and chromium-driver (./dev setup installs them)");
 
     /// <summary>Lets pages show the screens of VMs. Unpacks Debian's package novnc, which would install a web server and Node.js with it.</summary>
-    /// <param name="directory">For the files.</param>
+    /// <param name="directory">For the files. Only pages that are opened with this directory get them.</param>
     /// <returns>The directory of noVNC.</returns>
     public static async Task<string> RequireScreenAsync(string directory)
     {
@@ -44,7 +44,7 @@ internal sealed class Browser : IAsyncDisposable
         Directory.CreateDirectory(packages);
         CommandResult got = await Command.RunAsync("sh", ["-c", "cd \"$1\" && apt-get -qq -o APT::Sandbox::User=root download novnc && dpkg-deb -x novnc_*.deb .", "sh", packages]);
         Skip.If(got.ExitCode != 0, $"cannot download the package novnc: {got.Stderr}");
-        return _screenFiles = Path.Combine(packages, "usr/share/novnc");
+        return Path.Combine(directory, ScreenFolder);
     }
 
     /// <param name="socket">Socket of the daemon.</param>
@@ -245,7 +245,8 @@ internal sealed class Browser : IAsyncDisposable
         string log = Path.Combine(directory, $"ui-{Guid.NewGuid():N}.log");
         await File.WriteAllTextAsync(log, "");
         BackgroundProcess server = BackgroundProcess.Start(
-            Binaries.Ctl, ["--socket", socket, "ui", "--no-browser", "--port", port.ToString(CultureInfo.InvariantCulture)], log, new Dictionary<string, string> { ["XDG_STATE_HOME"] = directory, ["KCORE_NOVNC"] = _screenFiles ?? "" });
+            Binaries.Ctl, ["--socket", socket, "ui", "--no-browser", "--port", port.ToString(CultureInfo.InvariantCulture)], log,
+            new Dictionary<string, string> { ["XDG_STATE_HOME"] = directory, ["KCORE_NOVNC"] = Path.Combine(directory, ScreenFolder) });
         try
         {
             string address = "";

@@ -73,7 +73,8 @@ public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Submit();
         await page.FindsAsync($"body:not(:has({delete}))", Long);
         Assert.DoesNotContain(kept, (await Nodes.A.KctlAsync("get", "disks")).OrThrow().Stdout, StringComparison.Ordinal);
-        Assert.Empty(page.Errors());
+        string errors = string.Join('\n', page.Errors());
+        Assert.True(errors.Length == 0, errors);
     }
 
     private async Task<VmDetail> DetailAsync() => (await Nodes.A.KctlAsync("describe", "vm", Name, "-o", "json")).OrThrow().Read(ApiJson.Default.VmDetail);
