@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 
@@ -13,19 +14,58 @@ internal static partial class ResidentMemory
     // MCL_CURRENT, MCL_FUTURE and MCL_ONFAULT of mlockall(2). With the last one, a page is locked only when it is first used.
     private const int UsedPagesOfAll = 1 | 2 | 4;
 
+    // MADV_DONTNEED of madvise(2).
+    private const int NotNeeded = 4;
+
     /// <summary>Locks the memory until the process ends. This needs CAP_IPC_LOCK; without it the node works with unlocked memory.</summary>
     public static void Keep(ILogger logger)
     {
+        // The runtime has read megabytes of the program only to unpack its tables of types. Pages that are needed again return from the file.
+        foreach ((nuint start, nuint end) in UnchangedData(File.ReadLines("/proc/self/smaps"), Environment.ProcessPath))
+        {
+            _ = Advise(start, end - start, NotNeeded);
+        }
+
         if (LockAll(UsedPagesOfAll) != 0)
         {
             Log.NotKept(logger, Marshal.GetLastPInvokeErrorMessage());
         }
     }
 
+    /// <summary>Returns the read-only mappings of a file that still equal it. The loader has written to others, and these changes must stay.</summary>
+    /// <param name="mappings">The lines of proc_pid_smaps(5).</param>
+    internal static IEnumerable<(nuint Start, nuint End)> UnchangedData(IEnumerable<string> mappings, string? file)
+    {
+        string? candidate = null;
+        foreach (string line in mappings)
+        {
+            switch (line.Split(' ', 6, StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
+            {
+                case [var range, "r--p", _, _, _, var path] when path == file:
+                    candidate = range;
+                    break;
+                case ["Anonymous:" or "Swap:", not "0", _]:
+                    candidate = null;
+                    break;
+
+                // This is the last line of each mapping.
+                case ["VmFlags:", ..] when candidate?.Split('-') is [var start, var end]:
+                    candidate = null;
+                    yield return (Address(start), Address(end));
+                    break;
+            }
+        }
+
+        static nuint Address(string text) => nuint.Parse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+    }
+
     // Use DllImport, because LibraryImport would generate unsafe code, which only Kcore.Netlink may contain. These arguments need no marshalling
     // code.
     [DllImport("libc", EntryPoint = "mlockall", SetLastError = true)]
     private static extern int LockAll(int flags);
+
+    [DllImport("libc", EntryPoint = "madvise")]
+    private static extern int Advise(nuint start, nuint length, int advice);
 
     private static partial class Log
     {
