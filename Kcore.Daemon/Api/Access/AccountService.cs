@@ -137,7 +137,8 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         return HttpsSetting.PortOf(now) is { } port
             && now.Gossip.Members.Find(self.Id) is { } member
                 ? $"https://{new IPEndPoint(member.Endpoint.Address, port)}/login"
-                : throw new RefusedException(ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl set cluster --https 8443");
+                : throw new RefusedException(
+                    ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl set cluster --https 8443");
     }
 
     private async Task<ChangeReceipt> RemoveAsync(AccountKind kind, string name)
