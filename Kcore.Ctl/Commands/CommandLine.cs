@@ -122,7 +122,7 @@ internal static class CommandLine
         root.Add(new Command("export", "Copy the disk of a VM to a file.") { ExportVm.Build(Open) });
         root.Add(new Command("move", "Move a VM or a NIC to another node.") { VmCommands.BuildMove(Open), NicCommands.BuildMove(Open) });
         root.Add(new Command("rename", "Give a VM another name.") { RenameVm.Build(Open) });
-        root.Add(new Command("failover", "Continue a protected VM with its copy on another node.") { VmCommands.BuildFailover(Open) });
+        root.Add(new Command("failover", "Continue a protected VM with its replica on another node.") { VmCommands.BuildFailover(Open) });
         root.Add(new Command("cancel", "Cancel a drain, move, snapshot or download.") { TaskCommands.BuildCancel(Open) });
         root.Add(NodeCommands.BuildConfirm(Open));
         root.Add(NetworkCommands.Build(Open));

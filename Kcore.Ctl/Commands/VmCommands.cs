@@ -172,18 +172,20 @@ internal static class VmCommands
     public static Command BuildFailover(Func<ParseResult, Session> open)
     {
         Argument<string?> name = Name();
-        var force = new Option<bool>("--force") { Description = "use the copy even if it may lack the latest writes of the guest" };
+        var force = new Option<bool>("--force") { Description = "use the replica even if it may lack the latest writes of the guest" };
+        var ownerIsOff = new Option<bool>("--owner-is-off") { Description = "confirm that the silent host of the VM is switched off" };
         var command = new CommandWithExamples(
             "vm",
-            "Continue a protected VM with its copy on another node, because its own disk is lost or unreadable. A running guest is switched off at once.",
-            "kctl failover vm db-01")
+            "Continue a protected VM with its replica on another node, because its host or its disk is lost. A running guest is switched off at once.",
+            "kctl failover vm db-01",
+            "kctl failover vm db-01 --force --owner-is-off")
         {
-            name, force,
+            name, force, ownerIsOff,
         };
         return command.Does(open, (parsed, session) =>
         {
             string path = Paths.With(Paths.Vm(parsed.Required(name)) + Routes.Failover, "force", parsed.GetValue(force) ? "true" : null);
-            VmReceipts.Print(session, session.Client.Post(path, Grace));
+            VmReceipts.Print(session, session.Client.Post(Paths.With(path, "ownerIsOff", parsed.GetValue(ownerIsOff) ? "true" : null), Grace));
         });
     }
 

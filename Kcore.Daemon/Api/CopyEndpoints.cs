@@ -4,7 +4,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
-using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -16,37 +15,56 @@ namespace Kcore.Daemon.Api;
 /// Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>), and the route of <c>kctl failover vm</c>.
 /// </summary>
 internal sealed class CopyEndpoints(
-    LocalNode self, CopyIntake intake, CopyStore store, VmOwnership ownership, VmFailover failover, LocalVms locals, VmRoutes vmRoutes) : IApiEndpoints
+    LocalNode self, CopyIntake intake, CopyStore store, ReplicaConfirmations confirmations, ProtectionEnd end, VmOwnership ownership, VmFailover failover,
+    VmRoutes vmRoutes) : IApiEndpoints
 {
     public const string Announcement = "/announcement";
     public const string Report = "/report";
     public const string Firmware = "/firmware";
+    public const string Confirmations = "/confirmations";
+    public const string Stop = "/stop";
 
     private const string Root = "/v1/copies";
+
+    /// <summary>Precedes the id of the node that sends a request for all its VMs.</summary>
+    private const string OfNode = "/v1/copying-nodes";
     private const string Copy = "/{copy}";
     private const string DataDisks = "/disks/";
 
     /// <summary>Limit in bytes for the record and the packed UEFI variables.</summary>
     private const long MaxRecord = 3 * ArrivalEndpoints.MaxRecord;
     private const long MaxReport = 64 * 1024;
+    private const long MaxConfirmations = CopyIntake.DisksOfOneNode * 1024;
 
     public static string PathOf(UInt128 vm) => string.Create(CultureInfo.InvariantCulture, $"{Root}/{vm:x32}");
 
-    public static string PathOf(VmRecord vm) => string.Create(CultureInfo.InvariantCulture, $"{PathOf(vm.Id)}/{vm.Protection?.Copy:x32}");
+    public static string PathOf(NodeId sender) => string.Create(CultureInfo.InvariantCulture, $"{OfNode}/{sender.Value:x32}");
+
+    public static string PathOf(UInt128 vm, UInt128? copy) => string.Create(CultureInfo.InvariantCulture, $"{PathOf(vm)}/{copy:x32}");
+
+    public static string PathOf(VmRecord vm) => PathOf(vm.Id, vm.Protection?.Copy);
 
     /// <summary>Returns where a disk is copied.</summary>
     public static string PathOf(VmRecord vm, string disk) => PathOf(vm) + (disk == VmDisk.Boot ? "" : DataDisks + disk);
 
     /// <summary>Whether other nodes send this request every few seconds, so that it does not belong into the log.</summary>
     public static bool IsRoutine(PathString path) =>
-        path.StartsWithSegments(Root, StringComparison.Ordinal)
-        && (path.Value!.EndsWith(Report, StringComparison.Ordinal) || path.Value.EndsWith(Firmware, StringComparison.Ordinal));
+        (path.StartsWithSegments(Root, StringComparison.Ordinal) || path.StartsWithSegments(OfNode, StringComparison.Ordinal))
+        && new[] { Report, Firmware, Confirmations }.Any(end => path.Value!.EndsWith(end, StringComparison.Ordinal));
 
     public void Map(IEndpointRouteBuilder routes)
     {
-        vmRoutes.Map(routes.MapPost, Routes.Failover, async (context, name) =>
-            await ApiMessage.Reply(
-                context, await failover.RunAsync(locals.FindReady(name), context.Request.Query["force"] == "true"), ApiJson.Default.VmReceipt));
+        vmRoutes.Map(routes.MapPost, Routes.Failover, FailOverAsync, failover.Locate);
+        NodeRoutes.Map(routes.MapPost, OfNode, Confirmations, MaxConfirmations, async (context, _) =>
+        {
+            ReplicaReport[] reports = await ApiMessage.Body(context, CopyJson.Default.ReplicaReportArray);
+            await ApiMessage.Reply(context, await confirmations.ConfirmAsync(reports, context.RequestAborted), CopyJson.Default.ReplicaAnswerArray);
+        });
+        NodeRoutes.Map(routes.MapPost, OfNode, Stop, 0, async (context, id) =>
+        {
+            await end.NoteStopAsync(new NodeId(id), context.RequestAborted);
+            await ApiMessage.Reply(context, new CopyAnswer(null), CopyJson.Default.CopyAnswer);
+        });
         NodeRoutes.Map(routes.MapGet, Root, "", 0, (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), CopyJson.Default.VmHolding));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapPost, Root, Copy + Firmware, MaxRecord, StoreFirmwareAsync);
@@ -54,8 +72,8 @@ internal sealed class CopyEndpoints(
         NodeRoutes.Map(routes.MapGet, Root, Copy + DataDisks + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Report, MaxReport, async (context, id) =>
         {
-            CopyReport report = await ApiMessage.Body(context, CopyJson.Default.CopyReport);
-            await ApiMessage.Reply(context, store.Accept(id, NodeRoutes.NumberOf(context, "copy"), report), CopyJson.Default.CopyAnswer);
+            var report = new ReplicaReport(id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, CopyJson.Default.CopyReport));
+            await ApiMessage.Reply(context, await confirmations.AcceptAsync(report, context.RequestAborted), CopyJson.Default.CopyAnswer);
         });
 
         // The announcement of older versions. They send no history, so nothing here may be overwritten for them.
@@ -63,8 +81,15 @@ internal sealed class CopyEndpoints(
             ErrorCode.Unavailable, $"node {self.Name} keeps the copy only after an upgrade of kcored on the node of the VM", next: "kctl get nodes -o wide"));
     }
 
-    private Task ServeAsync(HttpContext context, UInt128 id, string disk) =>
-        store.ServeAsync(id, NodeRoutes.NumberOf(context, "copy"), disk, () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
+    private async Task FailOverAsync(HttpContext context, string name)
+    {
+        var consent = new FailoverConsent(context.Request.Query["force"] == "true", context.Request.Query["ownerIsOff"] == "true");
+        await ApiMessage.Reply(context, await failover.RunAsync(name, consent), ApiJson.Default.VmReceipt);
+    }
+
+    /// <summary>For older nodes, which do not know <see cref="Forwarding.ReplicaStreams"/>.</summary>
+    private Task ServeAsync(HttpContext context, UInt128 id, string disk) => store.ServeAsync(
+        new ReplicaRequest(id, NodeRoutes.NumberOf(context, "copy"), disk), () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
 
     private async Task StoreFirmwareAsync(HttpContext context, UInt128 id)
     {

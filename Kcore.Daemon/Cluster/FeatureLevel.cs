@@ -25,12 +25,15 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>13</term><description>
 /// Findings and processor models in the catalog; renamed VMs; imported hardware; start orders; TPMs in moves and copies; witnesses.
 /// </description></item>
+/// <item><term>14</term><description>
+/// Flushes that reach replicas; streams for replicas; confirmations of all replicas in one request; failover on the node of the replica.
+/// </description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 13;
+    public const int Current = 14;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>

@@ -25,6 +25,9 @@ internal interface IPlatform
     /// <exception cref="IOException">Nothing listens on this Unix socket. The inner exception is a <see cref="SocketException"/>.</exception>
     Task<Stream> ConnectAsync(string path, CancellationToken token);
 
+    /// <summary>Runs a pump until its stream ends.</summary>
+    Task PumpAsync(StreamPump pump, CancellationToken token);
+
     bool HasDevice(HomeNamespace home, string name);
 
     /// <inheritdoc cref="SystemUser.Find"/>

@@ -50,6 +50,8 @@ internal sealed class LinuxPlatform : IPlatform
         }
     }
 
+    public Task PumpAsync(StreamPump pump, CancellationToken token) => pump.RunOnThreadAsync(token);
+
     public bool HasDevice(HomeNamespace home, string name) => home.HasDevice(name);
 
     public SystemUser? FindUser(string name) => SystemUser.Find(name);
@@ -84,7 +86,7 @@ internal sealed class LinuxPlatform : IPlatform
 
     private sealed class Listener(Socket socket) : IListener
     {
-        public async Task<Stream> AcceptAsync(CancellationToken token) => new NetworkStream(await socket.AcceptAsync(token), ownsSocket: true);
+        public async Task<Stream> AcceptAsync(CancellationToken token) => new UnixStream(await socket.AcceptAsync(token));
 
         public void Dispose() => socket.Dispose();
     }

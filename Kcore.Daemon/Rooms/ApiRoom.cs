@@ -34,6 +34,7 @@ internal static class ApiRoom
         services
             .AddSingleton(p => new ForwardedRequests(node => p.GetRequiredService<CatalogHub>().Current.Current.NameOf(node)))
             .AddSingleton<IConnectionListenerFactory>(p => p.GetRequiredService<ForwardedRequests>())
+            .AddSingleton<ReplicaStreams>()
             .AddSingleton<WebRequests>()
             .AddSingleton<IConnectionListenerFactory>(p => p.GetRequiredService<WebRequests>())
             .AddUpkeep<WebLoop>()

@@ -148,6 +148,7 @@ internal static class ClusterRoom
                 [StreamKind.Propose] = streams.HandleProposalsAsync,
                 [StreamKind.Read] = streams.HandleReadsAsync,
                 [StreamKind.Api] = p.GetRequiredService<ForwardedRequests>().ServeAsync,
+                [StreamKind.Replica] = p.GetRequiredService<ReplicaStreams>().ServeAsync,
             });
     }
 

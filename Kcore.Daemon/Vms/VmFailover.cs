@@ -1,4 +1,3 @@
-using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -14,24 +13,54 @@ namespace Kcore.Daemon.Vms;
 
 /// <summary>
 /// Makes the copy of a protected VM the VM at the request of a user, because the disk on this node is lost or unreadable. This node claims the VM in the
-/// name of the other one, which then takes it over as after a failure.
+/// name of the other one, which then takes it over as after a failure. If the owner is silent, <see cref="ReplicaFailover"/> serves the request.
 /// </summary>
 internal sealed class VmFailover(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmOwnership ownership, VmReports reports,
-    ICopyHost copies,
-    TimeProvider time)
+    ReplicaFailover replicas, ICopyHost copies, TimeProvider time)
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
-    /// <param name="vm">A VM that is ready.</param>
-    /// <param name="force">Whether the copy may lack the latest writes.</param>
-    /// <exception cref="RefusedException">The VM is still on this node.</exception>
-    public async Task<VmReceipt> RunAsync(VmRecord vm, bool force)
+    /// <summary>Finds the node that serves the failover of a VM: its owner, or the node with its replica if the owner does not answer.</summary>
+    /// <inheritdoc cref="VmReports.Locate"/>
+    public (string Name, NodeId Node) Locate(string text)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        bool IsSilent(NodeId node) => node != self.Id && now.Gossip.Members.Find(node) is not { Status: MemberStatus.Alive };
+        ProtectionFact[] rows = [.. now.View.Protections.Values.Where(r => r.Name == text.Split('@')[0] && r.Ending == CopyEnding.None && IsSilent(r.Owner))];
+
+        // The survivors may never have received the facts of the owner.
+        (string name, NodeId node) = rows is [var only] && reports.PlaceOf(only.Name, only.Owner) is null ? (only.Name, only.Owner) : reports.Locate(text);
+        return !IsSilent(node) ? (name, node) : rows.FirstOrDefault(r => r.Owner == node) is { } row ? (name, row.Copy) : throw WithoutCopy(name);
+    }
+
+    /// <param name="name">A VM of this node, or one whose replica is here.</param>
+    /// <exception cref="RefusedException">The VM is still on its node.</exception>
+    public Task<VmReceipt> RunAsync(string name, FailoverConsent consent) =>
+        locals.Find(name) is { Phase: VmPhase.Standby } replica ? replicas.RunAsync(replica, consent) : RunAsync(locals.FindReady(name), consent);
+
+    /// <param name="reason">Why the node has not, if that is known.</param>
+    public static RefusedException Late(VmRecord vm, string node, string? reason = null) => new(
+        ErrorCode.Unavailable, $"node {node} has not taken VM '{vm.Name}' over within {Timeout.TotalSeconds:0} s", [reason ?? "its copy stays"],
+        $"kctl describe vm {vm.Name}");
+
+    public static RefusedException Unknown(VmRecord vm, string node) =>
+        new(ErrorCode.FailedPrecondition, $"the cluster's log knows no copy of VM '{vm.Name}' on node {node}", next: $"kctl describe vm {vm.Name}");
+
+    public static RefusedException NeverComplete(VmRecord vm, string node) => new(
+        ErrorCode.FailedPrecondition,
+        $"node {node} has no intact copy of all disks of VM '{vm.Name}' that was ever complete",
+        ["a backup can replace its disks"],
+        "kctl restore vm --help");
+
+    private static RefusedException WithoutCopy(string vm) =>
+        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no copy on another node", ["a backup can replace its disks"], "kctl restore vm --help");
+
+    private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
     {
         if (vm.Protection?.Peer is not { } peer)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has no copy on another node", ["a backup can replace its disks"], "kctl restore vm --help");
+            throw WithoutCopy(vm.Name);
         }
 
         using RunningJob job = jobs.Begin(vm.Name, Job.Failover, CancellationToken.None);
@@ -41,7 +70,7 @@ internal sealed class VmFailover(
         string name = catalog.Current.Current.NameOf(peer);
         try
         {
-            await YieldAsync(vm, peer, force, limit.Token);
+            await YieldAsync(vm, peer, consent, limit.Token);
             await table.Current.WhenAsync(s => s.Find(vm.Name) is not { IsHere: true }, limit.Token);
             HostedVm? There(CatalogSnapshot s) =>
                 s.View.Vms.FirstOrDefault(v => v.Node == peer && v.Fact.Id == vm.Id && v.Fact.State is VmState.Running or VmState.Stopped or VmState.Failed);
@@ -50,30 +79,28 @@ internal sealed class VmFailover(
         }
         catch (OperationCanceledException) when (limit.IsOver)
         {
-            throw new RefusedException(
-                ErrorCode.Unavailable, $"node {name} has not taken VM '{vm.Name}' over within {Timeout.TotalSeconds:0} s", ["its copy stays"],
-                $"kctl describe vm {vm.Name}");
+            throw Late(vm, name);
         }
     }
 
-    private async Task YieldAsync(VmRecord vm, NodeId peer, bool force, CancellationToken token)
+    private async Task YieldAsync(VmRecord vm, NodeId peer, FailoverConsent consent, CancellationToken token)
     {
         CatalogSnapshot now = await ownership.ReadAsync(token);
         if (now.View.Protections.GetValueOrDefault(vm.Id) is not { Ending: CopyEnding.None } row || (row.Owner, row.Copy) != (self.Id, peer))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the cluster's log knows no copy of VM '{vm.Name}' on node {now.NameOf(peer)}",
-                next: $"kctl describe vm {vm.Name}");
+            throw Unknown(vm, now.NameOf(peer));
         }
 
         if (!(row.IsComplete && await TryReportAsync(vm, peer, CopyNews.Unchanged, token)))
         {
-            await CheckOutdatedAsync(vm, peer, force, token);
+            DateTimeOffset flushed = (await copies.AskAsync(peer, vm.Id, token)).FlushedAt ?? throw NeverComplete(vm, now.NameOf(peer));
+            consent.Check(vm.Name, now.NameOf(peer), new ReplicaAge(flushed, IsMixed: false), self.Name, mayRunAlone: false);
 
             // If the takeover fails, this copy must not count.
             vms.Of(vm).Loss = "its copy is out of date";
             if (!await TryReportAsync(vm, peer, CopyNews.Chosen, token))
             {
-                throw NeverComplete(vm, peer);
+                throw NeverComplete(vm, now.NameOf(peer));
             }
         }
 
@@ -89,21 +116,6 @@ internal sealed class VmFailover(
         local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its copy, on request");
     }
 
-    /// <summary>Refuses a copy that may lack writes, unless the user accepts this.</summary>
-    private async Task CheckOutdatedAsync(VmRecord vm, NodeId peer, bool force, CancellationToken token)
-    {
-        DateTimeOffset flushed = (await copies.AskAsync(peer, vm.Id, token)).FlushedAt ?? throw NeverComplete(vm, peer);
-        if (!force)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"the copy of VM '{vm.Name}' on node {catalog.Current.Current.NameOf(peer)} may lack what the guest wrote after "
-                    + flushed.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture),
-                [$"--force uses it nevertheless, and keeps what is left of the disk on node {self.Name}"],
-                $"kctl failover vm {vm.Name} --force");
-        }
-    }
-
     private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, CopyNews news, CancellationToken token)
     {
         try
@@ -116,10 +128,4 @@ internal sealed class VmFailover(
             return false;
         }
     }
-
-    private RefusedException NeverComplete(VmRecord vm, NodeId peer) => new(
-        ErrorCode.FailedPrecondition,
-        $"node {catalog.Current.Current.NameOf(peer)} has no copy of all disks of VM '{vm.Name}' that was ever complete",
-        ["a backup can replace its disks"],
-        "kctl restore vm --help");
 }

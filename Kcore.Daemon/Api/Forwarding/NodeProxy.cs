@@ -25,6 +25,8 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         "Connection", "Keep-Alive", "Transfer-Encoding", "Trailer", "Upgrade", "Date", "Server",
     };
 
+    public NodeStreams Streams => streams;
+
     /// <summary>Forwards a request whose body has not been read.</summary>
     /// <param name="context">The request, and where the answer is written.</param>
     /// <param name="target">The node that has the object.</param>

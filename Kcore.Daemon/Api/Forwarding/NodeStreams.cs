@@ -49,14 +49,26 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
     /// <param name="caller">The user on whose behalf the request is made; null if unknown, which gives no permissions.</param>
     /// <param name="token">Cancels the attempt.</param>
     /// <exception cref="RefusedException">Unavailable, or FailedPrecondition if the version of the node is too old.</exception>
-    public async Task<NodeStream> OpenAsync(NodeId target, ApiCaller? caller, CancellationToken token)
+    public Task<NodeStream> OpenAsync(NodeId target, ApiCaller? caller, CancellationToken token)
+    {
+        EventActor? actor = caller is null ? null : EventActors.Current;
+        var request = new ForwardRequest(caller?.UserId ?? ApiCaller.Nobody, caller?.GroupId ?? ApiCaller.Nobody, actor?.User, actor?.Login, actor?.Via);
+        return OpenAsync(target, new StreamFrame(StreamKind.Api, Last: true, request.Encode()), _places, token);
+    }
+
+    /// <summary>Opens a stream to <see cref="ReplicaStreams"/>. The other node limits their number.</summary>
+    /// <exception cref="RefusedException">Unavailable.</exception>
+    public Task<NodeStream> OpenReplicaAsync(NodeId target, byte[] request, CancellationToken token) =>
+        OpenAsync(target, new StreamFrame(StreamKind.Replica, Last: true, request), places: null, token);
+
+    private async Task<NodeStream> OpenAsync(NodeId target, StreamFrame first, Places<NodeId>? places, CancellationToken token)
     {
         long begun = time.GetTimestamp();
         while (true)
         {
             try
             {
-                return await TryOpenAsync(target, caller, token);
+                return await TryOpenAsync(target, first, places, token);
             }
             catch (RefusedException e) when (e.Problem.Code == ErrorCode.Unavailable && find(target) is { IsAlive: true } && time.GetElapsedTime(begun) < Patience)
             {
@@ -65,11 +77,11 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         }
     }
 
-    private async Task<NodeStream> TryOpenAsync(NodeId target, ApiCaller? caller, CancellationToken token)
+    private async Task<NodeStream> TryOpenAsync(NodeId target, StreamFrame first, Places<NodeId>? places, CancellationToken token)
     {
         RemoteNode node = find(target)
             ?? throw new RefusedException(ErrorCode.Unavailable, $"node {target.Short} is not known here; nothing was changed", next: "kctl get nodes");
-        if (!_places.TryEnter(target))
+        if (places?.TryEnter(target) == false)
         {
             throw new RefusedException(
                 ErrorCode.Unavailable,
@@ -82,8 +94,8 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         {
             stream = await connector.OpenAsync(node.Endpoint, target, ForwardedRequests.SilenceLimit, token);
             stream.LimitSilence(ForwardedRequests.SilenceLimit);
-            await EnterAsync(stream, node, caller, token);
-            return new NodeStream(node, stream, () => _places.Leave(target));
+            await EnterAsync(stream, node, first, token);
+            return new NodeStream(node, stream, () => places?.Leave(target));
         }
         catch (Exception e)
         {
@@ -92,20 +104,18 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
                 await stream.DisposeAsync();
             }
 
-            _places.Leave(target);
+            places?.Leave(target);
             throw e is IOException or WireFormatException or InvalidDataException ? Unreachable(node, e.Message) : e;
         }
     }
 
-    private async Task EnterAsync(PeerStream stream, RemoteNode node, ApiCaller? caller, CancellationToken token)
+    private async Task EnterAsync(PeerStream stream, RemoteNode node, StreamFrame first, CancellationToken token)
     {
-        EventActor? actor = caller is null ? null : EventActors.Current;
-        var request = new ForwardRequest(caller?.UserId ?? ApiCaller.Nobody, caller?.GroupId ?? ApiCaller.Nobody, actor?.User, actor?.Login, actor?.Via);
         using var limit = new TimeLimit(AcceptLimit, time, token);
         StreamFrame? answer;
         try
         {
-            await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Api, Last: true, request.Encode()), limit.Token);
+            await StreamFrame.WriteAsync(stream, first, limit.Token);
             answer = await StreamFrame.ReadAsync(stream, limit.Token);
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
@@ -139,7 +149,7 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         ErrorCode.Unavailable, $"node {node.Name} cannot be reached; nothing was changed", [$"{node.Endpoint}: {cause}"], $"kctl describe node {node.Name}");
 }
 
-/// <summary>An open stream on which the other node expects one HTTP/1.1 request.</summary>
+/// <summary>An open stream on which the other node expects one HTTP/1.1 request, or serves a replica.</summary>
 internal sealed class NodeStream(RemoteNode node, PeerStream stream, Action leave) : IAsyncDisposable
 {
     private int _isLeft;

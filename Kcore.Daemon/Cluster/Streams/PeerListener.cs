@@ -93,6 +93,7 @@ internal sealed partial class PeerListener(
 
     private async Task ServeAsync(Socket client, IPAddress address, CancellationToken stoppingToken)
     {
+        bool isCounted = true;
         try
         {
             client.NoDelay = true;
@@ -108,6 +109,13 @@ internal sealed partial class PeerListener(
             if (await StreamFrame.ReadAsync(tls, limit.Token) is not { } frame)
             {
                 return;
+            }
+
+            if (frame.Kind == StreamKind.Replica)
+            {
+                // The handler limits these streams itself. A host with many protected VMs would otherwise leave no connection for the log.
+                isCounted = false;
+                Leave(address);
             }
 
             if (sessions is not null && sessions.TryGetValue(frame.Kind, out SessionHandler? session))
@@ -132,7 +140,10 @@ internal sealed partial class PeerListener(
         finally
         {
             client.Dispose();
-            Leave(address);
+            if (isCounted)
+            {
+                Leave(address);
+            }
         }
     }
 

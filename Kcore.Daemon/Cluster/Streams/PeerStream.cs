@@ -1,9 +1,10 @@
 using System.Net.Security;
+using Kcore.Daemon.Platform;
 
 namespace Kcore.Daemon.Cluster.Streams;
 
 /// <summary>A TLS stream to another node whose synchronous writes never block. It allows one reader and one writer at a time.</summary>
-internal sealed class PeerStream : SslStream
+internal sealed class PeerStream : SslStream, IAbortable
 {
     private readonly EagerSocket _socket;
 
@@ -17,6 +18,5 @@ internal sealed class PeerStream : SslStream
     /// <summary>Closes the stream if the peer's host does not answer for about this long, even if nothing is sent.</summary>
     public void LimitSilence(TimeSpan limit) => _socket.LimitSilence(limit);
 
-    /// <summary>Shuts down both directions. Pending and later reads and writes end. Thread-safe.</summary>
     public void Abort() => _socket.Abort();
 }

@@ -28,6 +28,9 @@ internal enum StreamKind : byte
     /// <summary>A request to the HTTP API of the node. After one frame in each direction, the stream carries HTTP/1.1.</summary>
     Api = 9,
 
+    /// <summary>The replica of a disk. After one frame in each direction, the stream carries NBD. These streams have a limit of their own.</summary>
+    Replica = 10,
+
     Keys = 32,
 }
 

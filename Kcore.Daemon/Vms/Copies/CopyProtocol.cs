@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 
@@ -72,11 +73,13 @@ internal readonly record struct CopyReply(uint Error, ulong Cookie)
         ? new CopyReply(BinaryPrimitives.ReadUInt32BigEndian(header[4..]), BinaryPrimitives.ReadUInt64BigEndian(header[8..]))
         : throw new InvalidDataException("unknown reply");
 
-    public void Write(Span<byte> header)
+    public void Write(IBufferWriter<byte> replies)
     {
+        Span<byte> header = replies.GetSpan(HeaderBytes);
         BinaryPrimitives.WriteUInt32BigEndian(header, Magic);
         BinaryPrimitives.WriteUInt32BigEndian(header[4..], Error);
         BinaryPrimitives.WriteUInt64BigEndian(header[8..], Cookie);
+        replies.Advance(HeaderBytes);
     }
 }
 

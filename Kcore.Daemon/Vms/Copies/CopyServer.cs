@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
@@ -22,17 +23,21 @@ namespace Kcore.Daemon.Vms.Copies;
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
 internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
 {
-    private const int PieceBytes = 256 * 1024;
-
-    private const int StateBytesMax = 255;
+    /// <summary>The number of written bytes between two calls of <see cref="CheckSpace"/>.</summary>
+    private const int UncheckedBytesMax = 512 * 1024;
 
     /// <summary>NBD_CMD_FLAG_NO_HOLE.</summary>
     private const ushort KeepsSpace = 2;
 
-    private readonly SemaphoreSlim _replying = new(1);
+    private static readonly byte[] Zeros = new byte[RequestReader.PieceBytes];
 
-    /// <summary>For the data of one request at a time.</summary>
-    private byte[] _piece = [];
+    private readonly SemaphoreSlim _replying = new(1);
+    private readonly RequestReader _requests = new(bytes);
+
+    /// <summary>The replies to the requests that have arrived together.</summary>
+    private readonly ArrayBufferWriter<byte> _replies = new();
+
+    private Task _flushing = Task.CompletedTask;
 
     /// <summary>Why the copy lacks something that was written. Null if it lacks nothing.</summary>
     private IOException? _failure;
@@ -40,13 +45,25 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     /// <summary>What was written since the last flush while the first update runs. Null afterwards, because a guest then waits for each write.</summary>
     private long? _unflushed;
 
-    private bool _hasCompared;
+    private long _unchecked;
 
-    /// <summary>Called before a client begins to make the copy equal to the disk. Until it is done, the copy may mix several times.</summary>
-    public Action? BeforeUpdate { get; init; }
+    /// <summary>For one block at a time. Null until the first comparison.</summary>
+    private byte[]? _block;
+
+    /// <summary>Whether the client may only ask for checksums.</summary>
+    public bool IsReadOnly { get; init; }
+
+    /// <summary>
+    /// Called before a client can write. The argument is true if it begins to make the copy equal to the disk. Until that is done, the copy may mix
+    /// several times.
+    /// </summary>
+    public Action<bool>? BeforeWrites { get; init; }
 
     /// <summary>Stores the name of the state that was just flushed (<see cref="CopyCommand.Checkpoint"/>).</summary>
     public Action<string>? AfterFlush { get; init; }
+
+    /// <summary>Called between writes. An <see cref="IOException"/> counts as a failed write.</summary>
+    public Action? CheckSpace { get; init; }
 
     /// <summary>Returns the length of the reply to <see cref="CopyCommand.Sums"/>.</summary>
     public static int SumBytesOf(long length) => (int)((length + BlockSum.BlockBytes - 1) / BlockSum.BlockBytes) * BlockSum.Bytes;
@@ -58,44 +75,17 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     public async Task ServeAsync(Stream client, CancellationToken token)
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(token);
-        Task flushing = Task.CompletedTask;
         try
         {
-            byte[] header = new byte[CopyRequest.HeaderBytes];
-            string? export = await CopyProtocol.OfferAsync(client, bytes, isSound, end.Token);
-            if (export == CopyProtocol.Synchronized)
+            if (await CopyProtocol.OfferAsync(client, bytes, isSound, end.Token) is { } export)
             {
-                Use(() => BeforeUpdate?.Invoke());
-                _unflushed = 0;
-            }
-
-            bool isServed = export is not null;
-            while (isServed)
-            {
-                await client.ReadExactlyAsync(header, end.Token);
-                CopyRequest request = CopyRequest.Read(header);
-                if (request.Command == CopyCommand.Checkpoint
-                    ? request.Length > StateBytesMax
-                    : request.At > (ulong)bytes || request.Length > (ulong)bytes - request.At)
+                if (!IsReadOnly)
                 {
-                    throw new InvalidDataException("the request exceeds the disk");
+                    Use(() => BeforeWrites?.Invoke(export == CopyProtocol.Synchronized));
+                    _unflushed = export == CopyProtocol.Synchronized ? 0 : null;
                 }
 
-                if (request.Command is CopyCommand.Flush or CopyCommand.Checkpoint)
-                {
-                    byte[] state = new byte[request.DataLength];
-                    await client.ReadExactlyAsync(state, end.Token);
-
-                    // Writes that come later do not wait for it.
-                    _unflushed = null;
-                    await flushing;
-                    flushing = FlushAsync(client, request, Encoding.UTF8.GetString(state), end);
-                }
-                else
-                {
-                    isServed = request.Command != CopyCommand.Disconnect;
-                    await (isServed ? AnswerAsync(client, request, end.Token) : Task.CompletedTask);
-                }
+                await Host.Current.PumpAsync(new StreamPump(client, RequestReader.BufferBytes, received => AnswerAsync(client, received, end)), end.Token);
             }
         }
         catch (Exception e) when (e is IOException or InvalidDataException or OperationCanceledException)
@@ -105,7 +95,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         finally
         {
             await end.CancelAsync();
-            await flushing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _flushing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         if (_failure is not null)
@@ -116,101 +106,106 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         token.ThrowIfCancellationRequested();
     }
 
-    /// <exception cref="InvalidDataException">The request is unknown.</exception>
-    private async Task AnswerAsync(Stream client, CopyRequest request, CancellationToken token)
+    private async ValueTask<int> AnswerAsync(Stream client, ReadOnlyMemory<byte> received, CancellationTokenSource end)
     {
+        ReadOnlyMemory<byte> rest = received;
+        while (_requests.TryRead(ref rest, out RequestPiece piece))
+        {
+            if (IsReadOnly && piece.Request.Command != CopyCommand.Sums)
+            {
+                throw new InvalidDataException("the connection is only for checksums");
+            }
+
+            if (piece.Request.Command is CopyCommand.Flush or CopyCommand.Checkpoint)
+            {
+                // Writes that come later do not wait for it.
+                _unflushed = null;
+                await SendRepliesAsync(client, end.Token);
+                await _flushing;
+                _flushing = FlushAsync(client, piece.Request, Encoding.UTF8.GetString(piece.Data.Span), end);
+            }
+            else
+            {
+                Use(() => Perform(piece));
+            }
+        }
+
+        await SendRepliesAsync(client, end.Token);
+        return received.Length - rest.Length;
+    }
+
+    /// <exception cref="InvalidDataException">The client disconnects, or the request is unknown.</exception>
+    private void Perform(RequestPiece piece)
+    {
+        CopyRequest request = piece.Request;
+        byte[] sums = [];
         switch (request.Command)
         {
-            case CopyCommand.Read:
-                await ReadAsync(client, request, token);
-                return;
             case CopyCommand.Sums:
-                byte[] key = new byte[request.DataLength];
-                await client.ReadExactlyAsync(key, token);
-                await ReplyAsync(client, request, token, SumsOf(request, BinaryPrimitives.ReadUInt128BigEndian(key)));
-                return;
+                sums = SumsOf(request, BinaryPrimitives.ReadUInt128BigEndian(piece.Data.Span));
+                break;
             case CopyCommand.Write:
-                await WriteAsync(client, request, token);
+                Write(piece.Data.Span, (long)request.At);
                 break;
             case CopyCommand.Trim:
                 // The content is undefined afterwards.
                 disk.TryClear((long)request.At, request.Length);
                 break;
             case CopyCommand.WriteZeroes:
-                Use(() => Clear(request));
+                Clear(request);
                 break;
             default:
-                throw new InvalidDataException($"unknown request {request.Command}");
+                throw new InvalidDataException($"unexpected request {request.Command}");
         }
 
-        await ReplyAsync(client, request, token);
-    }
-
-    private async Task ReadAsync(Stream client, CopyRequest request, CancellationToken token)
-    {
-        using Turn turn = await Turn.TakeAsync(_replying, token);
-        byte[] piece = PieceFor(request);
-        new CopyReply(0, request.Cookie).Write(piece);
-        await client.WriteAsync(piece.AsMemory(0, CopyReply.HeaderBytes), token);
-        for (long done = 0; done < request.Length;)
+        if (piece.IsLast)
         {
-            int length = (int)Math.Min(piece.Length, request.Length - done);
-            Read(piece.AsMemory(0, length), (long)request.At + done);
-            await client.WriteAsync(piece.AsMemory(0, length), token);
-            done += length;
+            new CopyReply(0, request.Cookie).Write(_replies);
+            _replies.Write(sums);
         }
-
-        await client.FlushAsync(token);
     }
 
     private byte[] SumsOf(CopyRequest request, UInt128 key)
     {
-        if (!_hasCompared)
+        if (_block is null)
         {
             // After a failed flush, the page cache shows data that the disk does not have.
-            Use(() => disk.Sync(isDataOnly: true));
+            disk.Sync(isDataOnly: true);
             disk.Uncache();
-            _hasCompared = true;
+            _block = new byte[BlockSum.BlockBytes];
         }
 
         using var sum = new BlockSum(key);
-        byte[] piece = PieceFor(request), sums = new byte[SumBytesOf(request.Length)];
+        byte[] sums = new byte[SumBytesOf(request.Length)];
         for (int done = 0; done < request.Length; done += BlockSum.BlockBytes)
         {
-            Memory<byte> block = piece.AsMemory(0, (int)Math.Min(BlockSum.BlockBytes, request.Length - done));
-            Read(block, (long)request.At + done);
-            BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block.Span));
+            Span<byte> block = _block.AsSpan(0, (int)Math.Min(BlockSum.BlockBytes, request.Length - done));
+            if (disk.ReadAt(block, (long)request.At + done) != block.Length)
+            {
+                throw new IOException("the file of the copy is too short");
+            }
+
+            BinaryPrimitives.WriteUInt128BigEndian(sums.AsSpan(SumBytesOf(done)), sum.Of(block));
         }
 
         disk.NoteCopied(request.Length);
         return sums;
     }
 
-    private void Read(Memory<byte> into, long at) => Use(() =>
+    private void Write(ReadOnlySpan<byte> data, long at)
     {
-        if (disk.ReadAt(into.Span, at) != into.Length)
+        disk.WriteAt(data, at);
+        disk.NoteCopied(data.Length);
+        if ((_unchecked += data.Length) >= UncheckedBytesMax)
         {
-            throw new IOException("the file of the copy is too short");
-        }
-    });
-
-    private async Task WriteAsync(Stream client, CopyRequest request, CancellationToken token)
-    {
-        // Only complete pieces are written, so that an interrupted request leaves no incomplete sector.
-        byte[] piece = PieceFor(request);
-        for (long done = 0; done < request.Length;)
-        {
-            int length = (int)Math.Min(piece.Length, request.Length - done);
-            await client.ReadExactlyAsync(piece.AsMemory(0, length), token);
-            Use(() => disk.WriteAt(piece.AsSpan(0, length), (long)request.At + done));
-            done += length;
+            _unchecked = 0;
+            CheckSpace?.Invoke();
         }
 
-        disk.NoteCopied(request.Length);
-        if ((_unflushed += request.Length) >= SparseFile.UnflushedBytesMax)
+        if ((_unflushed += data.Length) >= SparseFile.UnflushedBytesMax)
         {
             _unflushed = 0;
-            Use(() => disk.Sync(isDataOnly: true));
+            disk.Sync(isDataOnly: true);
         }
     }
 
@@ -221,18 +216,10 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             return;
         }
 
-        byte[] zeros = PieceFor(request);
-        Array.Clear(zeros);
-        for (long done = 0; done < request.Length; done += zeros.Length)
+        for (long done = 0; done < request.Length; done += Zeros.Length)
         {
-            disk.WriteAt(zeros.AsSpan(0, (int)Math.Min(zeros.Length, request.Length - done)), (long)request.At + done);
+            Write(Zeros.AsSpan(0, (int)Math.Min(Zeros.Length, request.Length - done)), (long)request.At + done);
         }
-    }
-
-    private byte[] PieceFor(CopyRequest request)
-    {
-        int length = (int)Math.Clamp(request.Length, CopyReply.HeaderBytes, PieceBytes);
-        return _piece = _piece.Length < length ? new byte[length] : _piece;
     }
 
     private async Task FlushAsync(Stream client, CopyRequest request, string state, CancellationTokenSource end)
@@ -240,7 +227,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         try
         {
             await Task.Factory.StartNew(() => Use(Flush), end.Token, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
-            await ReplyAsync(client, request, end.Token);
+            var reply = new ArrayBufferWriter<byte>(CopyReply.HeaderBytes);
+            new CopyReply(0, request.Cookie).Write(reply);
+            await SendAsync(client, reply.WrittenMemory, end.Token);
         }
         catch (IOException)
         {
@@ -251,20 +240,27 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
         void Flush()
         {
             disk.Sync(isDataOnly: true);
-            disk.Uncache();
             if (request.Command == CopyCommand.Checkpoint)
             {
+                disk.Uncache();
                 AfterFlush?.Invoke(state);
             }
         }
     }
 
-    private async Task ReplyAsync(Stream client, CopyRequest request, CancellationToken token, byte[]? data = null)
+    private async ValueTask SendRepliesAsync(Stream client, CancellationToken token)
     {
-        byte[] reply = [.. new byte[CopyReply.HeaderBytes], .. data ?? []];
-        new CopyReply(0, request.Cookie).Write(reply);
+        if (_replies.WrittenCount > 0)
+        {
+            await SendAsync(client, _replies.WrittenMemory, token);
+            _replies.ResetWrittenCount();
+        }
+    }
+
+    private async ValueTask SendAsync(Stream client, ReadOnlyMemory<byte> replies, CancellationToken token)
+    {
         using Turn turn = await Turn.TakeAsync(_replying, token);
-        await client.WriteAsync(reply, token);
+        await client.WriteAsync(replies, token);
         await client.FlushAsync(token);
     }
 

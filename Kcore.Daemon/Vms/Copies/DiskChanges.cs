@@ -43,7 +43,8 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         string since, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
         string next = await BeginAsync(token);
-        long size = await CopyAsync(since, to, pace, report, token);
+        await ExportAsync(since, token);
+        long size = await SendAsync(since, to, pace, report, token);
         await EndReadingAsync(token);
         await to.CheckpointAsync(next, token);
         await KeepAsync(1, token);
@@ -81,15 +82,32 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         return Unfinished;
     }
 
-    /// <summary>
-    /// Copies what is in a bitmap. The caller has begun a new one before, and keeps the old one until the copy is flushed. Call <see cref="EndReadingAsync"/> afterwards.
-    /// </summary>
-    /// <returns>The number of copied bytes.</returns>
-    public async Task<long> CopyAsync(string since, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
+    /// <summary>Returns the ranges in a bitmap. The caller keeps the bitmap until the copy has them and is flushed.</summary>
+    public async Task<RangeSet> ListAsync(string since, long bytes, CancellationToken token)
+    {
+        await ExportAsync(since, token);
+        RangeSet changes;
+        await using (Stream stream = await Host.Current.ConnectAsync(files.Reading, token))
+        {
+            changes = new RangeSet(Open(stream, since, bytes).Changes().Select(c => new DiskRange(c.At, c.At + c.Length)));
+        }
+
+        await EndReadingAsync(token);
+        return changes;
+    }
+
+    private async Task ExportAsync(string since, CancellationToken token)
     {
         await _bitmaps.CopyAsync(since, DirtyBitmaps.MirrorBlockBytes, token);
         await _exports.AddAsync(_reading, disk.Node, _reading, null, DirtyBitmaps.Frozen + since, token, disk.Node);
-        return await SendAsync(since, to, pace, report, token);
+    }
+
+    /// <param name="bytes">The size of the copy.</param>
+    private NbdClient Open(Stream stream, string? since, long bytes)
+    {
+        stream.ReadTimeout = stream.WriteTimeout = (int)ReadTimeout.TotalMilliseconds;
+        var from = new NbdClient(stream, _reading, since);
+        return from.Size == bytes && (since is null || from.HasChanges) ? from : throw new IOException($"the disk has {from.Size} bytes, and its copy {bytes}");
     }
 
     /// <param name="since">A bitmap whose frozen copy is exported. Null for the whole disk.</param>
@@ -97,13 +115,7 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     private async Task<long> SendAsync(string? since, CopyClient to, SendingPace? pace, Action<TransferProgress> report, CancellationToken token)
     {
         await using Stream stream = await Host.Current.ConnectAsync(files.Reading, token);
-        stream.ReadTimeout = stream.WriteTimeout = (int)ReadTimeout.TotalMilliseconds;
-        var from = new NbdClient(stream, _reading, since);
-        if (from.Size != to.Bytes || (since is not null && !from.HasChanges))
-        {
-            throw new IOException($"the disk has {from.Size} bytes, and its copy {to.Bytes}");
-        }
-
+        NbdClient from = Open(stream, since, to.Bytes);
         return await new DiskSender(disk, ReadAsync, to, pace, report)
             .SendAsync(from.Changes().SelectMany(c => from.Parts(c.At, c.Length)), compares: since is null, token);
 
@@ -114,7 +126,7 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
         }
     }
 
-    /// <summary>Ends what <see cref="CopyAsync"/> has begun. Idempotent.</summary>
+    /// <summary>Ends the export of a round. Idempotent.</summary>
     public async Task EndReadingAsync(CancellationToken token)
     {
         await _exports.RemoveAsync(_reading, token);

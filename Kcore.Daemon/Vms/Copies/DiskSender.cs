@@ -14,6 +14,8 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
     /// <summary>The other node computes the checksums of this many pieces in advance, so that both nodes work at the same time.</summary>
     private const int PiecesAhead = 8;
 
+    public static TransferProgress ProgressOf(Disk disk, long position, long bytes) => new(disk.IsBoot ? "disk" : $"disk {disk.Name}", position, bytes);
+
     /// <param name="parts">In ascending order.</param>
     /// <param name="compares">Whether the copy may have some of the data already. Only blocks whose checksums differ are sent then.</param>
     /// <returns>The number of bytes that were read.</returns>
@@ -48,7 +50,7 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
                 await read(piece.At, data);
                 await WriteAsync(piece.At, data, sum, asked is null ? null : await to.SumsAsync(asked, token), token);
                 bytes += data.Length;
-                report(new TransferProgress(disk.IsBoot ? "disk" : $"disk {disk.Name}", piece.At + piece.Length, to.Bytes));
+                report(ProgressOf(disk, piece.At + piece.Length, to.Bytes));
                 await (pace?.WaitAsync(data.Length, token) ?? Task.CompletedTask);
             }
         }

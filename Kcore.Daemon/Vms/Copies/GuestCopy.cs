@@ -1,10 +1,14 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Monitors;
 
 namespace Kcore.Daemon.Vms.Copies;
 
-/// <summary>Makes copies equal to the disks of a running guest, up to the moment at which mirrors take over. Protection and moves use it.</summary>
+/// <summary>
+/// Makes copies equal to the disks of a running guest. It copies in rounds while these shrink. Then the mirrors begin, which slow the guest down to the rate
+/// of the link, and the rest is sent between the writes of the guest. Nothing is sent while the guest is paused. Protection and moves use it.
+/// </summary>
 internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Changes, CopyClient To)> disks)
 {
     /// <summary>A round of copying that is smaller than this takes less time than the preparation of the next one.</summary>
@@ -42,9 +46,10 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
         }
     }
 
-    /// <summary>Pauses the guest, copies the rest of all disks, and begins their mirrors. Call <see cref="DiskChanges.EndReadingAsync"/> afterwards.</summary>
+    /// <summary>Pauses the guest, notes what the copies lack, and begins the mirrors.</summary>
+    /// <param name="relays">One for each disk.</param>
     /// <exception cref="IOException">The copies may lack a write.</exception>
-    public async Task SwitchAsync(Func<Task> beginMirrors, CancellationToken token)
+    public async Task SwitchAsync(MirrorRelay[] relays, Func<Task> beginMirrors, CancellationToken token)
     {
         string status = await guest.RunStateAsync(token);
         if (status == "suspended")
@@ -59,8 +64,7 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
             await (isRunning ? guest.PauseAsync(token) : Task.CompletedTask);
             foreach ((int i, (DiskChanges changes, CopyClient to)) in disks.Index())
             {
-                await changes.CopyAsync(_since[i], to, pace: null, _ => { }, token);
-                await to.SettleAsync(token);
+                relays[i].Expect(await changes.ListAsync(_since[i], to.Bytes, token));
             }
 
             await beginMirrors();
@@ -75,6 +79,24 @@ internal sealed class GuestCopy(QmpMonitor guest, ImmutableArray<(DiskChanges Ch
             {
                 await guest.ContinueAsync(CancellationToken.None);
             }
+        }
+    }
+
+    /// <summary>
+    /// Sends what the copies lacked at the switch. This reads the files themselves, because the end of an export would stop the whole guest until its writes
+    /// in progress have crossed the link.
+    /// </summary>
+    /// <inheritdoc cref="SwitchAsync"/>
+    public async Task FillAsync(MirrorRelay[] relays, Action<TransferProgress> report, CancellationToken token)
+    {
+        foreach ((int i, (DiskChanges changes, CopyClient to)) in disks.Index())
+        {
+            await using HostFile file = Host.Files.Open(changes.Disk.Path, OpenMode.Read, followsLinks: true);
+
+            // QEMU bypasses the page cache, so a page that was read during one of its writes can be stale.
+            file.Uncache();
+            await relays[i].FillAsync(file, at => report(DiskSender.ProgressOf(changes.Disk, at, to.Bytes)), token);
+            file.Uncache();
         }
     }
 }

@@ -21,6 +21,10 @@ internal sealed class DiskLabels(VmDirectories directories)
     /// <summary>Returns the labels of the VM in its storages.</summary>
     public IEnumerable<DiskLabel> InStorages(VmRecord vm) => _store.LabelsOf(vm).Select(DiskLabel.Read).OfType<DiskLabel>().Where(l => l.IsOf(vm.Id));
 
+    /// <summary>Whether each directory of the VM has a label of the VM that meets a condition. A power cut between two writes lets the labels differ.</summary>
+    public bool AllInStorages(VmRecord vm, Func<DiskLabel, bool> condition) =>
+        _store.LabelsOf(vm).Select(DiskLabel.Read).All(label => label is not null && label.IsOf(vm.Id) && condition(label));
+
     /// <summary>Returns the label that all directories of the VM have. Null if one of them has another label or none.</summary>
     public DiskLabel? Common(VmRecord vm) => Of(vm) is { } label && _store.LabelsOf(vm).All(p => label.IsSame(DiskLabel.Read(p))) ? label : null;
 
@@ -34,7 +38,7 @@ internal sealed class DiskLabels(VmDirectories directories)
                 VmDisks.MakeDirectory(Path.GetDirectoryName(path)!);
             }
 
-            Write(path, label);
+            Write(path, label, vm);
         }
     }
 
@@ -54,18 +58,18 @@ internal sealed class DiskLabels(VmDirectories directories)
             IEnumerable<string> others = _store.LabelsOf(vm).Where(p => Host.Files.DirectoryExists(Path.GetDirectoryName(p)!));
             foreach (string path in others.Append(directories.Of(vm.Name).Label))
             {
-                Write(path, label);
+                Write(path, label, vm);
             }
 
             return history;
         }
     }
 
-    private static void Write(string path, DiskLabel label)
+    private static void Write(string path, DiskLabel label, VmRecord vm)
     {
         if (!label.IsSame(DiskLabel.Read(path)))
         {
-            label.Write(path);
+            label.Write(path, hasSpare: vm.Protection is not null);
         }
     }
 }

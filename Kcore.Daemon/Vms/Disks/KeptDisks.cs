@@ -82,6 +82,7 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
         {
             try
             {
+                OwnFiles.Delete(store.LabelOf(vm, storage) + SparedFile.Extension);
                 OwnFiles.Delete(store.LabelOf(vm, storage));
                 OwnFiles.DeleteEmpty(store.FolderOf(vm, storage));
             }

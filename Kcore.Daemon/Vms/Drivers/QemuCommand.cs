@@ -14,6 +14,9 @@ internal static class QemuCommand
     /// <summary>Name of the boot disk in QMP commands, both as a block node and as a device.</summary>
     public const string DiskNode = "disk0";
 
+    /// <summary>Name of the block node with the UEFI variables.</summary>
+    public const string VariablesNode = "variables";
+
     /// <summary>The first version that can exit with an error after a kernel panic, so that systemd restarts the VM.</summary>
     private static readonly Version _exitAfterPanic = new(7, 1);
 
@@ -79,7 +82,7 @@ internal static class QemuCommand
         launch.Machine ?? (launch.Hardware.IsI440fx() ? "pc" : QemuMachines.Family(isArm)),
         isArm ? $",gic-version={(hasKvm ? "host" : "max")}" : launch.Os is null ? ",graphics=off" : "",
         launch.Firmware is null ? "" : ",pflash0=firmware",
-        launch.FirmwareVariables is null ? "" : ",pflash1=variables",
+        launch.FirmwareVariables is null ? "" : $",pflash1={VariablesNode}",
         launch.HasSecureBoot ? ",smm=on" : "");
 
     /// <summary>Hides the sleep states of ACPI. An idle desktop would otherwise suspend itself and leave the network.</summary>
@@ -101,7 +104,7 @@ internal static class QemuCommand
     private static IEnumerable<string> Firmware(VmLaunch launch) =>
     [
         .. launch.Firmware is { } code ? BlockDevice("firmware", code, isReadOnly: true) : [],
-        .. launch.FirmwareVariables is { } variables ? BlockDevice("variables", variables, isReadOnly: false) : [],
+        .. launch.FirmwareVariables is { } variables ? BlockDevice(VariablesNode, variables, isReadOnly: false) : [],
     ];
 
     private static IEnumerable<string> Disks(VmLaunch launch) =>

@@ -56,6 +56,19 @@ internal sealed record DiskLabel(
     /// <summary>When a copy was last known to be complete and flushed. Null if it never was.</summary>
     public DateTimeOffset? FlushedAt { get; init; }
 
+    /// <summary>
+    /// Of a replica, by the name of the disk: the <see cref="Running.DiskStamp"/> of its own file at the end of its last connection. A file has none while it
+    /// is written, and after a crash.
+    /// </summary>
+    public SortedDictionary<string, string>? Files { get; init; }
+
+    /// <summary>Whether the flushes of the guest reach this replica, so that it counts after a power cut of its host.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool HasFlushes { get; init; }
+
+    /// <summary>When a replica was made, or was last compared with its disks completely.</summary>
+    public DateTimeOffset? ComparedAt { get; init; }
+
     /// <summary>The UUID that the guest on the disk knows (<see cref="VmRecord.Identity"/>). Null if it knows none.</summary>
     public Guid? Uuid { get; init; }
 
@@ -83,7 +96,18 @@ internal sealed record DiskLabel(
         }
     }
 
-    public void Write(string path) => Host.Files.WriteDurably(path, Bytes());
+    /// <param name="hasSpare">Whether the label must also be writable on a full file system (<see cref="SparedFile"/>).</param>
+    public void Write(string path, bool hasSpare = false)
+    {
+        if (hasSpare)
+        {
+            SparedFile.Write(path, Bytes());
+        }
+        else
+        {
+            Host.Files.WriteDurably(path, Bytes());
+        }
+    }
 
     public bool IsSame(DiskLabel? other) => other is not null && Bytes().AsSpan().SequenceEqual(other.Bytes());
 

@@ -72,7 +72,10 @@ internal sealed record VmFiles(string Directory, string Sockets)
     /// <summary>Socket on which QEMU writes the copy of a disk. With the name of the disk, the path could be too long for a socket.</summary>
     public string MirrorOf(VmDisk disk) => Path.Combine(Sockets, disk.IsBoot ? "mirror" : string.Create(CultureInfo.InvariantCulture, $"mirror-{disk.Port}"));
 
-    /// <summary>A socket for the disk or the memory of a guest that moves while it runs (<see cref="Moves.PeerConnection"/>).</summary>
+    /// <summary>As <see cref="MirrorOf"/>, for a move to the node of the replica.</summary>
+    public string MovingOf(VmDisk disk) => SocketOf(disk.IsBoot ? "disk" : disk.Port.ToString(CultureInfo.InvariantCulture));
+
+    /// <summary>A socket for the disk or the memory of a guest that moves while it runs (<see cref="Copies.PeerConnection"/>).</summary>
     public string SocketOf(string connection) => Path.Combine(Sockets, "moving-" + connection);
 }
 

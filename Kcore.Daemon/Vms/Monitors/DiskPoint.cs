@@ -54,7 +54,7 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
         }
 
         // The moment that is read is the one when the disks begin to use the filters. One command changes all of them, and writes to any disk wait until it is done.
-        bool isFrozen = await agent.FrozenAsync(guest, files.Agent, () => UseAsync(present.Select(d => (d, d.Own(Filter))), token), token);
+        bool isFrozen = await agent.FrozenAsync(guest, files.Agent, () => guest.Graph.UseAsync(present.Select(d => (d, d.Own(Filter))), token), token);
         foreach (Disk disk in present)
         {
             string? changes = await BitmapsOf(disk).FreezeAsync(name, token);
@@ -85,7 +85,7 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
 
             // The guest may have lost a data disk meanwhile.
             Disk? disk = disks.FirstOrDefault(d => d.Own("") == suffix && Has(nodes, d.Node));
-            await (disk is null ? Task.CompletedTask : UseAsync([(disk, FileNodeIn(nodes, disk))], token));
+            await (disk is null ? Task.CompletedTask : guest.Graph.UseAsync([(disk, FileNodeIn(nodes, disk))], token));
             await guest.Blocks.TryRemoveAsync(Filter + suffix, token);
             await guest.Blocks.TryRemoveAsync(Solid + suffix, token);
             await guest.Blocks.TryRemoveAsync(Before + suffix, token);
@@ -136,16 +136,6 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
 
     /// <summary>Lets a node refuse a kind of request with ENOTSUP.</summary>
     private static JsonObject Unsupported(string request) => new() { ["event"] = "none", ["iotype"] = request, ["errno"] = 95, ["immediately"] = true, ["once"] = false };
-
-    /// <summary>Makes disks of the guest use other nodes for their data, all at the same moment. The guest is not interrupted.</summary>
-    private Task UseAsync(IEnumerable<(Disk Disk, string Node)> changes, CancellationToken token) => guest.ExecuteAsync(
-        "blockdev-reopen",
-        new JsonObject
-        {
-            ["options"] = new JsonArray(
-                [.. changes.Select(c => new JsonObject { ["driver"] = "raw", ["node-name"] = c.Disk.Node, ["read-only"] = false, ["discard"] = "unmap", ["file"] = c.Node })]),
-        },
-        token);
 
     private static string FileNodeIn(BlockNode[] nodes, Disk disk) =>
         nodes.FirstOrDefault(n => n.File == disk.Path)?.Name ?? throw new IOException($"QEMU does not use {disk.Path}");

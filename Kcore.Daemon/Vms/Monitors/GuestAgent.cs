@@ -52,6 +52,9 @@ internal sealed class GuestAgent(TimeProvider time)
         Overdue = 3,
     }
 
+    /// <summary>Whether <see cref="TurnAsync"/> has nothing to do.</summary>
+    public bool IsThawed => _state == FileSystems.Thawed;
+
     /// <summary>Performs work, which must be short, while the file systems of the guest are frozen. Performs it also if they cannot be frozen.</summary>
     /// <returns>Whether the file systems were frozen.</returns>
     public async Task<bool> FrozenAsync(QmpMonitor guest, string socketPath, Func<Task> work, CancellationToken token)

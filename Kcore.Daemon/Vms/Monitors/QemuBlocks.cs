@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Daemon.Vms.Drivers;
 
 namespace Kcore.Daemon.Vms.Monitors;
 
@@ -28,6 +29,10 @@ internal sealed class QemuBlocks(QmpMonitor qemu)
 
     /// <summary>Closes a node unless it is missing or in use.</summary>
     public Task TryRemoveAsync(string node, CancellationToken token) => qemu.TryAsync("blockdev-del", new JsonObject { ["node-name"] = node }, token);
+
+    /// <summary>Lets QEMU send an event at the next write of the UEFI variables. Does nothing if the guest has none.</summary>
+    public Task WatchVariablesAsync(CancellationToken token) =>
+        qemu.TryAsync("block-set-write-threshold", new JsonObject { ["node-name"] = QemuCommand.VariablesNode, ["write-threshold"] = 1 }, token);
 
     public async Task<DriveCounters[]> CountersAsync(CancellationToken token) =>
     [

@@ -14,7 +14,7 @@ internal sealed record MirrorJob(string Id, string Status, long DoneBytes, long 
     public bool HasEnded => Status == "concluded";
 }
 
-/// <summary>Jobs that copy each write of a disk to an NBD server before the write completes. Moves and protection use them.</summary>
+/// <summary>Jobs that copy each write of a disk to an NBD server before the write completes. Moves use them.</summary>
 internal sealed class QemuMirrors(QmpMonitor qemu)
 {
     /// <summary>Adds the block node for the target of a job. QEMU has connected when this returns.</summary>

@@ -18,6 +18,7 @@ internal sealed class QmpMonitor : IVmMonitor
 
     /// <summary>Prevents that an export begins between the check and the command of a resize.</summary>
     private readonly SemaphoreSlim _resizing = new(1);
+    private readonly SemaphoreSlim _rewiring = new(1);
     private readonly CancellationTokenSource _closing = new();
 
     /// <summary>Commands that wait for an answer, by id. Null after the connection has ended. Guarded by <see cref="_lock"/>.</summary>
@@ -44,8 +45,10 @@ internal sealed class QmpMonitor : IVmMonitor
 
     public QemuMigration Migration => new(this);
 
+    public DiskGraph Graph => new(this);
+
     /// <summary>The last event. Events only tell when to ask QEMU for a state again, because an event may come before anybody waits for it.</summary>
-    private Published<QmpMessage> News { get; }
+    public Published<QmpMessage> News { get; }
 
     /// <exception cref="IOException">As <see cref="VmMonitors.ConnectAsync"/>.</exception>
     public static async Task<QmpMonitor> ConnectAsync(string socketPath, TimeProvider time, CancellationToken token)
@@ -139,6 +142,9 @@ internal sealed class QmpMonitor : IVmMonitor
 
         await ExecuteAsync("block_resize", new JsonObject { ["node-name"] = node, ["size"] = bytes }, token);
     }
+
+    /// <summary>Prevents that a backup and a mirror change the block nodes at the same time.</summary>
+    public Task<Turn> TakeGraphAsync(CancellationToken token) => Turn.TakeAsync(_rewiring, token);
 
     /// <summary>Adds an export, whose bitmaps are busy until it ends.</summary>
     /// <param name="export">The arguments of block-export-add.</param>

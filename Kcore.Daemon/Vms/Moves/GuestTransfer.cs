@@ -50,17 +50,17 @@ internal sealed class GuestTransfer(
     /// <exception cref="IOException">The copy has failed. The guest continues on its own disks.</exception>
     public async Task CopyDisksAsync(Action<TransferProgress> report, CancellationToken token)
     {
+        if (copy is not null)
+        {
+            await UpdateCopyAsync(copy, report, token);
+            return;
+        }
+
         foreach (Disk disk in disks)
         {
             // QEMU has connected when the command returns, so the next disk can use the same socket.
             await RelayAsync(PeerConnection.Disk, token);
             await guest.Mirrors.ConnectAsync(disk.Own(Copy), files.SocketOf(PeerConnection.Disk), disk.Node, reconnectSeconds: 0, token);
-        }
-
-        if (copy is not null)
-        {
-            await UpdateCopyAsync(copy, report, token);
-            return;
         }
 
         // QEMU limits the rate of each job, so a limit for the move needs one job after the other. Writes of the guest are not limited.
@@ -162,38 +162,49 @@ internal sealed class GuestTransfer(
         {
             await connection.DisposeAsync();
         }
+
+        _connections.Clear();
     }
 
-    /// <summary>Sends what the copy lacks, and then mirrors only new writes.</summary>
+    /// <summary>Sends what the copy lacks, and then mirrors only new writes. Both reach the files of the other node through its daemon.</summary>
     private async Task UpdateCopyAsync(CopyBases present, Action<TransferProgress> report, CancellationToken token)
     {
-        DiskChanges[] changes = [.. disks.Select(disk => new DiskChanges(guest, files, vm.Protection!.Copy, disk))];
-        List<PeerConnection> connections = [];
+        List<(DiskChanges Changes, CopyClient To, PeerConnection Connection)> connected = [];
+        foreach (DiskChanges disk in disks.Select(disk => new DiskChanges(guest, files, vm.Protection!.Copy, disk)))
+        {
+            // An earlier attempt may have been interrupted by a restart of the daemon.
+            await disk.EndReadingAsync(token);
+            PeerConnection connection = await ConnectAsync(PeerConnection.Copy + disk.Disk.Name, token);
+            connected.Add((disk, await CopyClient.ConnectAsync(connection.Stream, token), connection));
+        }
+
+        var copying = new GuestCopy(guest, [.. connected.Select(c => (c.Changes, c.To))]);
         try
         {
-            List<(DiskChanges, CopyClient)> connected = [];
-            foreach (DiskChanges disk in changes)
-            {
-                // An earlier attempt may have been interrupted by a restart of the daemon.
-                await disk.EndReadingAsync(token);
-                connections.Add(await destination.ConnectAsync(move.Peer, vm.Id, PeerConnection.Copy + disk.Disk.Name, token));
-                connected.Add((disk, await CopyClient.ConnectAsync(connections[^1].Stream, token)));
-            }
-
-            var copying = new GuestCopy(guest, [.. connected]);
             await copying.CatchUpAsync(present.Bases, move.Limits?.Pace(time), report, token);
-            using var limit = new TimeLimit(PauseTimeout, time, token);
-            await copying.SwitchAsync(() => BeginMirrorsAsync(limit.Token), limit.Token);
-        }
-        finally
-        {
-            foreach (PeerConnection connection in connections)
+            List<MirrorRelay> relays = [];
+            foreach ((Disk disk, CopyClient to, PeerConnection connection) in connected.Select(c => (c.Changes.Disk, c.To, c.Connection)))
             {
-                await connection.DisposeAsync();
+                _connections.Remove(connection);
+                relays.Add(MirrorRelay.Start(files.MovingOf(disk.Spec), to.Bytes, new RelayTarget(connection), guest.Ended, time));
+                _connections.Add(relays[^1]);
+                await guest.Mirrors.ConnectAsync(disk.Own(Copy), files.MovingOf(disk.Spec), CopyProtocol.Continued, reconnectSeconds: 0, token);
             }
 
+            using (var limit = new TimeLimit(PauseTimeout, time, token))
+            {
+                await copying.SwitchAsync([.. relays], () => BeginMirrorsAsync(limit.Token), limit.Token);
+            }
+
+            await copying.FillAsync([.. relays], report, token);
+        }
+        catch
+        {
             // If QEMU waits for a mirror, the next user of the disks ends the exports.
-            await Task.WhenAll(changes.Select(disk => disk.EndReadingAsync(CancellationToken.None))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await DisposeAsync();
+            await Task.WhenAll(connected.Select(c => c.Changes.EndReadingAsync(CancellationToken.None)))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
         }
     }
 

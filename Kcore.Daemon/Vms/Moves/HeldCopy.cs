@@ -92,6 +92,7 @@ internal sealed class HeldCopy(VmDirectories directories, VmDisks disks, DiskDis
         bool IsOfCopy(string path)
         {
             VmFiles own = directories.Of(from);
+            path = path.EndsWith(SparedFile.Extension, StringComparison.Ordinal) ? path[..^SparedFile.Extension.Length] : path;
             return DiskStore.IsDiskOrLabel(path) || new[] { own.Disk, own.Label, own.FirmwareVariables, own.Tpm, own.Seed, own.Start }.Contains(path);
         }
     }

@@ -30,8 +30,11 @@ internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
             return null;
         }
 
+        // A file that another program has changed loses its base, so the move compares it.
+        DiskLabel checkedLabel = CopyLabels.Checked(label, CopiesOf(vm));
+        Relabel(vm, _ => checkedLabel);
         _accesses.TryAdd(vm.Id, new CopyAccess());
-        return new CopyBases(label.Bases ?? []);
+        return new CopyBases(checkedLabel.Bases ?? []);
     }
 
     /// <summary>Ends all connections, and waits for their last writes. Idempotent.</summary>
@@ -44,14 +47,8 @@ internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
             name,
             async ended =>
             {
-                using HostFile file = Host.Files.Open(disk.Path, OpenMode.Write);
-                var server = new CopyServer(file, file.Length, isSound: false)
-                {
-                    BeforeUpdate = () => Relabel(vm, label => CopyLabels.Outdated(label, name)),
-                    AfterFlush = state => Relabel(vm, label => CopyLabels.Flushed(label, name, state)),
-                };
                 await using Stream client = await accept();
-                await server.ServeAsync(client, ended);
+                await new ReplicaFile(disk, change => Relabel(vm, change)).ServeAsync(client, ended);
             },
             token);
 
@@ -63,7 +60,8 @@ internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
         DiskLabel label = LabelOf(vm) ?? throw Changed(vm);
         foreach ((Disk disk, Disk copy) in _store.AttachedOf(vm).Zip(CopiesOf(vm)))
         {
-            if (vm.Move?.IsLive != true && (!stamps.TryGetValue(disk.Name, out string? stamp) || stamp != label.Bases?.GetValueOrDefault(disk.Name)))
+            if (!CopyLabels.IsIntact(label, copy)
+                || (vm.Move?.IsLive != true && (!stamps.TryGetValue(disk.Name, out string? stamp) || stamp != label.Bases?.GetValueOrDefault(disk.Name))))
             {
                 throw Changed(vm);
             }

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Moves;

@@ -11,15 +11,12 @@ namespace Kcore.Daemon.Vms.Moves;
 /// <summary>The copy of a protected VM on the target node of its move, as the source node sees it. <see cref="ReusedCopy"/> is the other side.</summary>
 internal sealed class TargetCopy(ICatalog catalog, VmDirectories directories, IVmDestination destination, TimeProvider time)
 {
-    /// <summary>A running guest needs two connections for each disk whose copy is updated, and a node accepts 24.</summary>
-    private const int RunningDisksMax = 10;
-
     private readonly DiskStore _store = new(directories);
 
     /// <returns>Null if all data must be sent.</returns>
     public async Task<CopyBases?> FindAsync(VmRecord vm, VmMove move, CancellationToken token) =>
         vm.Protection?.Peer == move.Peer && catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.ReuseLevel
-        && !vm.Disks.Any(d => d.IsLeaving) && (!move.IsLive || vm.AllDisks.Length <= RunningDisksMax)
+        && !vm.Disks.Any(d => d.IsLeaving)
             ? await destination.OfferCopyAsync(move.Peer, vm.Id, token)
             : null;
 

@@ -73,11 +73,7 @@ internal sealed class VmArrivals(
                 ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is made for {architecture} processors, and node {self.Name} has {host.Architecture}", ["--to can name another node"], "kctl get nodes");
         }
 
-        // Keep the kind of hypervisor if this node has it, because the user may have selected it.
-        HypervisorKind kind = HypervisorChoice.Choose(host, vm.Hypervisor == HypervisorKind.CloudHypervisor || host.Qemu is null ? null : HypervisorChoice.Qemu).Kind;
-        HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, $"kctl set vm {vm.Name} --machine {host.Machines?.Newest}");
-        HardwareChoice.CheckRequested(vm, hasTpm, kind, self.Name, host);
-        ProcessorChoice.CheckUsable(vm, self.Name, host);
+        HypervisorKind kind = CheckHardware(vm, hasTpm, host);
         vm.Move?.Guest?.Check(vm, self.Name, host, HostProcessor.Read());
         disks.CheckMounted(table.Current.Current);
         if (table.Current.Current.Find(vm.Name) is null)
@@ -86,6 +82,19 @@ internal sealed class VmArrivals(
         }
 
         Host.Files.CreateDirectory(directories.Data);
+        return kind;
+    }
+
+    /// <summary>Checks whether the hypervisors of this node have the machine, the firmware and the CPU model of a VM.</summary>
+    /// <inheritdoc cref="CheckAsync"/>
+    public HypervisorKind CheckHardware(VmRecord vm, bool hasTpm, HostCapabilities host)
+    {
+        // Keep the kind of hypervisor if this node has it, because the user may have selected it.
+        HypervisorKind kind = HypervisorChoice.Choose(
+            host, vm.Hypervisor == HypervisorKind.CloudHypervisor || host.Qemu is null ? null : HypervisorChoice.Qemu).Kind;
+        HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, $"kctl set vm {vm.Name} --machine {host.Machines?.Newest}");
+        HardwareChoice.CheckRequested(vm, hasTpm, kind, self.Name, host);
+        ProcessorChoice.CheckUsable(vm, self.Name, host);
         return kind;
     }
 

@@ -15,8 +15,11 @@ namespace Kcore.Daemon.Vms.Protection;
 internal sealed class CopyIntake(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, VmArrivals arrivals)
 {
-    /// <summary>How many disks of one node can have their copies here. Each needs a connection, of which this node accepts 24, and other requests need some of them.</summary>
-    private const int DisksOfOneNode = 20;
+    /// <summary>How many disks of one node can have their copies here. Each needs a stream and a thread.</summary>
+    public const int DisksOfOneNode = 512;
+
+    /// <summary>An older node uses a forwarded request for each disk. This node accepts 24 of them, and commands need some.</summary>
+    private const int DisksOfOlderNode = 20;
 
     private readonly DiskStore _store = new(directories);
     private readonly DiskLabels _labels = new(directories);
@@ -101,9 +104,11 @@ internal sealed class CopyIntake(
         }
 
         VmFiles files = directories.Of(copy.Name);
-        CheckSpace(copy, files, kept, announcement.DataBytes);
+        CheckSpace(copy, announcement.DataBytes);
         bool hasBoot = Host.Files.Exists(files.Disk) && Host.Files.LengthOf(files.Disk) <= copy.DiskBytes;
-        DiskLabel? known = hasBoot && present is not null && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } own ? own : null;
+        DiskLabel? known = hasBoot && present is not null && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } own
+            ? CopyLabels.Checked(own, _store.Of(present).Where(d => d.IsBoot || kept.Any(k => IsSame(k, d.Spec))))
+            : null;
         bool isUnchanged = known?.Role == DiskRole.Copy && kept.Length == copy.Disks.Length && HasSameDisks(present!, copy);
         var stored = (known?.Bases ?? []).Where(b => b.Key == VmDisk.Boot || kept.Any(d => d.Name == b.Key)).ToDictionary(StringComparer.Ordinal);
         var bases = new SortedDictionary<string, string>(stored, StringComparer.Ordinal);
@@ -120,8 +125,18 @@ internal sealed class CopyIntake(
 
         // The label comes before the files, so that an empty file never has the base of an earlier one.
         DiskRole role = isUnchanged ? DiskRole.Copy : DiskRole.OutdatedCopy;
-        _labels.Write(copy, DiskLabel.Of(copy) with { Role = role, History = known?.History ?? history, Bases = bases, FlushedAt = known?.FlushedAt });
-        MakeFiles(copy, files, hasBoot);
+        Disk[] changing = [.. _store.Of(copy).Where(d => !d.Exists || Host.Files.LengthOf(d.Path) != d.Spec.Bytes)];
+        var stamps = (known?.Files ?? []).Where(f => copy.AllDisks.Any(d => d.Name == f.Key) && changing.All(d => d.Name != f.Key)).ToDictionary(StringComparer.Ordinal);
+        _labels.Write(copy, (known ?? DiskLabel.Of(copy)) with
+        {
+            Role = role,
+            History = known?.History ?? history,
+            Bases = bases,
+            Files = new(stamps, StringComparer.Ordinal),
+            Uuid = copy.Identity?.Uuid,
+        });
+        Array.ForEach([.. changing.Where(d => !d.IsBoot)], d => _store.Create(copy.Name, d.Spec));
+        MakeBootFile(copy, files, hasBoot);
         FirmwareContent.Unpack(announcement.UefiVariables, files.FirmwareVariables);
         return (isUnchanged ? copy with { Protection = present!.Protection } : copy, bases);
     }
@@ -133,31 +148,33 @@ internal sealed class CopyIntake(
 
         // A copy that is here already can always be updated.
         int had = present?.Protection?.Copy == copy.Protection.Copy ? present.AllDisks.Length : 0;
-        if (!copy.Disks.IsEmpty && copy.AllDisks.Length > Math.Max(had, DisksOfOneNode - others))
+        int limit = catalog.Current.Current.View.Nodes.GetValueOrDefault(from) is { Level: < VmProtection.FlushesLevel } ? DisksOfOlderNode : DisksOfOneNode;
+        if (copy.AllDisks.Length > Math.Max(had, limit - others))
         {
             throw new RefusedException(
                 ErrorCode.ResourceExhausted,
                 $"node {self.Name} cannot copy the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
-                    + $"it has copies of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {DisksOfOneNode}",
+                    + $"it has copies of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {limit}",
                 ["--copy-on can name another node"],
                 $"kctl describe vm {copy.Name}");
         }
     }
 
-    /// <summary>Only new files need space. A copy that is here is updated in any case, because it is of no use otherwise.</summary>
-    private void CheckSpace(VmRecord copy, VmFiles files, VmDisk[] kept, long[] dataBytes)
+    /// <summary>Only data that the files of this node lack needs space.</summary>
+    private void CheckSpace(VmRecord copy, long[] dataBytes)
     {
         ImmutableArray<(string, long)> needed =
         [
-            .. Host.Files.Exists(files.Disk) ? [] : new[] { (directories.Data, dataBytes.FirstOrDefault()) },
-            .. copy.Disks.Zip(dataBytes.Skip(1)).Where(d => !kept.Contains(d.First)).Select(d => (_store.RootOf(d.First.Storage), d.Second)),
+            .. from disk in _store.Of(copy).Zip(dataBytes)
+               let missing = disk.Second - (disk.First.Exists ? disk.First.DataBytes() : 0)
+               where missing > 0 || !disk.First.Exists
+               select (_store.RootOf(disk.First.Spec.Storage), missing),
         ];
         DiskSpace.Check(needed, $"a copy of the disk of VM '{copy.Name}' on node {self.Name}", isForGuests: true);
     }
 
-    private void MakeFiles(VmRecord copy, VmFiles files, bool hasBoot)
+    private static void MakeBootFile(VmRecord copy, VmFiles files, bool hasBoot)
     {
-        Array.ForEach([.. copy.Disks], d => _store.Create(copy.Name, d));
         if (hasBoot && Host.Files.LengthOf(files.Disk) == copy.DiskBytes)
         {
             return;

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -16,18 +17,23 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>Makes the copies of this node's protected VMs, keeps them up to date, and checks them. <see cref="ProtectionLoop"/> decides when.</summary>
+/// <summary>Makes the copies of this node's protected VMs, and keeps them up to date. <see cref="ProtectionLoop"/> decides when.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]
 internal sealed class CopySource(
     LocalNode self, VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, VmRunner runner, VmGuard guard,
     VmOwnership ownership, ICatalog catalog, ICopyHost copies, CopyLimit limit, TimeProvider time)
 {
-    private const string Differs = "its copy differs from its disks";
+    /// <summary>The number of VMs that are copied at the same time. More would only share the same disks and links.</summary>
+    private const int CopiesAtOnce = 8;
+
+    /// <summary>After this many failed synchronizations in a row, another node gets the copy.</summary>
+    private const int FailuresMax = 3;
 
     private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>How long the node of the copy may take to answer a check. It flushes the copy when the VM has stopped.</summary>
-    private static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(10);
+    /// <summary>How long a checkpoint may take while the other node answers other requests.</summary>
+    private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>Longer than the pause of QEMU between two attempts to connect a mirror, which grows to 16 seconds.</summary>
     private static readonly TimeSpan ReconnectTimeout = TimeSpan.FromSeconds(30);
@@ -35,6 +41,8 @@ internal sealed class CopySource(
     private readonly DiskLabels _labels = new(directories);
 
     private readonly DiskStore _store = new(directories);
+
+    private readonly SemaphoreSlim _copying = new(CopiesAtOnce);
 
     /// <summary>If the directory of a VM cannot be read, its status keeps a process that has ended.</summary>
     public static GuestPresence PresenceOf(VmStatus status) =>
@@ -51,14 +59,9 @@ internal sealed class CopySource(
     {
         LocalVm local = locals.Of(vm);
         ProtectedVm known = vms.Of(vm);
-        bool isOff = PresenceOf(local.Status.Current) == GuestPresence.Off;
-        if (local is { Monitor: null, Status.Current: { State: VmState.Running, Reason: not null } })
-        {
-            await UnblockAsync(vm, local, token);
-            return null;
-        }
-
-        if (!IsCopyable(vm, local.Status.Current, known))
+        VmStatus begun = local.Status.Current;
+        bool isOff = PresenceOf(begun) == GuestPresence.Off;
+        if (!IsCopyable(vm, begun, known))
         {
             return null;
         }
@@ -69,11 +72,24 @@ internal sealed class CopySource(
             return null;
         }
 
+        using Turn turn = await Turn.TakeAsync(_copying, token);
+        if (local.Status.Current.Process != begun.Process || PresenceOf(local.Status.Current) != PresenceOf(begun) || !vm.Equals(table.Current.Current.Find(vm.Name)))
+        {
+            // The next step begins with the present state.
+            return null;
+        }
+
+        NodeId? accepted = null;
         try
         {
             if (disks.FaultOf(vm) is { } fault)
             {
                 throw new IOException(fault);
+            }
+
+            if (known.IsEpochDue)
+            {
+                BeginEpoch(vm);
             }
 
             NodeId peer = await ownership.PlaceCopyAsync(vm, now => CopyPlacement.Choose(vm, self.Id, known.Refused, now), token);
@@ -85,7 +101,7 @@ internal sealed class CopySource(
 
             SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm) : null;
             CopyBases present = await AnnounceAsync(peer, vm, disks.Claim(vm), token);
-            (known.Problem, known.Firmware) = (null, new FirmwareMirror());
+            (accepted, known.Problem, known.Firmware) = (peer, null, new FirmwareMirror());
             await SendFirmwareAsync(vm, token);
             bool isDone = await local.WhileAsync(
                 v => v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection.Copy
@@ -104,11 +120,19 @@ internal sealed class CopySource(
             known.Mirror = (process, isOff ? MirrorState.None : MirrorState.Copying);
             await ReportAsync(peer, vm, ReportOf(vm, CopyNews.Complete, _labels.Own(vm, h => h.NextFlush()), stamps), token);
             (known.Mirror, known.FlushedAt, known.Loss) = ((process, isOff ? MirrorState.None : MirrorState.Whole), Host.Uptime, null);
+            known.FailedCopies = 0;
+            known.Refused.Clear();
             return stamps;
         }
         catch (Exception e) when (e is RefusedException or IOException)
         {
             known.Problem = e.Message;
+            if (accepted is { } failing && ++known.FailedCopies >= FailuresMax)
+            {
+                known.FailedCopies = 0;
+                known.Refused.Add(failing);
+            }
+
             throw;
         }
         finally
@@ -124,75 +148,84 @@ internal sealed class CopySource(
     /// <summary>Begins a new epoch of the disks. Call this before the guest can write without its copy.</summary>
     public void Diverge(VmRecord vm)
     {
-        // A disk that is lost or about to be deleted gets no more writes, and its file system may not work any more.
-        if (vm.Phase != VmPhase.Deleting && Host.Files.Exists(directories.Of(vm.Name).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
+        try
         {
-            _labels.Own(vm, h => h.NextEpoch());
+            vms.Of(vm).IsEpochDue = true;
+            BeginEpoch(vm);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The file system is read-only or broken, which must not stop the guest. The log keeps the copy from being used, and the next one needs the epoch.
         }
     }
 
     /// <summary>Lets the guest go on without its copy.</summary>
     public async Task ReleaseAsync(VmRecord vm, CancellationToken token)
     {
-        RunningProcess? process = locals.Of(vm).Status.Current.Process;
-        vms.Of(vm).DistrustMirror();
+        (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
+        RunningProcess? process = local.Status.Current.Process;
+        known.DistrustMirror();
         if (process is not null)
         {
             guard.End(vm.Name, process);
             process.Continue();
+            local.Wake();
         }
 
         if (await MirrorOfAsync(vm) is { } mirror)
         {
             await mirror.ReleaseAsync(token);
         }
-
-        vms.Of(vm).Mirror = (process, MirrorState.None);
-    }
-
-    /// <summary>Looks at the mirror, flushes the copy from time to time, and tells its node about changes of the VM.</summary>
-    public async Task TendAsync(VmRecord vm, CancellationToken token)
-    {
-        ProtectedVm known = vms.Of(vm);
-        RunningProcess? process = locals.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
-        MirrorState state = MirrorState.None;
-        DiskMirror? mirror = process is { IsStopped: false } ? await MirrorOfAsync(vm) : null;
-        if (mirror is not null)
+        else if (known.IsMirroring)
         {
-            known.Mirror = (process, state = await mirror.LookAsync(token));
-            if (vm.Protection!.IsAlone && state != MirrorState.None)
-            {
-                // The daemon was interrupted before it could end the mirror or declare it complete.
-                await ReleaseAsync(vm, token);
-                return;
-            }
-
-            if (state != MirrorState.Silent && Host.Uptime - known.Failures.At >= ProtectionVerdict.Interval)
-            {
-                known.Failures = (Host.Uptime, process, await mirror.FailedRequestsAsync(token));
-            }
-        }
-
-        if (process is not null && vm is { Phase: VmPhase.Leaving or VmPhase.RollingBack, Protection.IsAlone: true } && locals.Of(vm).Monitor is null)
-        {
-            // Without a connection, the mirror could not be ended. The guest and its move may wait for it.
-            await UnblockAsync(vm, locals.Of(vm), token);
-        }
-
-        if (vm is not { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: { } peer } } || (process is not null && state != MirrorState.Whole))
-        {
+            // QEMU still has the mirror. TendAsync ends it when QEMU answers again.
             return;
         }
 
-        // The other node must know that the VM is off, or it would start the VM.
-        if (!Configuration(vm).Equals(known.Announced) && known.Loss is null)
+        known.Mirror = (process, MirrorState.None);
+    }
+
+    /// <summary>Whether <see cref="TendAsync"/> has something to do for a guest that is not frozen. An idle guest needs no call.</summary>
+    public bool NeedsTending(VmRecord vm, Watch read)
+    {
+        (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
+        if (local.Monitor is not QmpMonitor { Ended.IsCompleted: false } guest)
         {
-            await AnnounceAsync(peer, vm, history: null, token);
+            return IsBlocked(vm, local, known);
         }
 
-        if (mirror is not null && Host.Uptime - known.FlushedAt >= FlushInterval)
+        MirrorState state = known.MirrorOf(local.Status.Current.Process);
+        return !ReferenceEquals(read.Read(guest.News), known.TendedNews)
+            || (vm.Protection!.IsAlone ? state != MirrorState.None : state == MirrorState.Whole && IsCheckpointDue(known));
+    }
+
+    /// <summary>Whether the node with the copy must learn of a change. It must know that the VM is off, for example, or it would start the VM.</summary>
+    public static bool NeedsAnnouncement(VmRecord vm, ProtectedVm known) =>
+        vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } } && known.Loss is null && !Configuration(vm).Equals(known.Announced);
+
+    /// <summary>Looks at the mirror after an event of the hypervisor, flushes the copy from time to time, and tells its node about changes of the VM.</summary>
+    public async Task TendAsync(VmRecord vm, CancellationToken token)
+    {
+        (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
+        RunningProcess? process = local.Status.Current.Process is { IsAlive: true } alive ? alive : null;
+        DiskMirror? mirror = process is { IsStopped: false } ? await MirrorOfAsync(vm) : null;
+        if (mirror is not null)
         {
-            await mirror.CheckpointAsync(token);
+            await LookAsync(vm, process!, mirror, token);
+        }
+        else if (process is not null && IsBlocked(vm, local, known))
+        {
+            await UnblockAsync(vm, local, token);
+        }
+
+        if (NeedsAnnouncement(vm, known))
+        {
+            await AnnounceAsync(vm.Protection!.Peer!.Value, vm, history: null, token);
+        }
+
+        if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.Whole && IsCheckpointDue(known))
+        {
+            await TimeLimit.TryAsync(mirror.CheckpointAsync, CheckpointTimeout, time, token);
             known.FlushedAt = Host.Uptime;
             if (disks.FaultOf(vm) is null)
             {
@@ -201,50 +234,15 @@ internal sealed class CopySource(
         }
     }
 
-    /// <summary>Looks whether the disks are there, and asks the other node whether its copy is still good.</summary>
-    public async Task CheckAsync(VmRecord vm, CancellationToken token)
+    /// <summary>Notes that the other node has found its copy good.</summary>
+    /// <param name="asked">Says when the request was sent.</param>
+    public async Task ConfirmAsync(VmRecord vm, Confirmation asked, CopyAnswer answer, CancellationToken token)
     {
+        // This sends the last state of a guest that has stopped, and a TPM that no write to a disk has followed. The answer has shown that the files of this
+        // node are not older than the copy.
+        await SendFirmwareAsync(vm, token);
         ProtectedVm known = vms.Of(vm);
-        TimeSpan asked = known.CheckedAt = Host.Uptime;
-        known.DiskFault = disks.FaultOf(vm);
-        if (vm.Protection is not { IsAlone: false, Peer: { } peer })
-        {
-            return;
-        }
-
-        bool isOff = PresenceOf(locals.Of(vm).Status.Current) == GuestPresence.Off && known.DiskFault is null;
-        if (isOff && !known.WasOff)
-        {
-            // A file system that goes back to a time before the stop then shows an older state than the copy.
-            _labels.Own(vm, h => h.NextFlush());
-        }
-
-        known.WasOff = isOff;
-
-        // The history is read after the stamps. If the guest has gone on alone meanwhile, it names another epoch, which the other node refuses.
-        bool isExact = known.Disk?.Guest.Ended is { IsCompletedSuccessfully: true } ended && await ended == GuestEnd.PoweredOff;
-        SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm, isExact) : null;
-        if (stamps is not null && locals.Of(vm).Status.Current.StampsAtEnd is { } mirrored && !DiskStamp.AreSameFiles(stamps, mirrored))
-        {
-            // The other node may not have stored any stamps yet. It would take these for the state of its copy.
-            known.Loss = Differs;
-            return;
-        }
-
-        CopyReport report = ReportOf(vm, CopyNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps);
-        try
-        {
-            await TimeLimit.TryAsync(t => ReportAsync(peer, vm, report, t), CheckTimeout, time, token);
-        }
-        catch (RefusedException e) when (e.Problem.Code != ErrorCode.Unavailable)
-        {
-            // A later synchronization makes this answer void.
-            known.Loss = known.Confirmation.At > asked ? known.Loss : e.Problem.Code == ErrorCode.NotFound ? Differs : e.Message;
-        }
-        catch (Exception e) when (e is RefusedException or IOException)
-        {
-            // The confirmation becomes old, and the status says so.
-        }
+        (known.Confirmation, known.ComparedAt) = (asked with { Obstacle = answer.Obstacle }, answer.ComparedAt);
     }
 
     /// <summary>As <see cref="FirmwareMirror.UpdateAsync"/>. If a disk of this node is lost, the files beside it are not trusted either.</summary>
@@ -257,20 +255,61 @@ internal sealed class CopySource(
     }
 
     public static CopyReport ReportOf(VmRecord vm, CopyNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
-        new(news, [.. vm.Disks.Select(d => d.Name)], history, stamps);
+        new(news, [.. vm.Disks.Select(d => d.Name)], history, stamps) { HasFlushes = true };
+
+    private static bool IsCheckpointDue(ProtectedVm known) => Host.Uptime - known.FlushedAt >= FlushInterval && known.Disk is { HasChanges: true };
+
+    /// <summary>Whether a hypervisor without a control connection may wait for a mirror that has no relay. Its guest and its move would wait too.</summary>
+    private static bool IsBlocked(VmRecord vm, LocalVm local, ProtectedVm known) => vm.Protection!.IsAlone && local.Monitor is null or { Ended.IsCompleted: true }
+        && (known.IsMirroring || vm.Phase is VmPhase.Leaving or VmPhase.RollingBack || local.Status.Current is { State: VmState.Running, Reason: not null });
+
+    private void BeginEpoch(VmRecord vm)
+    {
+        // A disk that is lost or about to be deleted gets no more writes, and its file system may not work any more.
+        if (vm.Phase != VmPhase.Deleting && Host.Files.Exists(directories.Of(vm.Name).Disk) && _labels.Of(vm)?.Role == DiskRole.Disk)
+        {
+            _labels.Own(vm, h => h.NextEpoch());
+        }
+
+        vms.Of(vm).IsEpochDue = false;
+    }
+
+    private async Task LookAsync(VmRecord vm, RunningProcess process, DiskMirror mirror, CancellationToken token)
+    {
+        ProtectedVm known = vms.Of(vm);
+        QmpMessage news = mirror.Guest.News.Current;
+        MirrorState state = await mirror.LookAsync(token);
+        if (vm.Protection!.IsAlone && (state != MirrorState.None || mirror.HasRemains))
+        {
+            // The daemon was interrupted before it could end the mirror or declare it complete.
+            known.Mirror = (process, MirrorState.Copying);
+            await ReleaseAsync(vm, token);
+        }
+        else if (state == MirrorState.Silent)
+        {
+            return;
+        }
+        else
+        {
+            known.Mirror = (process, state);
+        }
+
+        known.Failures = (process, await mirror.FailedRequestsAsync(token));
+
+        // The watch begins first, so that no change of the variables is missed.
+        await mirror.Guest.Blocks.WatchVariablesAsync(token);
+        await (known.MirrorOf(process) == MirrorState.Whole ? SendFirmwareAsync(vm, token) : Task.CompletedTask);
+        known.TendedNews = news;
+    }
 
     private async Task ReportAsync(NodeId peer, VmRecord vm, CopyReport report, CancellationToken token)
     {
         var asked = new Confirmation(Host.Uptime, catalog.Current.Current.Gossip.Members.Find(peer)?.Epoch, null);
-        CopyAnswer answer = await copies.ReportAsync(peer, vm, report, token);
-
-        // This sends the last state of a guest that has stopped. The answer has shown that the files of this node are not older than the copy.
-        await SendFirmwareAsync(vm, token);
-        vms.Of(vm).Confirmation = asked with { Obstacle = answer.Obstacle };
+        await ConfirmAsync(vm, asked, await copies.ReportAsync(peer, vm, report, token), token);
     }
 
     /// <summary>
-    /// Frees a hypervisor that does not answer because a command waits for a mirror, whose relay has ended with an earlier process of the daemon.
+    /// Frees a hypervisor that does not answer because a command waits for a mirror, whose relay has ended with an earlier control connection.
     /// Only for a VM that is alone: its guest then writes without the copy.
     /// </summary>
     private async Task UnblockAsync(VmRecord vm, LocalVm local, CancellationToken token)
@@ -279,14 +318,18 @@ internal sealed class CopySource(
         await (vms.Of(vm).Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
         VmFiles files = directories.Of(vm.Name);
         Task answered = AnsweredAsync();
-        await Task.WhenAll(_store.Of(vm).Select(d => MirrorRelay.RefuseUntilAsync(files.MirrorOf(d.Spec), MirroredDisk.SizeOf(d), answered, time)));
+        await Task.WhenAll(_store.Of(vm).Select(async disk =>
+        {
+            await using var relay = MirrorRelay.StartReleased(files.MirrorOf(disk.Spec), MirroredDisk.SizeOf(disk), answered, time);
+            await answered;
+        }));
 
         async Task AnsweredAsync()
         {
             long start = time.GetTimestamp();
-            while (local is { Monitor: null, Status.Current.Process.IsAlive: true } && time.GetElapsedTime(start) < ReconnectTimeout)
+            while (local is { Monitor: null or { Ended.IsCompleted: true }, Status.Current.Process.IsAlive: true } && time.GetElapsedTime(start) < ReconnectTimeout)
             {
-                await Task.Delay(TimeSpan.FromSeconds(1), time, token);
+                await Task.Delay(TimeSpan.FromMilliseconds(250), time, token);
             }
         }
     }
@@ -329,7 +372,7 @@ internal sealed class CopySource(
     {
         foreach (Disk disk in _store.Of(vm).Reachable.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
         {
-            await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, token);
+            await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, isComparison: false, token);
             await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection.Stream, limit.Pace(time), p => vms.Of(vm).Progress = p, time, token);
         }
     }
@@ -351,7 +394,6 @@ internal sealed class CopySource(
             var announcement = new CopyAnnouncement(VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
             CopyBases present = await copies.AnnounceAsync(peer, vm, announcement, token);
             (known.Announced, known.UnreadySince) = (Configuration(vm), null);
-            known.Refused.Clear();
             return present;
         }
         catch (RefusedException e) when (history is not null)
@@ -373,7 +415,7 @@ internal sealed class CopySource(
         }
     }
 
-    private SortedDictionary<string, string> StampsOf(VmRecord vm, bool isExact = true) => DiskStamp.Of(_store.Of(vm).Reachable, isExact);
+    private SortedDictionary<string, string> StampsOf(VmRecord vm) => DiskStamp.Of(_store.Of(vm).Reachable);
 
     /// <summary>Returns the control of the disks. Null unless the VM runs and answers.</summary>
     private async Task<DiskMirror?> MirrorOfAsync(VmRecord vm)
@@ -388,7 +430,8 @@ internal sealed class CopySource(
         {
             await (known.Disk?.DisposeAsync() ?? ValueTask.CompletedTask);
             known.Disk = disk = DiskMirror.Of(
-                vm, guest, directories, (name, t) => copies.ConnectAsync(PeerOf(vm), vm, name, t), t => SendFirmwareAsync(vm, t), time);
+                vm, guest, directories, (name, t) => copies.ConnectAsync(PeerOf(vm), vm, name, isComparison: false, t),
+                t => known.Firmware.HasFiles ? SendFirmwareAsync(vm, t) : Task.CompletedTask, time);
         }
 
         return disk;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -32,6 +31,9 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
 
     /// <summary>The last <see cref="FirmwareUpdate"/> of each VM. One that its sender has given up can arrive after the next one.</summary>
     private readonly ConcurrentDictionary<UInt128, (NodeId From, string Boot, TimeSpan ReadAt)> _firmware = [];
+
+    /// <summary>When the owner last confirmed each copy. Its label gets this time at the end of a connection, so that an idle VM causes no write.</summary>
+    private readonly ConcurrentDictionary<UInt128, DateTimeOffset> _confirmedAt = [];
 
     /// <summary>Held while an access is replaced. The disks of a VM connect at the same time, and must have the same one, because a takeover ends only this one.</summary>
     private readonly Lock _replacing = new();
@@ -73,89 +75,97 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         Flush(vm);
     }
 
-    /// <summary>
-    /// Whether the copy has every write that was answered since it became complete. The copy of a VM that is off stays sound across a restart of this host.
-    /// </summary>
+    /// <summary>Whether the copy has every write that the guest has flushed since the copy became complete.</summary>
     public bool IsSound(VmRecord vm) => SoundLabel(vm) is not null;
 
+    /// <summary>Whether all files of the copy are there, and no other program has changed them.</summary>
+    public bool IsIntact(VmRecord vm) => _labels.Of(vm) is { } label && IsIntact(vm, label);
+
+    /// <returns>Null if the copy was never complete, or is damaged.</returns>
+    public ReplicaAge? AgeOf(VmRecord vm) => LabelOf(vm, vm) is { FlushedAt: { } flushed } label && IsIntact(vm, label)
+        ? new ReplicaAge(Latest(vm, flushed), label.Role == DiskRole.OutdatedCopy)
+        : null;
+
     /// <summary>Serves the copy of a disk until the other node disconnects, or until the VM belongs to this node.</summary>
-    /// <param name="name">The name of the disk.</param>
     /// <param name="accept">Returns the connection to the client.</param>
     /// <exception cref="RefusedException">This node does not have the copy.</exception>
-    public async Task ServeAsync(UInt128 id, UInt128 copy, string name, Func<Task<Stream>> accept, CancellationToken token)
+    public async Task ServeAsync(ReplicaRequest request, Func<Task<Stream>> accept, CancellationToken token)
     {
-        CopyAccess access = AccessOf(id);
-        bool isServed = await access.TryUseAsync(
-            name,
-            async ended =>
-            {
-                VmRecord vm = Find(id, copy);
-                string path = DisksOf(vm).GetValueOrDefault(name)?.Path ?? throw Missing(id);
-                using HostFile disk = Host.Files.Open(path, OpenMode.Write, followsLinks: true);
-                var server = new CopyServer(disk, disk.Length, isSound: SoundLabel(vm) is { } label && !IsAtRest(label))
-                {
-                    BeforeUpdate = () => Relabel(vm, l => CopyLabels.Outdated(l, name)),
-                    AfterFlush = state => Relabel(vm, l => CopyLabels.Flushed(l, name, state)),
-                };
-                await using Stream client = await accept();
-                try
-                {
-                    await server.ServeAsync(client, ended);
-                }
-                catch (IOException)
-                {
-                    // This must be stored before the other node learns it from the end of the connection.
-                    Fail(vm);
-                    throw;
-                }
-            },
-            token);
-        if (!isServed)
+        // Names of disks have no slash.
+        if (!await AccessOf(request.Vm).TryUseAsync(request.Disk + (request.IsComparison ? "/sums" : ""), UseAsync, token))
         {
-            throw Missing(id);
+            throw Missing(request.Vm);
+        }
+
+        async Task UseAsync(CancellationToken ended)
+        {
+            VmRecord vm = Find(request.Vm, request.Copy);
+            var file = new ReplicaFile(DisksOf(vm).GetValueOrDefault(request.Disk) ?? throw Missing(vm.Id), change => Relabel(vm, change))
+            {
+                IsSound = SoundLabel(vm) is { } label && !IsAtRest(label) && IsOfThisBoot(vm),
+                IsReadOnly = request.IsComparison,
+                LeavesSpace = true,
+            };
+            await using Stream client = await accept();
+            try
+            {
+                await file.ServeAsync(client, ended);
+            }
+            catch (IOException)
+            {
+                // This must be stored before the other node learns it from the end of the connection.
+                Fail(vm);
+                if (request.IsComparison)
+                {
+                    Relabel(vm, l => CopyLabels.Damaged(l, request.Disk));
+                }
+
+                throw;
+            }
         }
     }
 
-    /// <summary>Serves <see cref="ICopyHost.ReportAsync"/>.</summary>
+    /// <summary>Takes a report of the owner, or the choice of a user.</summary>
+    /// <returns>The record of the copy, and its <see cref="DiskLabel.ComparedAt"/>.</returns>
     /// <exception cref="RefusedException">NotFound: the copy is not what the other node assumes.</exception>
-    public CopyAnswer Accept(UInt128 id, UInt128 copy, CopyReport report)
+    public (VmRecord Vm, DateTimeOffset? ComparedAt) Accept(UInt128 id, UInt128 copy, CopyReport report)
     {
         VmRecord vm = Find(id, copy);
         string[] names = [VmDisk.Boot, .. report.DataDisks];
-        if (!DisksOf(vm).Keys.ToHashSet(StringComparer.Ordinal).SetEquals(names)
-            || _labels.Common(vm) is not { History: not null } label || label.Role == DiskRole.Disk)
-        {
-            throw Missing(id);
-        }
-
         try
         {
+            if (!vm.AllDisks.Select(d => d.Name).ToHashSet(StringComparer.Ordinal).SetEquals(names)
+                || (report.News == CopyNews.Unchanged ? SoundLabel(vm) : LabelOf(vm, vm)) is not { History: not null } label)
+            {
+                throw Missing(id);
+            }
+
             switch (report.News)
             {
                 case CopyNews.Complete:
                     Complete(vm, label, names, report);
                     break;
                 case CopyNews.Unchanged:
-                    Confirm(vm, names, report);
+                    Confirm(vm, label, names, report);
+                    break;
+                case CopyNews.Chosen:
+                    Choose(vm, label.History);
+                    break;
+                case CopyNews.Compared:
+                    Relabel(vm, l => l with { ComparedAt = time.GetUtcNow() });
                     break;
                 default:
-                    // The disk of the other node may have later writes, so it must not count as older than this copy.
-                    _ = label.FlushedAt ?? throw Missing(id);
-                    Flush(vm);
-                    table.Change(vm, v => v.Phase == VmPhase.Standby ? v with { Identity = v.Identity?.NextGeneration() } : v);
-                    Seal(vm, label.History.Diverged(), bases: [], label.FlushedAt, isRepaired: true);
+                    Fail(vm);
+                    Relabel(vm, l => names.Aggregate(l, CopyLabels.Damaged) with { ComparedAt = time.GetUtcNow() });
                     break;
             }
+
+            return (vm, report.News == CopyNews.Unchanged ? label.ComparedAt : _labels.Of(vm)?.ComparedAt);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw Unwritable(vm, e);
         }
-
-        long free = Host.Current.AvailableMemory;
-        return new CopyAnswer(vm.IsWanted && free < vm.MemoryBytes
-            ? $"it needs {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {self.Name} with its copy has {DiskSpace.Text(free)} free"
-            : null);
     }
 
     /// <summary>Serves <see cref="ICopyHost.SendFirmwareAsync"/>. It writes inside a change of the record, and therefore never after a takeover.</summary>
@@ -198,16 +208,23 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
                 ErrorCode.FailedPrecondition, $"the copy of VM '{vm.Name}' on node {self.Name} has lost its connection", next: $"kctl describe vm {vm.Name}");
         }
 
+        DiskHistory history = IsIntact(vm, label) && report.History is { } sent ? sent : throw Missing(vm.Id);
         Flush(vm);
-        Seal(vm, report.History ?? throw Missing(vm.Id), bases: null, time.GetUtcNow(), isRepaired: true);
+        Seal(vm, isRepaired: true, l => l with { History = history, FlushedAt = time.GetUtcNow(), HasFlushes = report.HasFlushes });
     }
 
-    private void Confirm(VmRecord vm, string[] names, CopyReport report)
+    private void Confirm(VmRecord vm, DiskLabel label, string[] names, CopyReport report)
     {
-        DiskLabel label = SoundLabel(vm) ?? throw Missing(vm.Id);
-        DiskHistory stored = label.History!, history = report.History ?? stored;
-        bool isChangedByHand = IsAtRest(label) && report.Stamps is { } present && !DiskStamp.AreSameFiles(present, label.Bases!);
-        if (history.Last.Id != stored.Last.Id || !history.Contains(stored) || isChangedByHand)
+        if (report.History is not { Last: var last })
+        {
+            // The disks of the other node are lost, so the flushed writes are all that counts.
+            return;
+        }
+
+        // After a restart of this host, the copy may lack writes that the guest has not flushed yet.
+        DiskHistory stored = label.History!;
+        bool isEqual = IsAtRest(label) ? report.Stamps is null || DiskStamp.AreSameFiles(report.Stamps, label.Bases!) : IsOfThisBoot(vm) && !report.IsEndUnseen;
+        if (last.Id != stored.Last.Id || last.Flush < stored.Last.Flush || !isEqual)
         {
             throw Missing(vm.Id);
         }
@@ -220,38 +237,50 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
             Flush(vm);
         }
 
-        if (stamps is not null || history.Last != stored.Last)
+        DateTimeOffset now = _confirmedAt[vm.Id] = time.GetUtcNow();
+        if (stamps is not null || last != stored.Last || report.HasFlushes != label.HasFlushes || label.ComparedAt is null)
         {
-            Seal(vm, history, stamps, time.GetUtcNow(), isRepaired: false);
+            Seal(vm, isRepaired: false, l => l with { History = stored.WithLast(last), Bases = stamps ?? l.Bases, FlushedAt = now, HasFlushes = report.HasFlushes });
         }
     }
 
-    /// <summary>Stores that the copy is complete and flushed.</summary>
-    /// <param name="bases">Null keeps the present ones.</param>
-    /// <param name="isRepaired">Whether an earlier failure does not count any more.</param>
-    private void Seal(VmRecord vm, DiskHistory history, SortedDictionary<string, string>? bases, DateTimeOffset? flushedAt, bool isRepaired)
+    /// <summary>Lets a copy that is out of date count for a takeover. No mirror can continue on it.</summary>
+    private void Choose(VmRecord vm, DiskHistory history)
     {
-        table.Change(vm, present =>
-        {
-            DiskLabel label = (isRepaired ? LabelOf(present, vm) : SoundLabel(present)) ?? throw Missing(vm.Id);
-            _labels.Write(present, label with { Role = DiskRole.Copy, History = history, Bases = bases ?? label.Bases, FlushedAt = flushedAt });
-            if (isRepaired)
-            {
-                _failed.TryRemove(vm.Id, out _);
-            }
+        _ = AgeOf(vm) ?? throw Missing(vm.Id);
+        Flush(vm);
+        table.Change(vm, v => v.Phase == VmPhase.Standby ? v with { Identity = v.Identity?.NextGeneration() } : v);
 
-            return present with { Protection = present.Protection! with { FlushedSinceBoot = Host.Current.BootId + NameOf(history) } };
-        });
+        // The disk of the other node may have later writes, so it must not count as older than this copy.
+        Seal(vm, isRepaired: true, l => l with { History = history.Diverged(), Bases = [], HasFlushes = true }, boot: "");
     }
+
+    /// <summary>Stores that the copy is complete and flushed.</summary>
+    /// <param name="isRepaired">Whether an earlier failure does not count any more.</param>
+    /// <param name="boot">As <see cref="FlushMark.Boot"/>. Null for the present one.</param>
+    private void Seal(VmRecord vm, bool isRepaired, Func<DiskLabel, DiskLabel> change, string? boot = null) => table.Change(vm, present =>
+    {
+        DiskLabel label = change((isRepaired || IsSound(present) ? LabelOf(present, vm) : null) ?? throw Missing(vm.Id));
+        _labels.Write(present, label with { Role = DiskRole.Copy, ComparedAt = label.ComparedAt ?? time.GetUtcNow() });
+        if (isRepaired)
+        {
+            _failed.TryRemove(vm.Id, out _);
+        }
+
+        var mark = new FlushMark(boot ?? Host.Current.BootId, label.History!.Last.Id, label.History.Last.Flush);
+        return present with { Protection = present.Protection! with { FlushedSinceBoot = mark.ToString() } };
+    });
 
     /// <exception cref="IOException">The labels cannot be written, or are not those of this copy any more.</exception>
     private void Relabel(VmRecord vm, Func<DiskLabel, DiskLabel> change) => table.Change(now =>
     {
         DiskLabel label = (now.Find(vm.Name) is { } present ? LabelOf(present, vm) : null)
             ?? throw new IOException($"the copy of VM '{vm.Name}' has lost its label");
-        _labels.Write(vm, change(label));
+        _labels.Write(vm, change(label with { FlushedAt = label.FlushedAt is { } flushed ? Latest(vm, flushed) : null }));
         return null;
     });
+
+    private DateTimeOffset Latest(VmRecord vm, DateTimeOffset flushed) => _confirmedAt.GetValueOrDefault(vm.Id) is var at && at > flushed ? at : flushed;
 
     /// <summary>Returns the label of a copy, unless the record has become that of another copy.</summary>
     private DiskLabel? LabelOf(VmRecord present, VmRecord expected) =>
@@ -259,13 +288,22 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         && present.Protection?.Copy == expected.Protection?.Copy && present.Disks.SequenceEqual(expected.Disks)
         && _labels.Common(present) is { Role: DiskRole.Copy or DiskRole.OutdatedCopy } label ? label : null;
 
-    private DiskLabel? SoundLabel(VmRecord vm) =>
-        !_failed.ContainsKey(vm.Id) && vm.Protection?.FlushedSinceBoot is { } flushed
-        && _labels.Common(vm) is { Role: DiskRole.Copy, History: { } history } label
-        && (IsAtRest(label)
-            ? flushed.EndsWith(NameOf(history), StringComparison.Ordinal)
-            : Host.Current.BootId.Length > 0 && flushed == Host.Current.BootId + NameOf(history))
-        && DisksOf(vm).Count == vm.AllDisks.Length ? label : null;
+    private DiskLabel? SoundLabel(VmRecord vm)
+    {
+        if (_failed.ContainsKey(vm.Id) || FlushMark.Parse(vm.Protection?.FlushedSinceBoot) is not { } mark || _labels.Of(vm) is not { } label)
+        {
+            return null;
+        }
+
+        bool Counts(DiskLabel l) => l.Role == DiskRole.Copy && mark.IsReachedBy(l.History);
+        return Counts(label) && _labels.AllInStorages(vm, Counts) && (label.HasFlushes || IsAtRest(label) || IsOfThisBoot(vm))
+            && _store.Of(vm).All(disk => CopyLabels.IsIntact(label, disk)) ? label : null;
+    }
+
+    private bool IsIntact(VmRecord vm, DiskLabel label) => DisksOf(vm).Values.Count(disk => CopyLabels.IsIntact(label, disk)) == vm.AllDisks.Length;
+
+    /// <summary>Whether a sound copy also has the writes that were answered and not flushed.</summary>
+    private static bool IsOfThisBoot(VmRecord vm) => FlushMark.Parse(vm.Protection?.FlushedSinceBoot) is { Boot: [_, ..] boot } && boot == Host.Current.BootId;
 
     /// <exception cref="IOException">The flush has failed. This is final, because Linux reports the error only once.</exception>
     private void Flush(VmRecord vm)
@@ -319,8 +357,6 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
     }
 
     private static bool IsAtRest(DiskLabel label) => label.Bases is { Count: > 0 } bases && bases.Values.All(DiskStamp.Is);
-
-    private static string NameOf(DiskHistory history) => string.Create(CultureInfo.InvariantCulture, $"/{history.Last.Id}.{history.Last.Flush}");
 
     private VmRecord Find(UInt128 id, UInt128 copy) =>
         table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id && v.Phase == VmPhase.Standby && v.Protection?.Copy == copy) ?? throw Missing(id);

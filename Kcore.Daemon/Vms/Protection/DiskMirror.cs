@@ -5,23 +5,22 @@ using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
-using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Keeps copies of all disks of a running guest on another node. While they are whole, each write of the guest completes on both nodes, so the copies always have the disks of
-/// one moment. If the other node is silent, the writes wait until it is back or until <see cref="ReleaseAsync"/>. The guest never receives an error of a copy. Only
-/// <see cref="LookAsync"/> may run beside another call.
+/// Keeps copies of all disks of a running guest on another node. While they are whole, each write and each flush completes on both nodes, so the copies
+/// have the disks of one moment. If the other node is silent, the writes wait until it is back or until <see cref="ReleaseAsync"/>. The guest never
+/// receives an error of a copy. Only <see cref="LookAsync"/> may run beside another call.
 /// </summary>
 /// <param name="guest">The hypervisor of the guest.</param>
 /// <param name="copy">Names the copies. QEMU tracks the changes since they were last flushed.</param>
 /// <param name="disks">All disks of the VM.</param>
 internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<MirroredDisk> disks, TimeProvider time) : IAsyncDisposable
 {
-    /// <summary>How long a write may wait before the copy counts as silent.</summary>
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+    /// <summary>Versions up to level 13 used a mirror job, whose target is a block node with this name. A guest outlives such a daemon.</summary>
+    private const string JobTarget = "mirror";
 
     /// <summary>How long the guest may stand still before the synchronization is undone.</summary>
     private static readonly TimeSpan PauseTimeout = TimeSpan.FromSeconds(5);
@@ -31,22 +30,31 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
 
     private volatile bool _isCopying;
 
-    /// <summary>Whether a mirror of an earlier process of the daemon would have been found.</summary>
-    private bool _isKnown;
-
     public QmpMonitor Guest => guest;
 
     public UInt128 Copy => copy;
 
     /// <summary>Whether the mirrors of all disks are connected with their copies.</summary>
-    public bool IsConnected => disks.All(d => d.IsConnected);
+    public bool IsConnected => disks.All(d => d.Relay is { IsConnected: true });
+
+    /// <inheritdoc cref="LinkWatch.IsSilent"/>
+    public bool IsSilent => disks.Any(d => d.Relay is { Watch.IsSilent: true });
+
+    /// <inheritdoc cref="LinkWatch.LongestDelay"/>
+    public TimeSpan LongestDelay => disks.Max(d => d.Relay?.Watch.LongestDelay ?? TimeSpan.Zero);
+
+    /// <inheritdoc cref="MirroredDisk.HasChanges"/>
+    public bool HasChanges => disks.Any(d => d.HasChanges);
+
+    /// <summary>Whether <see cref="LookAsync"/> has found a part of a mirror. The writes of the guest may wait for <see cref="ReleaseAsync"/> then.</summary>
+    public bool HasRemains { get; private set; }
 
     /// <summary>The data disks of the VM that are copied.</summary>
     public ImmutableArray<VmDisk> DataDisks { get; init; } = [];
 
     /// <summary>Returns the control of the disks that a protected VM has now.</summary>
     /// <param name="connect">Opens a connection to the copy of the disk with this name.</param>
-    /// <param name="beforeWrite">As for <see cref="MirrorRelay.Start"/>.</param>
+    /// <param name="beforeWrite">As <see cref="RelayTarget.BeforeWrite"/>.</param>
     public static DiskMirror Of(
         VmRecord vm, QmpMonitor guest, VmDirectories directories, Func<string, CancellationToken, Task<PeerConnection>> connect,
         Func<CancellationToken, Task> beforeWrite, TimeProvider time)
@@ -60,9 +68,12 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         };
     }
 
+    /// <returns>Null unless the disk with this name is mirrored.</returns>
+    public MirrorRelay? RelayOf(string disk) => disks.FirstOrDefault(d => d.Disk.Name == disk)?.Relay;
+
     /// <summary>
     /// Makes the copies equal to the disks, and mirrors each later write. Copies only what has changed since they were last flushed, if QEMU has recorded it. Otherwise it
-    /// compares checksums. At the end, the guest stands still for some milliseconds.
+    /// compares checksums. The guest is paused once, for some milliseconds.
     /// </summary>
     /// <param name="bases">As for <see cref="GuestCopy.CatchUpAsync"/>.</param>
     /// <param name="pause">Runs a step during which nobody else may continue the paused guest.</param>
@@ -80,19 +91,15 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             List<(DiskChanges, CopyClient)> connected = [];
             await EachAsync(async d => connected.Add(await d.ConnectAsync(limit.Token)));
             var copying = new GuestCopy(guest, [.. connected]);
-            await copying.CatchUpAsync(bases, pace, progress =>
-            {
-                limit.Restart();
-                report(progress);
-            }, limit.Token);
+            await copying.CatchUpAsync(bases, pace, Report, limit.Token);
+            await EachAsync(d => d.PrepareAsync(limit.Token));
+            MirrorRelay[] relays = [.. disks.Select(d => d.Relay!)];
             await pause(async () =>
             {
                 using var standstill = new TimeLimit(PauseTimeout, time, limit.Token);
-                await copying.SwitchAsync(() => EachAsync(d => d.BeginAsync(standstill.Token)), standstill.Token);
+                await copying.SwitchAsync(relays, () => guest.Graph.UseQuorumsAsync(disks.Select(d => d.Disk), standstill.Token), standstill.Token);
             });
-
-            // The last round is not flushed yet.
-            await EachAsync(d => d.EndReadingAsync(limit.Token));
+            await copying.FillAsync(relays, Report, limit.Token);
             await CheckpointAsync(limit.Token);
         }
         catch (Exception e)
@@ -117,9 +124,15 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         {
             _isCopying = false;
         }
+
+        void Report(TransferProgress progress)
+        {
+            limit.Restart();
+            report(progress);
+        }
     }
 
-    /// <summary>Returns the present state. After a restart of the daemon, this connects the mirrors that QEMU still has with their copies.</summary>
+    /// <summary>Returns the present state. On a new control connection, this connects the mirrors that QEMU still has with their copies.</summary>
     /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
     public async Task<MirrorState> LookAsync(CancellationToken token)
     {
@@ -128,31 +141,20 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             return MirrorState.Copying;
         }
 
-        if (_isKnown && disks.All(d => !d.IsRelayed))
-        {
-            return MirrorState.None;
-        }
-
         // While a write waits, QEMU may be unable to answer.
-        if (disks.Max(d => d.Silence) > Timeout)
+        if (IsSilent)
         {
             return MirrorState.Silent;
         }
 
-        MirrorJob[] jobs = await guest.Mirrors.ListAsync(token);
-        _isKnown = true;
-        if (!disks.Any(d => jobs.Any(d.IsOwn)))
+        // The copy is of no use if it lacks the writes to one of the disks, or the flushes.
+        if (!await guest.Graph.HaveQuorumsAsync(disks.Select(d => d.Disk), token))
         {
-            await DisposeAsync();
-        }
-
-        // The copy is of no use if it lacks the writes to one of the disks.
-        if (!disks.All(d => d.IsReadyIn(jobs)))
-        {
+            HasRemains = (await guest.Blocks.NodesAsync(token)).Any(n => DiskGraph.IsOfQuorum(n.Name) || IsJobTarget(n.Name));
             return MirrorState.None;
         }
 
-        await EachAsync(d => d.ProbeAsync());
+        Array.ForEach([.. disks], d => d.Resume());
         return MirrorState.Whole;
     }
 
@@ -163,7 +165,8 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     public async Task ReleaseAsync(CancellationToken token)
     {
         // While a write waits, QEMU would hang at the commands below. The relays end the waits.
-        await EachAsync(d => d.RefuseAsync());
+        await DiscardWritesAsync();
+        await guest.Graph.RemoveQuorumsAsync(disks.Select(d => d.Disk), token);
         foreach (MirrorJob job in (await guest.Mirrors.ListAsync(token)).Where(j => j.Id.StartsWith(DirtyBitmaps.Mirrored, StringComparison.Ordinal)))
         {
             await guest.Mirrors.AbortAsync(job.Id, token);
@@ -171,7 +174,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         }
 
         string[] nodes = [.. (await guest.Blocks.NodesAsync(token)).Select(n => n.Name)];
-        foreach (string mirror in nodes.Where(n => n == MirroredDisk.Node || n.StartsWith(MirroredDisk.Node + "-", StringComparison.Ordinal)))
+        foreach (string mirror in nodes.Where(IsJobTarget))
         {
             await guest.Blocks.RemoveAsync(mirror, token);
         }
@@ -189,15 +192,18 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
         }
 
         await DisposeAsync();
-        _isKnown = true;
+        HasRemains = false;
     }
 
+    /// <summary>Lets the writes of the guest complete without the copies. This needs no answer of QEMU.</summary>
+    public Task DiscardWritesAsync() => EachAsync(d => d.ReleaseAsync());
+
     /// <summary>
-    /// Flushes the copies, and forgets the changes before the previous call. Call this once a minute while the mirrors are whole, because QEMU does not pass on the flushes of
-    /// the guest: if the other node loses its power, everything since the last call is copied again.
+    /// Flushes the copies, and forgets the changes before the previous call. Call this once a minute while <see cref="HasChanges"/>: after an interruption,
+    /// everything since then is copied again.
     /// </summary>
     /// <exception cref="IOException">A copy does not answer. Nothing that it lacks is forgotten.</exception>
-    public Task CheckpointAsync(CancellationToken token) => EachAsync(d => d.CheckpointAsync(Timeout, token));
+    public Task CheckpointAsync(CancellationToken token) => EachAsync(d => d.CheckpointAsync(token));
 
     /// <summary>Returns how many reads, writes and flushes of the guest have failed on the disks of this node.</summary>
     /// <exception cref="IOException">The hypervisor has ended or does not answer.</exception>
@@ -206,6 +212,8 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
 
     /// <summary>Ends the connections with the copies. The mirrors stay in QEMU, and the writes of the guest wait for the next object of this class.</summary>
     public async ValueTask DisposeAsync() => await EachAsync(async d => await d.DisposeAsync());
+
+    private static bool IsJobTarget(string node) => node.Split('-')[0] == JobTarget;
 
     private async Task EachAsync(Func<MirroredDisk, Task> step)
     {

@@ -1,9 +1,9 @@
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Files;
-using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 
@@ -22,10 +22,20 @@ internal interface ICopyHost
 
     /// <summary>Opens a connection on which the copy of a disk can be written (<see cref="CopyServer"/>).</summary>
     /// <param name="disk">As <see cref="Disks.Disk.Name"/>.</param>
-    Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token);
+    /// <param name="isComparison">As <see cref="ReplicaRequest.IsComparison"/>. The node must have <see cref="VmProtection.FlushesLevel"/> for this.</param>
+    Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token);
 
     /// <summary>Tells the node what its copy is. It flushes the copy if necessary, and stores this in the labels.</summary>
     Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token);
+
+    /// <summary>As <see cref="ReportAsync"/> with <see cref="CopyNews.Unchanged"/>, for many VMs. The answers have the order of the reports.</summary>
+    Task<ReplicaAnswer[]> ConfirmAsync(NodeId node, ReplicaReport[] reports, CancellationToken token);
+
+    /// <summary>
+    /// Tells a node that this daemon is about to stop. Returns when the guests of that node do not depend on it any more. The node must have
+    /// <see cref="VmProtection.FlushesLevel"/>.
+    /// </summary>
+    Task NoteStopAsync(NodeId node, CancellationToken token);
 
     /// <summary>Replaces <see cref="FirmwareFiles"/> of the copy durably. The node must have <see cref="FirmwareFiles.Level"/>.</summary>
     Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token);
@@ -58,16 +68,42 @@ internal enum CopyNews
 
     /// <summary>The copy is out of date, and a user wants to use it nevertheless.</summary>
     Chosen = 2,
+
+    /// <summary>A comparison of all blocks has found the copy equal to the disks.</summary>
+    Compared = 3,
+
+    /// <summary>A comparison has found differences.</summary>
+    Damaged = 4,
 }
 
 /// <param name="DataDisks">The names of all data disks, because a delayed announcement may have changed the list of the other node.</param>
 /// <param name="History">That of the disks. Null if they cannot be read.</param>
 /// <param name="Stamps">The <see cref="Running.DiskStamp"/> of each disk by its name. Null unless the VM is off.</param>
 internal sealed record CopyReport(
-    CopyNews News, [property: JsonPropertyName("Further")] string[] DataDisks, DiskHistory? History = null, SortedDictionary<string, string>? Stamps = null);
+    CopyNews News, [property: JsonPropertyName("Further")] string[] DataDisks, DiskHistory? History = null, SortedDictionary<string, string>? Stamps = null)
+{
+    /// <summary>As <see cref="DiskLabel.HasFlushes"/>. Older versions do not send it.</summary>
+    public bool HasFlushes { get; init; }
+
+    /// <summary>Whether the daemon has missed the end of the guest, so that somebody may have changed the disks before it read the stamps.</summary>
+    public bool IsEndUnseen { get; init; }
+}
+
+/// <summary>A <see cref="CopyReport"/> with the ids of its VM and its copy.</summary>
+internal sealed record ReplicaReport(UInt128 Vm, UInt128 Copy, CopyReport Report);
+
+internal sealed record ReplicaRefusal(ErrorCode Code, string Message);
+
+/// <summary>The answer to one <see cref="ReplicaReport"/>. Exactly one of the two is null.</summary>
+internal sealed record ReplicaAnswer(CopyAnswer? Answer, ReplicaRefusal? Refusal);
+
+/// <summary>Names the copy of a disk for a connection.</summary>
+/// <param name="IsComparison">Whether the connection is only for checksums. It can then exist beside the one of the mirror.</param>
+internal sealed record ReplicaRequest(UInt128 Vm, UInt128 Copy, string Disk, bool IsComparison = false);
 
 /// <param name="Obstacle">Why the node could not start the VM now, although its copy is good. Null if it could.</param>
-internal sealed record CopyAnswer(string? Obstacle);
+/// <param name="ComparedAt">As <see cref="DiskLabel.ComparedAt"/>. Null from older versions, which cannot compare.</param>
+internal sealed record CopyAnswer(string? Obstacle, DateTimeOffset? ComparedAt = null);
 
 /// <summary>What a node has of a VM.</summary>
 /// <param name="Phase">Null if it has no record of the VM.</param>
@@ -75,7 +111,7 @@ internal sealed record CopyAnswer(string? Obstacle);
 /// <param name="FlushedAt">As <see cref="DiskLabel.FlushedAt"/>.</param>
 internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt);
 
-/// <summary>The answer to <see cref="IVmDestination.OfferCopyAsync"/>.</summary>
+/// <summary>The answer to <see cref="Moves.IVmDestination.OfferCopyAsync"/>.</summary>
 internal sealed record CopyOffer(CopyBases? Copy);
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
@@ -86,4 +122,7 @@ internal sealed record CopyOffer(CopyBases? Copy);
 [JsonSerializable(typeof(CopyAnswer))]
 [JsonSerializable(typeof(FirmwareUpdate))]
 [JsonSerializable(typeof(VmHolding))]
+[JsonSerializable(typeof(ReplicaReport[]))]
+[JsonSerializable(typeof(ReplicaAnswer[]))]
+[JsonSerializable(typeof(ReplicaRequest))]
 internal sealed partial class CopyJson : JsonSerializerContext;

@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
@@ -34,6 +35,21 @@ internal sealed class ProtectedVm
 
     public TimeSpan FlushedAt { get; set; }
 
+    /// <summary>The last event of the hypervisor after which the mirror was looked at.</summary>
+    public QmpMessage? TendedNews { get; set; }
+
+    /// <summary>Whether the guest went on alone while its label could not be written.</summary>
+    public bool IsEpochDue { get; set; }
+
+    /// <summary>The number of synchronizations in a row that the other node has accepted, and that have failed.</summary>
+    public int FailedCopies { get; set; }
+
+    /// <summary>As <see cref="CopyAnswer.ComparedAt"/>.</summary>
+    public DateTimeOffset? ComparedAt { get; set; }
+
+    /// <summary>Until when a VM that is alone waits for the log before its guest starts (<see cref="Host.Uptime"/>).</summary>
+    public TimeSpan InDoubtUntil { get; set; }
+
     /// <summary>Whether a user is ending the protection. This is the only consent with which a VM without a row goes on alone.</summary>
     public bool IsUnprotecting { get; set; }
 
@@ -51,14 +67,14 @@ internal sealed class ProtectedVm
     public string? DiskFault { get; set; }
 
     /// <summary>How many requests of a hypervisor to the disks of this node had failed when it was last asked.</summary>
-    public (TimeSpan At, RunningProcess? Hypervisor, long Count) Failures { get; set; }
+    public (RunningProcess? Hypervisor, long Count) Failures { get; set; }
 
     /// <summary>The hypervisor whose guard was armed last.</summary>
     public RunningProcess? Guarded { get; set; }
 
     public TransferProgress? Progress { get; set; }
 
-    /// <summary>The nodes that have refused the copy since one accepted it.</summary>
+    /// <summary>The nodes that have refused the copy, or failed with it, since it was last complete.</summary>
     public HashSet<NodeId> Refused { get; } = [];
 
     /// <summary>Since when the chosen node has answered that it is not ready for the copy.</summary>
@@ -91,12 +107,25 @@ internal sealed class ProtectedVm
 /// <summary>The protected VMs of this node.</summary>
 internal sealed class ProtectedVms : IRunPermit
 {
+    /// <summary>
+    /// While this host was off, a user may have failed a VM over although it was alone. So such a guest starts only when the log has named this node, or when
+    /// the log is still silent after this time. Without a limit, protection would keep a VM off that no replica can replace.
+    /// </summary>
+    private static readonly TimeSpan Doubt = TimeSpan.FromMinutes(1);
+
     private readonly ConcurrentDictionary<UInt128, ProtectedVm> _vms = [];
+
+    public ProtectedVms(VmTable table)
+    {
+        foreach (VmRecord vm in table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: { IsAlone: true, Peer: not null } }))
+        {
+            Of(vm).InDoubtUntil = Host.Uptime + Doubt;
+        }
+    }
 
     public ProtectedVm Of(VmRecord vm) => _vms.GetOrAdd(vm.Id, _ => new ProtectedVm());
 
-    public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) =>
-        vm.Protection is null or { IsAlone: true } || (Of(vm) is var known && known.MirrorOf(hypervisor) == MirrorState.Whole && Host.Uptime < known.LeaseEnd)
+    public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || MayRun(Of(vm), vm.Protection, hypervisor)
         ? null
         : "a copy of its disk is on another node, and the cluster's log has not confirmed yet that the VM may run here (kctl cluster status)";
 
@@ -108,4 +137,7 @@ internal sealed class ProtectedVms : IRunPermit
             _vms.TryRemove(gone, out _);
         }
     }
+
+    private static bool MayRun(ProtectedVm known, VmProtection protection, RunningProcess? hypervisor) =>
+        protection.IsAlone ? Host.Uptime >= known.InDoubtUntil : known.MirrorOf(hypervisor) == MirrorState.Whole && Host.Uptime < known.LeaseEnd;
 }

@@ -1,12 +1,90 @@
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Lets protected VMs run on without their copies before the daemon stops, so that they need neither the daemon nor the log meanwhile. After the next start, only the
-/// changes are copied.
+/// Lets protected guests run on when a daemon stops in order. The guests of this node go on without their replicas, so that they need neither the daemon nor
+/// the log. Other nodes do the same if their guests depend on this node. A VM that is off keeps its replica.
 /// </summary>
-internal sealed class ProtectionEnd(ProtectionLoop loop) : HostStep
+internal sealed class ProtectionEnd(
+    LocalNode self, ICatalog catalog, IQuorum quorum, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ProtectionLoop loop,
+    ReplicaChecks checks, StoppingNodes stopping, ICopyHost copies, TimeProvider time) : HostStep
 {
-    public override Task StoppingAsync(CancellationToken cancellationToken) => loop.ReleaseAllAsync();
+    /// <summary>The daemon has 10 s for its whole stop.</summary>
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(7);
+
+    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
+
+    private IEnumerable<VmRecord> Protected => table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: not null });
+
+    public override async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        loop.BeginEnd();
+        Task[] cancelled = [.. Protected.Select(vm => jobs.CancelAsync(vm.Name, Job.Copy))];
+        await TimeLimit.TryAsync(
+            token => Task.WhenAll(
+            [
+                Task.WhenAll(cancelled).WaitAsync(token), ReleasedAsync(_ => true, token), .. Dependents().Select(node => TellAsync(node, token)),
+                .. Protected.Where(vm => !Runs(vm)).GroupBy(vm => vm.Protection!.Peer).Select(off => checks.RunAsync(off.Key, [.. off], token)),
+            ]),
+            Timeout,
+            time,
+            CancellationToken.None);
+        loop.FreezeBound();
+    }
+
+    /// <summary>Serves <see cref="ICopyHost.NoteStopAsync"/>.</summary>
+    public async Task NoteStopAsync(NodeId node, CancellationToken token)
+    {
+        stopping.Note(node);
+        await TimeLimit.TryAsync(t => ReleasedAsync(vm => !vm.Protection!.IsAlone && stopping.Endanger(vm.Protection.Peer), t), Timeout, time, token);
+    }
+
+    /// <summary>Returns the nodes that have replicas of this node's VMs, or whose VMs need this node for their replica or for the quorum.</summary>
+    private IEnumerable<NodeId> Dependents()
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        CatalogView view = now.View;
+        bool votes = quorum.Current.Voters.Any(v => v.Node == self.Id);
+        return view.Protections.Values
+            .Where(row => row.Ending == Catalog.Facts.CopyEnding.None && (row.Owner == self.Id || row.Copy == self.Id || votes))
+            .Select(row => row.Owner == self.Id ? row.Copy : row.Owner)
+            .Distinct()
+            .Where(node => view.Nodes.GetValueOrDefault(node)?.Level >= VmProtection.FlushesLevel
+                && now.Gossip.Members.Find(node) is { Status: MemberStatus.Alive or MemberStatus.Suspect })
+            .Order();
+    }
+
+    private async Task TellAsync(NodeId node, CancellationToken token)
+    {
+        try
+        {
+            await copies.NoteStopAsync(node, token);
+        }
+        catch (Exception e) when (e is RefusedException or IOException)
+        {
+            // The node then treats the stop as a failure.
+        }
+    }
+
+    /// <summary>Waits until <see cref="ProtectionLoop"/> has released these guests. If a disk is lost, the replica must take over instead.</summary>
+    private async Task ReleasedAsync(Func<VmRecord, bool> isAffected, CancellationToken token)
+    {
+        VmRecord[] affected = [.. Protected.Where(isAffected)];
+        while (Protected.Any(vm => affected.Any(a => a.Id == vm.Id) && IsHeld(vm, vms.Of(vm))))
+        {
+            await Task.Delay(Look, time, token);
+        }
+
+        bool IsHeld(VmRecord vm, ProtectedVm known) => vm.Protection!.IsAlone ? known.IsMirroring : known.DiskFault is null && Runs(vm);
+    }
+
+    private bool Runs(VmRecord vm) => locals.Of(vm).Status.Current.Process is { IsAlive: true };
 }

@@ -17,13 +17,15 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class ProtectionLoop(
     LocalNode self, VmTable table, LocalVms locals, VmJobs jobs,
-    ProtectedVms vms, ICatalog catalog, VmOwnership ownership, CopySource source, VmGuard guard,
+    ProtectedVms vms, ICatalog catalog, VmOwnership ownership, CopySource source, ReplicaChecks checks, StoppingNodes stopping, VmGuard guard,
     TimeProvider time, ILogger logger)
     : Upkeep<ProtectionStep>("the copies of protected VMs", time, logger, longestPause: TimeSpan.FromSeconds(15))
 {
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Again = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan EndTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Signalling = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>How long a guest that writes nothing keeps a copy whose node does not confirm it. A write would notice this much earlier.</summary>
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// How long the node with the copy of a stopped VM may be silent before another one gets a copy. A restart of its daemon or its host is shorter.
@@ -33,27 +35,35 @@ internal sealed class ProtectionLoop(
     /// <summary>From the end of the lease until the guard kills the VM. It may be some tenths of a second late.</summary>
     private static readonly TimeSpan GuardDelay = ProtectionRules.Kill - TimeSpan.FromMilliseconds(500);
 
+    private readonly TaskCompletionSource _ending = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Held while a guard is armed or a guest is continued, so that neither happens after <see cref="FreezeBound"/>.</summary>
+    private readonly Lock _guarding = new();
+
     private TimeSpan? _renewedAt;
+    private volatile bool _hasEnded;
+
+    /// <summary>The stops that the last turn has seen.</summary>
+    private (object? Others, bool Own) _stops;
 
     /// <summary>Whether the daemon is about to end, so that no copy may begin to count.</summary>
-    private volatile bool _isEnding;
+    private bool IsEnding => _ending.Task.IsCompleted;
 
-    /// <summary>Lets all VMs run on without their copies. Those whose guest may then run twice stay bound to the log.</summary>
-    public Task ReleaseAllAsync()
+    /// <summary>Makes the loop release all running guests from their copies.</summary>
+    public void BeginEnd() => _ending.TrySetResult();
+
+    /// <summary>Freezes the guests that the log has not released, and ends their guards. They continue when the daemon is back.</summary>
+    public void FreezeBound()
     {
-        _isEnding = true;
-        return Task.WhenAll(table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection.IsAlone: false }).Select(vm => TimeLimit.TryAsync(
-            async token =>
-            {
-                // If this node led the log, a new leader is being elected now.
-                while (!await TryReleaseAsync(vm, token))
-                {
-                    await Task.Delay(Again, Time, token);
-                }
-            },
-            EndTimeout,
-            Time,
-            CancellationToken.None)));
+        lock (_guarding)
+        {
+            _hasEnded = true;
+        }
+
+        foreach (VmRecord vm in table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection.IsAlone: false }))
+        {
+            Freeze(vm, locals.Of(vm));
+        }
     }
 
     protected override int AtOnce => int.MaxValue;
@@ -66,6 +76,18 @@ internal sealed class ProtectionLoop(
         CatalogSnapshot now = read.Read(catalog.Current, s => s.View.Protections);
         vms.ForgetExcept(all);
         bool hasProtected = false;
+        if (!IsEnding)
+        {
+            read.Until(_ending.Task);
+        }
+
+        if ((read.Read(stopping.Notes), IsEnding) is var stops && stops != _stops)
+        {
+            // A daemon that stops cannot wait for the next attempt.
+            _stops = stops;
+            RetryFailed();
+        }
+
         foreach (VmRecord vm in all.Records.Values.Where(v => v is { IsHere: true, Phase: not VmPhase.Unreadable }))
         {
             ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id);
@@ -103,13 +125,18 @@ internal sealed class ProtectionLoop(
             {
                 yield return new ProtectionStep.Renew();
             }
+
+            foreach (IGrouping<NodeId?, VmRecord> together in all.Records.Values.Where(IsChecked).GroupBy(v => v.Protection!.Peer).Where(g => g.Any(IsCheckDue)))
+            {
+                yield return new ProtectionStep.Check(together.Key, [.. together]);
+            }
         }
     }
 
     protected override async Task<StepFailure?> DoAsync(ProtectionStep step, CancellationToken token)
     {
         // These steps use files. A slow disk must not delay the loop, which freezes guests.
-        if (step is ProtectionStep.Check or ProtectionStep.Tend or ProtectionStep.SendFirmware or ProtectionStep.Act { What: OwnerStep.Synchronize })
+        if (step is ProtectionStep.Check or ProtectionStep.Tend or ProtectionStep.Act { What: OwnerStep.Synchronize })
         {
             await Task.Yield();
         }
@@ -121,65 +148,76 @@ internal sealed class ProtectionLoop(
             ProtectionStep.End end => ownership.ProposeAsync(new LedgerCommand.EndCopy(end.Row.Vm, end.Row.ChangedIndex, CopyEnding.Unprotected), token),
             ProtectionStep.Act act => ActAsync(act, token),
             ProtectionStep.Tend tend => source.TendAsync(tend.Vm, token),
-            ProtectionStep.SendFirmware send => source.SendFirmwareAsync(send.Vm, token),
-            ProtectionStep.Check check => source.CheckAsync(check.Vm, token),
+            ProtectionStep.Check check => checks.RunAsync(check.Peer, check.Vms, token),
             _ => throw new InvalidOperationException($"unknown step {step}"),
         });
         return null;
     }
 
+    private bool IsChecked(VmRecord vm) => vm is { Phase: VmPhase.Ready, Predecessor: null, Protection: not null } && !jobs.Has(vm.Name, Job.Failover);
+
+    private bool IsCheckDue(VmRecord vm) => vms.Of(vm) is var known && (Host.Uptime - known.CheckedAt >= ProtectionVerdict.Interval
+        || (known is { WasOff: false, DiskFault: null } && !vm.Protection!.IsAlone && locals.Of(vm).Status.Current is { Process: null } status
+            && CopySource.PresenceOf(status) == GuestPresence.Off));
+
     private IEnumerable<ProtectionStep> DueOf(VmRecord vm, ProtectionFact? row, CatalogSnapshot now, Watch read)
     {
         VmStatus status = read.Read(locals.Of(vm).Status);
         ProtectedVm known = vms.Of(vm);
-        GuestPresence guest = CopySource.PresenceOf(status);
-        MirrorState mirror = known.MirrorOf(status.Process);
-        if (mirror == MirrorState.Whole && known.Disk is { IsConnected: false }
-            && locals.Of(vm).Monitor is null && status is { State: VmState.Running, Reason: not null, Process.IsStopped: false })
-        {
-            // A command of QEMU waits for a write to the copy. QEMU answers again only after the mirror was released.
-            mirror = MirrorState.Silent;
-        }
-
         if (known.LeaseEnd - Host.Uptime is var left && left > TimeSpan.Zero)
         {
             read.Within(left);
         }
 
-        // If a disk of this node is lost, the copy stays as it is in any case.
-        bool isAlone = vm.Protection!.IsAlone, isDiskLost = known.DiskFault is not null;
-        bool isPeerGone = vm.Protection.Peer is { } peer && (now.View.Removals.ContainsKey(peer) || Host.Uptime - known.Confirmation.At > PeerTimeout);
-        bool isCopyOver = (guest == GuestPresence.Off && isPeerGone) || CopyPlacement.IsLeaving(vm, self.Id, now);
-        var work = new OwnerWork(guest)
+        // Reading the state of each process in each turn would keep a full host busy. The status follows it soon, so it is enough while no step is due.
+        (GuestPresence guest, bool isFrozen) = (GuestPresence.Present, false);
+        OwnerStep step = OwnerStep.Rest;
+        if (status is not { State: VmState.Running, Process: not null } || Next() != OwnerStep.Rest)
         {
-            IsBusy = vm.Phase != VmPhase.Ready,
-            IsReleasing = jobs.Has(vm.Name, Job.Change) || (_isEnding && (isAlone || !isDiskLost))
-                || (!isAlone && (known.Loss is not null || (isCopyOver && !isDiskLost))),
-            IsYielding = jobs.Has(vm.Name, Job.Failover),
-            IsDiskLost = isDiskLost,
-        };
-        OwnerStep step = OwnerRules.Next(
-            new OwnerSituation(self.Id, row, isAlone, Host.Uptime, known.LeaseEnd, mirror, status.Process is { IsStopped: true }), work);
-        if (step != OwnerStep.Rest)
+            (guest, isFrozen) = (CopySource.PresenceOf(status), status.Process is { IsStopped: true });
+            step = Next();
+        }
+
+        // What an interrupted mirror has left must not wait for a synchronization, which needs the log.
+        bool isTended = CopySource.NeedsAnnouncement(vm, known) || (guest == GuestPresence.Present && !isFrozen && source.NeedsTending(vm, read));
+        if (step != OwnerStep.Rest && !(isTended && step == OwnerStep.Synchronize))
         {
             yield return new ProtectionStep.Act(vm, step, row);
         }
 
-        if (guest == GuestPresence.Present || (!isAlone && !CopySource.Configuration(vm).Equals(known.Announced)))
+        if (isTended)
         {
             yield return new ProtectionStep.Tend(vm);
         }
 
-        if (guest == GuestPresence.Present && !isAlone && mirror == MirrorState.Whole && known.Firmware.HasFiles)
+        OwnerStep Next()
         {
-            yield return new ProtectionStep.SendFirmware(vm);
+            MirrorState mirror = known.MirrorOf(status.Process);
+            mirror = mirror == MirrorState.Whole && known.Disk is { IsSilent: true } ? MirrorState.Silent : mirror;
+            TimeSpan leaseEnd = _hasEnded ? TimeSpan.Zero : known.LeaseEnd;
+            return OwnerRules.Next(new OwnerSituation(self.Id, row, vm.Protection!.IsAlone, Host.Uptime, leaseEnd, mirror, isFrozen), WorkOf(vm, guest, now));
         }
+    }
 
-        bool hasStopped = guest == GuestPresence.Off && !known.WasOff && !isAlone && !isDiskLost;
-        if (vm.Phase == VmPhase.Ready && !work.IsYielding && (hasStopped || Host.Uptime - known.CheckedAt >= ProtectionVerdict.Interval))
+    private OwnerWork WorkOf(VmRecord vm, GuestPresence guest, CatalogSnapshot now)
+    {
+        ProtectedVm known = vms.Of(vm);
+        VmProtection protection = vm.Protection!;
+        TimeSpan unconfirmed = Host.Uptime - known.Confirmation.At;
+        bool isPeerGone = protection.Peer is { } peer && (now.View.Removals.ContainsKey(peer) || unconfirmed > PeerTimeout);
+        bool isEndangered = guest == GuestPresence.Present && stopping.Endanger(protection.Peer);
+        bool isCopyOver = (guest == GuestPresence.Off && isPeerGone) || (guest == GuestPresence.Present && (IsEnding || unconfirmed > IdleTimeout))
+            || isEndangered || CopyPlacement.IsLeaving(vm, self.Id, now);
+
+        // If a disk of this node is lost, the copy stays as it is in any case.
+        bool isDiskLost = known.DiskFault is not null;
+        return new OwnerWork(guest)
         {
-            yield return new ProtectionStep.Check(vm);
-        }
+            IsBusy = vm.Phase != VmPhase.Ready,
+            IsReleasing = jobs.Has(vm.Name, Job.Change) || (protection.IsAlone ? IsEnding || isEndangered : known.Loss is not null || (isCopyOver && !isDiskLost)),
+            IsYielding = jobs.Has(vm.Name, Job.Failover),
+            IsDiskLost = isDiskLost,
+        };
     }
 
     private async Task RenewAsync(CancellationToken token)
@@ -192,7 +230,13 @@ internal sealed class ProtectionLoop(
             ProtectedVm known = vms.Of(vm);
             ProtectionFact? row = answer.View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } living ? living : null;
             known.LeaseEnd = ProtectionRules.LeaseAfter(known.LeaseEnd, asked, row, self.Id);
-            if (ProtectionRules.IsRenewed(row, self.Id) && locals.Of(vm).Status.Current.Process is { IsStopped: false })
+            if (known.InDoubtUntil > TimeSpan.Zero && (answer.View.Protections.GetValueOrDefault(vm.Id) is null || row?.Owner == self.Id))
+            {
+                known.InDoubtUntil = TimeSpan.Zero;
+                locals.Of(vm).Wake();
+            }
+
+            if (ProtectionRules.IsRenewed(row, self.Id) && !vm.Protection!.IsAlone && locals.Of(vm).Status.Current.Process is { IsStopped: false })
             {
                 FeedGuard(vm);
             }
@@ -203,26 +247,26 @@ internal sealed class ProtectionLoop(
     {
         VmRecord vm = act.Vm;
         LocalVm local = locals.Of(vm);
-        RunningProcess? process = local.Status.Current.Process;
+        guard.Review(vm.Name);
         switch (act.What)
         {
             case OwnerStep.Freeze:
-                if (process is not null)
-                {
-                    process.Freeze();
+                Freeze(vm, local);
 
-                    // A guest that stands still needs no guard, which would kill it.
-                    guard.End(vm.Name, process);
-                }
-
-                if (local.Status.Current.State == VmState.Running)
-                {
-                    local.Event("VmFrozen", " stands still until the cluster's log confirms that no other node runs it");
-                }
-
+                // The signal takes a moment. The loop of the VM must not ask a hypervisor that is about to stop.
+                await Task.Delay(Signalling, Time, token);
+                local.Wake();
                 break;
-            case OwnerStep.Continue when FeedGuard(vm):
-                process?.Continue();
+            case OwnerStep.Continue:
+                lock (_guarding)
+                {
+                    if ((!_hasEnded || vm.Protection!.IsAlone) && FeedGuard(vm))
+                    {
+                        local.Status.Current.Process?.Continue();
+                    }
+                }
+
+                local.Wake();
                 break;
             case OwnerStep.GiveUp:
                 await ownership.GiveUpAsync(vm, local, token);
@@ -236,6 +280,24 @@ internal sealed class ProtectionLoop(
             case OwnerStep.Synchronize:
                 await CopyAsync(vm, token);
                 break;
+        }
+    }
+
+    private void Freeze(VmRecord vm, LocalVm local)
+    {
+        if (local.Status.Current.Process is not { } process)
+        {
+            return;
+        }
+
+        bool wasRunning = local.Status.Current.State == VmState.Running && process is { IsAlive: true, IsStopped: false };
+        process.Freeze();
+
+        // A guest that stands still needs no guard, which would kill it.
+        guard.End(vm.Name, process);
+        if (wasRunning)
+        {
+            local.Event("VmFrozen", " stands still until the cluster's log confirms that no other node runs it");
         }
     }
 
@@ -277,7 +339,7 @@ internal sealed class ProtectionLoop(
         ProtectedVm known = vms.Of(vm);
         bool HasAll(VmRecord v) => stamps is null ? known.HasAll(v) : v.Disks.SequenceEqual(vm.Disks);
         VmRecord? bound = table.Change(vm, v =>
-            v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection!.Copy && !jobs.Has(vm.Name, Job.Change) && !_isEnding && HasAll(v)
+            v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection!.Copy && !jobs.Has(vm.Name, Job.Change) && !IsEnding && HasAll(v)
                 ? v with { Protection = p with { IsAlone = false } }
                 : v);
         if (bound?.Protection is not { IsAlone: false })
@@ -322,29 +384,15 @@ internal sealed class ProtectionLoop(
         }
     }
 
-    /// <returns>False if another attempt may help. If none does, the guard ends the VM unless this daemon comes back in time.</returns>
-    private async Task<bool> TryReleaseAsync(VmRecord vm, CancellationToken token)
-    {
-        try
-        {
-            // If a disk is lost, the other node takes the VM over in the absence of this daemon.
-            await (vms.Of(vm).DiskFault is null ? DeclareIncompleteAsync(vm, token) : Task.CompletedTask);
-            return true;
-        }
-        catch (Exception e) when (e is RefusedException or IOException)
-        {
-            return e is IOException;
-        }
-    }
-
     /// <summary>
     /// Lets the guard kill the VM if this daemon does not work any more when the lease ends. A daemon that works freezes the VM before that.
     /// </summary>
     /// <returns>False if the VM needs a guard and has none. Its copy then stops counting.</returns>
     private bool FeedGuard(VmRecord vm)
     {
+        using Lock.Scope turn = _guarding.EnterScope();
         ProtectedVm known = vms.Of(vm);
-        if (IsBound() && locals.Of(vm).Status.Current.Process is { } process && known.LeaseEnd + GuardDelay - Host.Uptime is var limit
+        if (IsBound() && !_hasEnded && locals.Of(vm).Status.Current.Process is { } process && known.LeaseEnd + GuardDelay - Host.Uptime is var limit
             && limit > TimeSpan.Zero)
         {
             if (!guard.Feed(vm.Name, process, limit))

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Nics;
@@ -20,11 +21,13 @@ internal sealed class ProtectionService(
     /// <summary>How long the log may take to confirm that a copy does not count any more.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
+    private static readonly TimeSpan Slow = TimeSpan.FromSeconds(2);
+
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(20);
 
     public IEnumerable<Finding> Findings => table.Current.Current.Records.Values
         .Where(vm => vm is { IsHere: true, Protection: not null, Phase: not (VmPhase.Creating or VmPhase.Deleting) })
-        .SelectMany(vm => new[] { DiskFinding(vm), CopyFinding(vm) })
+        .SelectMany(vm => new[] { DiskFinding(vm), CopyFinding(vm), DelayFinding(vm) })
         .OfType<Finding>();
 
     /// <summary>Returns what the record of a new VM needs. Null if the VM is not to be protected.</summary>
@@ -133,7 +136,9 @@ internal sealed class ProtectionService(
             return new VmCopyInfo(name, false, reason) { Progress = known.Progress };
         }
 
-        RunningProcess? process = locals.Of(vm).Status.Current.Process is { IsAlive: true } alive ? alive : null;
+        // The status of a VM changes as soon as its hypervisor ends, so the process of a running one need not be read.
+        VmStatus status = locals.Of(vm).Status.Current;
+        RunningProcess? process = status is { State: VmState.Running } or { Process.IsAlive: true } ? status.Process : null;
         string? doubt = ProtectionVerdict.Doubt(new ProtectionEvidence(
             self.Id,
             now.View.Protections.GetValueOrDefault(vm.Id),
@@ -152,6 +157,13 @@ internal sealed class ProtectionService(
         Severity.Warning,
         $"VM {vm.Name} is not protected: {copy.Reason ?? "its copy is not complete yet"}",
         copy.Reason == ProtectionVerdict.WithoutRow ? $"kctl set vm {vm.Name} --protect=false" : $"kctl describe vm {vm.Name}");
+
+    private Finding? DelayFinding(VmRecord vm) => vm.Protection is not { IsAlone: false, Peer: { } peer } || !(vms.Of(vm).Disk?.LongestDelay >= Slow) ? null
+        : new Finding(
+            "vms",
+            Severity.Warning,
+            $"VM {vm.Name} is slowed down: its writes wait more than {Slow.TotalSeconds:0} s for the replica on node {catalog.Current.Current.NameOf(peer)}",
+            "kctl top nodes");
 
     /// <summary>Names the way to the copy if a disk of this node is lost or unreadable.</summary>
     private Finding? DiskFinding(VmRecord vm)

@@ -1,5 +1,7 @@
+using System.Collections.Immutable;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
@@ -41,15 +43,9 @@ internal abstract record ProtectionStep
         public override object Key => (Vm.Id, false);
     }
 
-    /// <summary>Sends changed UEFI variables and a changed TPM, in case no write to a disk follows them.</summary>
-    public sealed record SendFirmware(VmRecord Vm) : ProtectionStep
+    /// <summary>Checks the disks of VMs, and their copies on one node.</summary>
+    public sealed record Check(NodeId? Peer, ImmutableArray<VmRecord> Vms) : ProtectionStep
     {
-        public override object Key => (typeof(SendFirmware), Vm.Id);
-    }
-
-    /// <summary>Checks the disks of a VM and their copy.</summary>
-    public sealed record Check(VmRecord Vm) : ProtectionStep
-    {
-        public override object Key => (typeof(Check), Vm.Id);
+        public override object Key => (typeof(Check), Peer);
     }
 }

@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Text;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Running;
 
@@ -12,34 +14,44 @@ namespace Kcore.Daemon.Vms.Protection;
 /// Kills the hypervisor of a protected VM if the daemon does not work any more when the lease ends. Other nodes rely on this. With systemd, its watchdog is
 /// the guard. Without it, a process of its own (<c>kcored vm-guard</c>) reads the deadline from a file.
 /// </summary>
-internal sealed class VmGuard(VmRunner runner, VmUnits units)
+internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, EventLog events)
 {
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200);
+    /// <summary>The guard process sleeps until its deadline, but not longer than this, because the clock of the sleep stops while the host is suspended.</summary>
+    private static readonly TimeSpan Look = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<string, RunningProcess> _processes = new(StringComparer.Ordinal);
+
+    /// <summary>The hypervisors whose guards this daemon has armed, with their deadlines.</summary>
+    private readonly Dictionary<string, (RunningProcess Hypervisor, TimeSpan Deadline)> _armed = new(StringComparer.Ordinal);
     private readonly Lock _turn = new();
 
     /// <param name="limit">The hypervisor is killed if this time passes without another call.</param>
     /// <returns>False if nothing would kill it.</returns>
     public bool Feed(string vm, RunningProcess hypervisor, TimeSpan limit)
     {
-        if (runner.Restarts)
-        {
-            return Host.Current.SetWatchdog(hypervisor, limit);
-        }
-
         lock (_turn)
         {
             try
             {
-                string path = PathOf(units.Directories, vm);
-                using (HostFile file = Host.Files.Open(path + ".new", OpenMode.Create))
+                bool isNew = _armed.GetValueOrDefault(vm) is var armed && (armed.Hypervisor != hypervisor || Host.Uptime >= armed.Deadline);
+                if (isNew)
                 {
-                    file.SetLength(0);
-                    file.Write(Encoding.UTF8.GetBytes(FormattableString.Invariant($"{hypervisor.Pid} {hypervisor.StartTime} {(Host.Uptime + limit).Ticks}")));
+                    Review(vm);
                 }
 
-                Host.Files.Move(path + ".new", path, overwrite: true);
+                _armed[vm] = (hypervisor, Host.Uptime + limit);
+
+                // With systemd, the file only tells the next daemon that a guard was armed.
+                if (isNew || !runner.Restarts)
+                {
+                    Write(PathOf(units.Directories, vm), hypervisor, _armed[vm].Deadline);
+                }
+
+                if (runner.Restarts)
+                {
+                    return Host.Current.SetWatchdog(hypervisor, limit);
+                }
+
                 if (_processes.GetValueOrDefault(vm) is not { IsAlive: true })
                 {
                     _processes[vm] = Host.Current.StartDetached([units.Daemon, UnitCommandLine.Guard, "--vm-runtime-dir", units.Directories.Runtime, vm]);
@@ -58,18 +70,33 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
     /// <returns>False if the guard cannot be reached, so that it could not be armed either.</returns>
     public bool End(string vm, RunningProcess hypervisor)
     {
-        if (runner.Restarts)
-        {
-            return Host.Current.SetWatchdog(hypervisor, limit: null);
-        }
-
         lock (_turn)
         {
-            // The guard of an earlier daemon ends when it misses the file.
-            OwnFiles.Delete(PathOf(units.Directories, vm));
-            _processes.Remove(vm, out RunningProcess? guard);
-            guard?.EndAtOnce();
-            return true;
+            Review(vm);
+            Forget(vm);
+            return !runner.Restarts || Host.Current.SetWatchdog(hypervisor, limit: null);
+        }
+    }
+
+    /// <summary>Forgets the guard of a hypervisor that has ended. If the deadline has passed, the guard has killed it, which is an event.</summary>
+    public void Review(string vm)
+    {
+        lock (_turn)
+        {
+            (RunningProcess? hypervisor, TimeSpan deadline) = _armed.TryGetValue(vm, out var own) ? own : Read(PathOf(units.Directories, vm));
+            if (deadline == TimeSpan.Zero || hypervisor is { IsAlive: true })
+            {
+                return;
+            }
+
+            Forget(vm);
+            if (Host.Uptime >= deadline)
+            {
+                events.Add(
+                    "VmFenced",
+                    $"VM {vm} was killed by its guard, because kcored on node {self.Name} did not work while another node could take the VM over",
+                    self.Id.ToString(), null, ("vm", vm));
+            }
         }
     }
 
@@ -78,13 +105,35 @@ internal sealed class VmGuard(VmRunner runner, VmUnits units)
     {
         while (Read(PathOf(directories, vm)) is ({ IsAlive: true } hypervisor, var deadline))
         {
-            if (Host.Uptime >= deadline)
+            TimeSpan left = deadline - Host.Uptime;
+            if (left <= TimeSpan.Zero)
             {
                 hypervisor.EndAtOnce();
+                return;
             }
 
-            await Task.Delay(Look, time, token);
+            await Task.Delay(left < Look ? left + TimeSpan.FromMilliseconds(1) : Look, time, token);
         }
+    }
+
+    private static void Write(string path, RunningProcess hypervisor, TimeSpan deadline)
+    {
+        using (HostFile file = Host.Files.Open(path + ".new", OpenMode.Create))
+        {
+            file.SetLength(0);
+            file.Write(Encoding.UTF8.GetBytes(FormattableString.Invariant($"{hypervisor.Pid} {hypervisor.StartTime} {deadline.Ticks}")));
+        }
+
+        Host.Files.Move(path + ".new", path, overwrite: true);
+    }
+
+    private void Forget(string vm)
+    {
+        // The guard of an earlier daemon ends when it misses the file.
+        OwnFiles.Delete(PathOf(units.Directories, vm));
+        _armed.Remove(vm);
+        _processes.Remove(vm, out RunningProcess? guard);
+        guard?.EndAtOnce();
     }
 
     private static (RunningProcess? Hypervisor, TimeSpan Deadline) Read(string path)

@@ -24,10 +24,14 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class VmStandby(
     LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, VmDisks disks, DiskDisposal disposal, CopyStore store, HeldCopy held,
-    VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership)
+    VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
+    StoppingNodes stopping)
 {
     /// <summary>How often the rules are asked while the other node may have failed. Its failure must be noticed soon.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
+
+    /// <summary>While the other node is well, a change of the catalog begins the next turn.</summary>
+    private static readonly TimeSpan FullLook = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LogTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DiskLabels _labels = new(directories);
@@ -50,10 +54,10 @@ internal sealed class VmStandby(
 
     private async Task<TimeSpan> StepAsync(VmRecord vm, LocalVm local, CancellationToken token)
     {
-        CatalogSnapshot now = catalog.Current.Current;
-        ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id);
-        bool isHeard = row is not null && now.Gossip.Members.Find(row.Owner) is { Status: MemberStatus.Alive };
-        CopyStep step = ProtectionRules.Next(new CopySituation(self.Id, row, store.IsSound(vm), isHeard, Host.Uptime, ClaimedSince(row)));
+        CatalogSnapshot now = local.Watch.Read(catalog.Current, s => OwnerOf(vm, s));
+        (ProtectionFact? row, bool isHeard, bool isListed) = OwnerOf(vm, now);
+        bool isAwaited = isHeard || (row is not null && stopping.Awaits(row.Owner, vm));
+        CopyStep step = ProtectionRules.Next(new CopySituation(self.Id, row, store.IsSound(vm), isAwaited, Host.Uptime, ClaimedSince(row)));
         switch (step)
         {
             case CopyStep.Promote:
@@ -70,18 +74,25 @@ internal sealed class VmStandby(
                 return Look;
             case CopyStep.TakeOver:
                 await store.FenceAsync(vm, row!);
-                await ProposeAsync(ProtectionRules.Command(CopyStep.TakeOver, row!, await PrepareNicsAsync(vm, token)), token);
+                await ProposeAsync(ProtectionRules.Command(CopyStep.TakeOver, row!, await PrepareNicsAsync(vm, row!, token)), token);
                 return TimeSpan.Zero;
             case CopyStep.Rest when row is { IsClaimed: true } && row.Copy == self.Id:
                 // The devices exist by the time when the log gives the VM to this node.
-                await PrepareNicsAsync(vm, token);
+                await PrepareNicsAsync(vm, row, token);
                 return Look;
             default:
                 // Otherwise, nobody would look at the files of a VM that its owner has lost, or at a disk that this node has given up.
-                bool isInDoubt = _labels.Of(vm)?.Role == DiskRole.Disk || !now.View.Vms.Any(v => v.Node == row!.Owner && v.Fact.Id == vm.Id);
-                return isHeard && isInDoubt ? await ReviewAsync(vm, row, isNeeded: true, token) : Look;
+                bool isInDoubt = _labels.Of(vm)?.Role == DiskRole.Disk || !isListed;
+                return !isHeard ? Look : isInDoubt ? await ReviewAsync(vm, row, isNeeded: true, token) : FullLook;
         }
     }
+
+    /// <summary>Returns the row of a VM, whether its owner is alive, and whether the owner lists the VM.</summary>
+    private static (ProtectionFact? Row, bool IsHeard, bool IsListed) OwnerOf(VmRecord vm, CatalogSnapshot now) =>
+        now.View.Protections.GetValueOrDefault(vm.Id) is not { } row ? default : (
+            row,
+            now.Gossip.Members.Find(row.Owner) is { Status: MemberStatus.Alive } && !now.View.Removals.ContainsKey(row.Owner),
+            now.View.Vms.Any(v => v.Node == row.Owner && v.Fact.Id == vm.Id));
 
     /// <summary>Removes what is left if this node has run or received the VM until now. Nobody else may write the disk when the copy begins.</summary>
     private async Task BeginAsync(VmRecord vm, LocalVm local, CancellationToken token)
@@ -119,12 +130,18 @@ internal sealed class VmStandby(
     }
 
     /// <summary>Prepares the NICs for their hand-over. Those that are prepared already stay so.</summary>
-    private Task<ImmutableArray<MoveId>> PrepareNicsAsync(VmRecord vm, CancellationToken token)
+    private async Task<ImmutableArray<MoveId>> PrepareNicsAsync(VmRecord vm, ProtectionFact row, CancellationToken token)
     {
+        // An earlier claim of another node, or an interrupted move, must not block the takeover.
+        foreach (MoveFact other in catalog.Current.Current.View.Moves.Where(m => m.IsPending && (m.Nic.Name, m.Nic.From) == (vm.Name, row.Owner) && m.Nic.To != self.Id))
+        {
+            await ProposeAsync(new LedgerCommand.AbortMove(other.Move), token);
+        }
+
         // The other node may have failed before it sent the last change of the list, and no command may name a NIC that does not exist.
         CatalogView view = catalog.Current.Current.View;
         bool Exists(VmNic nic) => view.Nics.Any(n => n.Fact.Name == vm.Name && view.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == nic.Network);
-        return nics.PrepareAsync(vm.Name, (vm.Nics.Any(Exists) ? vm.Nics.Where(Exists) : vm.Nics).Select(n => n.Network), self.Id, force: true, token);
+        return await nics.PrepareAsync(vm.Name, (vm.Nics.Any(Exists) ? vm.Nics.Where(Exists) : vm.Nics).Select(n => n.Network), self.Id, force: true, token);
     }
 
     private async Task<TimeSpan> PromoteAsync(VmRecord vm, LocalVm local, CancellationToken token)
@@ -150,6 +167,11 @@ internal sealed class VmStandby(
 
         // From now on, the old node cannot complete a write, even if it wakes up later. So a sound copy has all writes of its epoch.
         await store.CloseAsync(vm.Id);
+        if (role == DiskRole.Copy && !store.IsIntact(vm))
+        {
+            throw new IOException($"the cluster's log names node {self.Name} as its owner, and another program has changed its replica there");
+        }
+
         bool isSound = store.IsSound(vm);
         VmNic[] present = [.. vm.Nics.Zip(own.Of(vm)).Where(n => n.Second is not null).Select(n => n.First)];
         table.Change(vm, v =>

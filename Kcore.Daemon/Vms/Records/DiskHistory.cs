@@ -40,7 +40,7 @@ internal sealed record DiskHistory(DiskState[] Epochs)
     /// <summary>Returns the history of a disk that may lack writes of the present epoch. It does not contain this epoch.</summary>
     public DiskHistory Diverged() => WithLast(Last with { Id = NewId() });
 
-    private static long NewId() => (long)(Uid.NewRandom() & long.MaxValue);
+    public DiskHistory WithLast(DiskState last) => new([.. Epochs.SkipLast(1), last]);
 
-    private DiskHistory WithLast(DiskState last) => new([.. Epochs.SkipLast(1), last]);
+    private static long NewId() => (long)(Uid.NewRandom() & long.MaxValue);
 }

@@ -10,6 +10,9 @@ namespace Kcore.Daemon.Vms.Records;
 /// <param name="Copy">Identifies the copy in requests, and in the names of the dirty bitmaps.</param>
 internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
 {
+    /// <summary>The <see cref="Cluster.FeatureLevel"/> of a node that passes flushes on, has streams for replicas, and compares them.</summary>
+    public const int FlushesLevel = 14;
+
     /// <summary>Whether a user has chosen the node of the copy. Otherwise, Kcore chooses another one when this node is removed or drained.</summary>
     public bool IsChosen { get; init; }
 
@@ -20,8 +23,9 @@ internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
     public bool IsAlone { get; init; }
 
     /// <summary>
-    /// On the node with the copy: the boot id of the host and the state in the label when the copy was last flushed. After a restart of the host, writes
-    /// may be missing. A file system that shows another state has gone back in time. Null if the copy is not complete, or if a write or a flush has failed.
+    /// On the node with the copy: the boot id of the host and the state in the label when the copy was last flushed. After a restart of the host, unflushed
+    /// writes may be missing. A file system that shows another state has gone back in time.
+    /// Null if the copy is not complete, or if a write or a flush has failed.
     /// </summary>
     public string? FlushedSinceBoot { get; init; }
 }

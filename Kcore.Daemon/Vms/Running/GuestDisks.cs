@@ -83,6 +83,9 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
         }
     }
 
+    /// <summary>Whether <see cref="ResizeAsync"/> has nothing to do.</summary>
+    public bool IsSized(VmRecord vm, RunningProcess? process) => _sized == (process, vm);
+
     /// <summary>Tells a running guest of larger disks. The command may have found no connection to the hypervisor, or may have been interrupted.</summary>
     public async Task ResizeAsync(VmRecord vm, RunningProcess process, VmJobs jobs, CancellationToken token)
     {

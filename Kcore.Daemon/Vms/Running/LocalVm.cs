@@ -19,6 +19,8 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(15);
 
+    private readonly Published<object> _wakes = new(new object());
+
     private bool _isHeld;
 
     public VmRecord First => first;
@@ -40,15 +42,22 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     /// <summary>Notes the end of a hypervisor, which begins the next step at once.</summary>
     public ProcessEnds Ends { get; } = new();
 
+    /// <summary>Only the present step may use this. The next step begins when something changes that it has read.</summary>
+    public Watch Watch { get; } = new(time);
+
+    /// <summary>Begins the next step at once, because the caller has changed something that sends no notification.</summary>
+    public void Wake() => _wakes.Replace(new object());
+
     /// <summary>Performs one step after the other until the record of the VM is gone. Repeats a failed step with growing pauses.</summary>
     /// <param name="step">Receives the current record. Returns how long to wait, unless the record changes or the hypervisor ends.</param>
     public async Task RunAsync(Func<VmRecord, Task<TimeSpan>> step, CancellationToken token)
     {
-        var read = new Watch(time);
+        Watch read = Watch;
         var pause = new Backoff(FirstPause, LongestPause, new Random((int)(first.Id & int.MaxValue)));
-        while (Find(read.Read(table.Current)) is { } record)
+        while (Find(read.Read(table.Current, Find)) is { } record)
         {
             read.Read(Ends.Last);
+            read.Read(_wakes);
             try
             {
                 read.Within(await step(record));
@@ -82,6 +91,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
         finally
         {
             IsHeld = false;
+            Wake();
         }
     }
 

@@ -56,9 +56,13 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
     public async Task PrepareAsync(VmRecord vm, VmFiles files, VmStart start, CancellationToken token)
     {
         byte[] text = start.Write();
-        if (!Host.Files.Exists(files.Start) || !Host.Files.ReadAllBytes(files.Start).AsSpan().SequenceEqual(text))
+        if (Host.Files.Exists(files.Start) && SparedFile.Read(files.Start).SequenceEqual(text))
         {
-            Host.Files.WriteDurably(files.Start, text);
+            SparedFile.Reserve(files.Start);
+        }
+        else
+        {
+            SparedFile.Write(files.Start, text);
         }
 
         if (Restarts)
@@ -148,7 +152,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
     /// <param name="reason">The text after the name of the VM.</param>
     public async Task HoldAsync(VmRecord vm, VmFiles files, string reason, CancellationToken token)
     {
-        Host.Files.WriteDurably(files.Start, (VmStart.Read(files.Start) with { Held = reason }).Write());
+        SparedFile.Write(files.Start, (VmStart.Read(files.Start) with { Held = reason }).Write());
         await RememberAsync(vm, token);
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
@@ -63,6 +64,7 @@ internal sealed partial class VmSupervision(
     /// <returns>Maximum time to wait before the next call.</returns>
     public async Task<TimeSpan> TurnAsync(VmRecord vm, CancellationToken token)
     {
+        bool hasJob = HasJob(local.Watch.Read(jobs.Current, HasJob));
         VmRun run = await LookAsync(vm, token);
         if (run.Process is not null && vm.IsWanted)
         {
@@ -139,8 +141,10 @@ internal sealed partial class VmSupervision(
 
                 bool isAsking = local.Monitor is QmpMonitor guest && run is { Process.IsStopped: false, Since: { } since }
                     && await InstallerKeys.PressAsync(vm, _files.Disk, time.GetUtcNow() - since, guest, token);
-                return run.IsStarting || run.End == VmEnd.Pending || isAsking ? Soon : GuestLook;
+                return run.IsStarting || run.End == VmEnd.Pending || isAsking ? Soon : !hasJob && IsIdle(vm, run) ? FullLook : GuestLook;
         }
+
+        bool HasJob(ImmutableList<RunningJob> all) => all.Exists(job => job.Vm == vm.Name);
 
         bool IsPresent() => ReferenceEquals(table.Current.Current.Find(vm.Name), vm);
     }
@@ -177,6 +181,11 @@ internal sealed partial class VmSupervision(
         await local.Agent.ForgetAsync();
         await CloseAsync();
     }
+
+    /// <summary>Whether nothing is left to do or to retry, so that only an event of the hypervisor or a command needs another turn.</summary>
+    private bool IsIdle(VmRecord vm, VmRun run) => local is { Monitor: QmpMonitor, IsHeld: false, Agent.IsThawed: true }
+        && local.Status.Current is { State: VmState.Running, Reason: null, Disks: null or { Waiting.IsEmpty: true }, Nics.Waiting.IsEmpty: true } status
+        && vm.Equals(status.Prepared) && _disks.IsSized(vm, run.Process);
 
     private async Task<VmRun> LookAsync(VmRecord vm, CancellationToken token)
     {
@@ -281,8 +290,9 @@ internal sealed partial class VmSupervision(
                 await runner.StopAsync(vm, _files, token);
                 break;
             case StopStep.Kill:
+                string cause = process.IsStopped ? "the guest was paused, and could not shut down within" : "the guest ignored the power button for";
                 process.EndAtOnce();
-                local.Event("VmKilled", timeout == TimeSpan.Zero ? " was killed on request" : $" was killed: the guest ignored the power button for {timeout.TotalSeconds:0} s");
+                local.Event("VmKilled", timeout == TimeSpan.Zero ? " was killed on request" : $" was killed: {cause} {timeout.TotalSeconds:0} s");
                 break;
         }
     }
@@ -363,6 +373,12 @@ internal sealed partial class VmSupervision(
                 monitor = await local.ConnectAsync(vm.Hypervisor, _files, token, opened => ClearAsync(vm, opened, token));
                 _lastEnd = GuestEnd.Unknown;
                 consoles.Watch(vm.Name, _files.Console, _files.ConsoleLog, vm.Hypervisor == HypervisorKind.CloudHypervisor);
+            }
+
+            if (monitor is QmpMonitor { Ended.IsCompleted: false } watched)
+            {
+                local.Watch.Read(watched.News);
+                local.Watch.Until(watched.Ended);
             }
 
             GuestReport report = await monitor.ReportAsync(token);

@@ -1,4 +1,4 @@
-namespace Kcore.Daemon.Vms.Moves;
+namespace Kcore.Daemon.Vms.Copies;
 
 /// <summary>
 /// Connections between the two nodes of a guest that moves while it runs. For the disk and the memory, each hypervisor uses a Unix socket with this name, and the daemons
@@ -14,7 +14,7 @@ internal sealed record PeerConnection(Stream Stream, IAsyncDisposable Connection
     /// <summary>The writes to the disk (NBD).</summary>
     public const string Disk = "disk";
 
-    /// <summary>Precedes the name of a disk whose copy on the target node is updated (<see cref="ReusedCopy"/>). Moves of stopped VMs use it too.</summary>
+    /// <summary>Precedes the name of a disk whose copy on the target node is updated (<see cref="Moves.ReusedCopy"/>). Moves of stopped VMs use it too.</summary>
     public const string Copy = "copy-";
 
     /// <summary>The memory and the devices (migration stream of QEMU).</summary>

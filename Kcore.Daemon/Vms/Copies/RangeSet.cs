@@ -1,0 +1,38 @@
+namespace Kcore.Daemon.Vms.Copies;
+
+/// <summary>The bytes of a disk from <paramref name="From"/> up to, but without, <paramref name="To"/>.</summary>
+internal readonly record struct DiskRange(long From, long To)
+{
+    public long Bytes => To - From;
+}
+
+/// <summary>Ranges of a disk from which parts can be removed. Not thread-safe.</summary>
+/// <param name="ranges">In ascending order, and without overlaps.</param>
+internal sealed class RangeSet(IEnumerable<DiskRange> ranges)
+{
+    private static readonly Comparer<DiskRange> ByPosition = Comparer<DiskRange>.Create((a, b) => a.To <= b.From ? -1 : b.To <= a.From ? 1 : 0);
+
+    /// <summary>Ranges that overlap compare as equal, so a search finds any range that has a byte of the given one.</summary>
+    private readonly SortedSet<DiskRange> _ranges = new(ranges.Where(r => r.Bytes > 0), ByPosition);
+
+    /// <summary>Returns the beginning of the first range. Null if the set is empty.</summary>
+    public DiskRange? First(int maxBytes) => _ranges is { Count: > 0, Min: var first } ? first with { To = Math.Min(first.To, first.From + maxBytes) } : null;
+
+    /// <summary>Whether one range of the set has all these bytes.</summary>
+    public bool Contains(DiskRange range) => _ranges.TryGetValue(range, out DiskRange found) && found.From <= range.From && found.To >= range.To;
+
+    /// <summary>Removes all bytes of a range.</summary>
+    /// <returns>The parts of the range that were in the set.</returns>
+    public IReadOnlyList<DiskRange> Remove(DiskRange range)
+    {
+        List<DiskRange>? removed = null;
+        while (range.Bytes > 0 && _ranges.TryGetValue(range, out DiskRange found))
+        {
+            _ranges.Remove(found);
+            _ranges.UnionWith(new[] { found with { To = range.From }, found with { From = range.To } }.Where(rest => rest.Bytes > 0));
+            (removed ??= []).Add(new DiskRange(Math.Max(found.From, range.From), Math.Min(found.To, range.To)));
+        }
+
+        return removed ?? (IReadOnlyList<DiskRange>)[];
+    }
+}

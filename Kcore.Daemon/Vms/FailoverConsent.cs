@@ -1,0 +1,30 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Protection;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>The risks of a failover that a user accepts.</summary>
+/// <param name="Force">The replica may lack the latest writes.</param>
+/// <param name="OwnerIsOff">The user has made sure that the silent node does not run the VM.</param>
+internal sealed record FailoverConsent(bool Force, bool OwnerIsOff = false)
+{
+    /// <summary>Refuses a replica that does not count, unless the user accepts all risks.</summary>
+    /// <param name="node">The node with the replica.</param>
+    /// <param name="mayRunAlone">Whether the owner is silent, and needs no quorum to run the VM.</param>
+    /// <exception cref="RefusedException">The error names all missing options.</exception>
+    public void Check(string vm, string node, ReplicaAge age, string owner, bool mayRunAlone)
+    {
+        if (Force && (OwnerIsOff || !mayRunAlone))
+        {
+            return;
+        }
+
+        string keeps = $"--force uses it nevertheless, and keeps what is left of the disk on node {owner}";
+        throw new RefusedException(
+            ErrorCode.FailedPrecondition,
+            age.Text(vm, node) + (mayRunAlone ? $", and node {owner} may still run the VM" : ""),
+            mayRunAlone ? [keeps, $"--owner-is-off confirms that the host {owner} is switched off; otherwise the VM would run twice"] : [keeps],
+            mayRunAlone ? $"kctl failover vm {vm} --force --owner-is-off" : $"kctl failover vm {vm} --force");
+    }
+}

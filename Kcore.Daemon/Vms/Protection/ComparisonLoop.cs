@@ -1,0 +1,89 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <param name="Interval">From the end of one comparison of a VM to the next one.</param>
+/// <param name="BytesPerSecond">The rate at which both nodes read.</param>
+internal sealed record ComparisonRules(TimeSpan Interval, long BytesPerSecond)
+{
+    public static ComparisonRules Usual { get; } = new(TimeSpan.FromDays(7), 32 * ByteSize.MiB);
+}
+
+/// <summary>Compares the replicas of this node's VMs with their disks, slowly and one VM at a time. It finds damage that no label shows.</summary>
+internal sealed class ComparisonLoop(
+    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, ICopyHost copies, ComparisonRules rules, TimeProvider time, ILogger logger)
+    : Upkeep<VmRecord>("the comparison of replicas", time, logger)
+{
+    private static readonly TimeSpan Look = TimeSpan.FromMinutes(1);
+
+    private readonly DiskStore _store = new(directories);
+
+    protected override object KeyOf(VmRecord step) => step.Id;
+
+    protected override IEnumerable<VmRecord> Due(Watch read)
+    {
+        read.Within(rules.Interval < Look ? rules.Interval : Look);
+        return table.Current.Current.Records.Values.Where(vm => vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } }
+            && vms.Of(vm) is { Loss: null, DiskFault: null } known && Host.Uptime - known.Confirmation.At < ProtectionVerdict.Recent
+            && Time.GetUtcNow() - known.ComparedAt >= rules.Interval);
+    }
+
+    protected override async Task<StepFailure?> DoAsync(VmRecord step, CancellationToken token)
+    {
+        // The replica stops counting before the guest starts or its disks change, and the record then has another protection.
+        await locals.Of(step).WhileAsync(vm => IsSame(vm, step), t => CompareAsync(step, step.Protection!.Peer!.Value, t), token);
+        return null;
+    }
+
+    private static bool IsSame(VmRecord? vm, VmRecord compared) => vm is { Phase: VmPhase.Ready } && ReferenceEquals(vm.Protection, compared.Protection);
+
+    private async Task CompareAsync(VmRecord vm, NodeId peer, CancellationToken token)
+    {
+        (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
+        VmStatus status = local.Status.Current;
+        DiskMirror? mirror = known.MirrorOf(status.Process) == MirrorState.Whole ? known.Disk : null;
+        if (mirror is null && CopySource.PresenceOf(status) != GuestPresence.Off)
+        {
+            return;
+        }
+
+        // A relay that is taken now is never that of a later synchronization.
+        (Disk Disk, MirrorRelay? Relay)[] all = [.. _store.Of(vm).Select(disk => (disk, mirror?.RelayOf(disk.Name)))];
+        if (!IsSame(table.Current.Current.Find(vm.Name), vm) || (mirror is not null && all.Any(d => d.Relay is null)))
+        {
+            return;
+        }
+
+        int? repaired = 0;
+        foreach ((Disk disk, MirrorRelay? relay) in all.TakeWhile(_ => repaired is not null))
+        {
+            await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, isComparison: true, token);
+            (DiskGraph, MirrorRelay)? running = relay is null ? null : (mirror!.Guest.Graph, relay);
+            var pace = new SendingPace(rules.BytesPerSecond, Time);
+            repaired += await new ReplicaComparison(disk, await CopyClient.ConnectAsync(connection.Stream, token), running, pace, Time).RunAsync(token);
+        }
+
+        token.ThrowIfCancellationRequested();
+        await copies.ReportAsync(peer, vm, CopySource.ReportOf(vm, repaired is null ? CopyNews.Damaged : CopyNews.Compared, null, null), token);
+        known.ComparedAt = Time.GetUtcNow();
+        if (repaired is null)
+        {
+            known.Loss = ReplicaChecks.Differs;
+            local.Event("VmReplicaDiffered", " had a replica that differed from its disks; the VM is protected again when the replica is repaired");
+        }
+        else if (repaired > 0)
+        {
+            local.Event("VmReplicaDiffered", $" had a replica that differed from its disks in {repaired} blocks, which were sent again");
+        }
+    }
+}

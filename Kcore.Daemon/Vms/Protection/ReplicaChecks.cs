@@ -1,0 +1,137 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>
+/// Looks whether the disks of this node's protected VMs are there, and asks whether their replicas are still good. All VMs with their replicas on one node
+/// share a request. <see cref="ReplicaConfirmations"/> answers it.
+/// </summary>
+internal sealed class ReplicaChecks(
+    VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, CopySource source, VmGuard guard, ICatalog catalog,
+    ICopyHost copies, TimeProvider time)
+{
+    public const string Differs = "its copy differs from its disks";
+
+    /// <summary>How long the other node may take to answer. It flushes a replica when its VM has stopped.</summary>
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    private readonly DiskLabels _labels = new(directories);
+    private readonly DiskStore _store = new(directories);
+
+    /// <param name="peer">The node with the replicas of these VMs. Null if they have none.</param>
+    public async Task RunAsync(NodeId? peer, ImmutableArray<VmRecord> all, CancellationToken token)
+    {
+        var asked = new Confirmation(Host.Uptime, peer is null ? null : catalog.Current.Current.Gossip.Members.Find(peer.Value)?.Epoch, null);
+        List<(VmRecord Vm, CopyReport Report)> reports = [];
+        foreach (VmRecord vm in all)
+        {
+            vms.Of(vm).CheckedAt = asked.At;
+            if (await TryPrepareAsync(vm) is { } report)
+            {
+                reports.Add((vm, report));
+            }
+        }
+
+        ReplicaAnswer[] answers = [];
+        try
+        {
+            ReplicaReport[] sent = [.. reports.Select(r => new ReplicaReport(r.Vm.Id, r.Vm.Protection!.Copy, r.Report))];
+            if (sent.Length > 0)
+            {
+                await TimeLimit.TryAsync(async t => answers = await copies.ConfirmAsync(peer!.Value, sent, t), Timeout, time, token);
+            }
+        }
+        catch (Exception e) when (e is RefusedException or IOException)
+        {
+            // The confirmations become old, and the status says so.
+        }
+
+        await Task.WhenAll(reports.Zip(answers, (report, answer) => AcceptAsync(report.Vm, asked, answer, token)));
+    }
+
+    /// <returns>Null if there is nothing to ask.</returns>
+    private async Task<CopyReport?> TryPrepareAsync(VmRecord vm)
+    {
+        ProtectedVm known = vms.Of(vm);
+        known.DiskFault = disks.FaultOf(vm);
+        if (vm is not { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } })
+        {
+            return null;
+        }
+
+        try
+        {
+            VmStatus status = locals.Of(vm).Status.Current;
+            bool isOff = CopySource.PresenceOf(status) == GuestPresence.Off && known.DiskFault is null, hasStopped = isOff && !known.WasOff;
+            known.WasOff = isOff;
+            if (hasStopped)
+            {
+                guard.Review(vm.Name);
+
+                // A file system that goes back to a time before the stop then shows an older state than the replica.
+                _labels.Own(vm, h => h.NextFlush());
+            }
+
+            bool isExact = known.Disk?.Guest.Ended is { IsCompletedSuccessfully: true } ended && await ended == GuestEnd.PoweredOff;
+            SortedDictionary<string, string>? stamps = isOff ? DiskStamp.Of(_store.Of(vm).Reachable, isExact) : null;
+            if (!ReferenceEquals(table.Current.Current.Find(vm.Name)?.Protection, vm.Protection))
+            {
+                // The guest may have gone on alone, so the stamps may not describe the replica.
+                return null;
+            }
+
+            if (stamps is not null && status.StampsAtEnd is { } mirrored && !DiskStamp.AreSameFiles(stamps, mirrored))
+            {
+                // The other node may not have stored any stamps yet. It would take these for the state of its replica.
+                known.Loss = Differs;
+                return null;
+            }
+
+            return CopySource.ReportOf(vm, CopyNews.Unchanged, known.DiskFault is null ? disks.Claim(vm) : null, stamps) with
+            {
+                IsEndUnseen = stamps is not null && status.StampsAtEnd is null,
+            };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The confirmation becomes old. The other VMs of the request are not affected.
+            return null;
+        }
+    }
+
+    private async Task AcceptAsync(VmRecord vm, Confirmation asked, ReplicaAnswer answer, CancellationToken token)
+    {
+        ProtectedVm known = vms.Of(vm);
+        try
+        {
+            // A later synchronization makes this answer void.
+            if (known.Confirmation.At > asked.At)
+            {
+                return;
+            }
+
+            if (answer.Answer is { } good)
+            {
+                await source.ConfirmAsync(vm, asked, good, token);
+            }
+            else if (answer.Refusal is { Code: not ErrorCode.Unavailable } refusal)
+            {
+                known.Loss = refusal.Code == ErrorCode.NotFound ? Differs : refusal.Message;
+            }
+        }
+        catch (Exception e) when (e is RefusedException or IOException)
+        {
+            // The firmware files were not sent, so the confirmation becomes old.
+        }
+    }
+}

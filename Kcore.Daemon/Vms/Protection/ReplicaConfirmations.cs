@@ -1,0 +1,94 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Nics;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>
+/// Confirms the replicas on this node to their owners. Each confirmation is a dry run of the failover: it makes the same checks of NICs and hardware, and
+/// compares the free memory with all VMs that would start here together.
+/// </summary>
+internal sealed class ReplicaConfirmations(
+    LocalNode self, ICatalog catalog, VmTable table, VmDirectories directories, CopyStore store, VmArrivals arrivals, HypervisorHost hypervisors)
+{
+    /// <summary>Reading the hypervisors starts programs, so their list is used for this long unless it lacks something.</summary>
+    private static readonly TimeSpan Freshness = TimeSpan.FromMinutes(10);
+
+    private Probe? _probe;
+
+    /// <summary>Serves <see cref="ICopyHost.ConfirmAsync"/>.</summary>
+    public async Task<ReplicaAnswer[]> ConfirmAsync(ReplicaReport[] reports, CancellationToken token)
+    {
+        long free = Host.Current.AvailableMemory;
+        List<ReplicaAnswer> answers = [];
+        foreach (ReplicaReport report in reports)
+        {
+            try
+            {
+                answers.Add(new ReplicaAnswer(await AcceptAsync(report, free, token), null));
+            }
+            catch (RefusedException e)
+            {
+                answers.Add(new ReplicaAnswer(null, new ReplicaRefusal(e.Problem.Code, e.Message)));
+            }
+        }
+
+        return [.. answers];
+    }
+
+    /// <summary>Serves <see cref="ICopyHost.ReportAsync"/>.</summary>
+    /// <inheritdoc cref="CopyStore.Accept" path="/exception"/>
+    public Task<CopyAnswer> AcceptAsync(ReplicaReport report, CancellationToken token) => AcceptAsync(report, Host.Current.AvailableMemory, token);
+
+    /// <summary>Returns why the memory of this node is not enough for a VM and the others of its owner. Null if it is.</summary>
+    /// <param name="together">The VMs that would start here if the owner failed.</param>
+    internal static string? LackOfMemory(IReadOnlyCollection<VmRecord> together, string node, long free) =>
+        together.Sum(v => v.MemoryBytes) is var needed && needed <= free ? null
+        : $"{(together.Count == 1 ? "it needs" : $"{together.Count} VMs of its node need")} {DiskSpace.Text(needed)} of memory, "
+            + $"and node {node} with {(together.Count == 1 ? "its replica" : "their replicas")} has {DiskSpace.Text(free)} free";
+
+    private async Task<CopyAnswer> AcceptAsync(ReplicaReport report, long free, CancellationToken token)
+    {
+        (VmRecord vm, DateTimeOffset? comparedAt) = store.Accept(report.Vm, report.Copy, report.Report);
+        CatalogSnapshot now = catalog.Current.Current;
+        string? obstacle = null;
+        try
+        {
+            foreach (VmNic nic in vm.Nics.Where(n => n.Stage == VmNicStage.Attached))
+            {
+                MoveCheck.Check(MoveCheck.Find(vm.Name, nic.Network, now, self.Id), self.Id, leadsIntoNamespace: false, force: true, now);
+            }
+
+            await CheckHardwareAsync(vm, token);
+        }
+        catch (RefusedException e)
+        {
+            obstacle = $"it could not start on node {self.Name}: {e.Message}";
+        }
+
+        return new CopyAnswer(obstacle ?? (vm.IsWanted ? LackOfMemory(Together(vm, now), self.Name, free) : null), comparedAt);
+    }
+
+    private VmRecord[] Together(VmRecord vm, CatalogSnapshot now) =>
+    [
+        .. table.Current.Current.Records.Values.Where(other => other is { Phase: VmPhase.Standby, IsWanted: true } && other.Protection?.Peer == vm.Protection?.Peer
+            && (other.Id == vm.Id || (now.View.Protections.GetValueOrDefault(other.Id) is { Ending: Catalog.Facts.CopyEnding.None } row && row.Copy == self.Id))),
+    ];
+
+    private async Task CheckHardwareAsync(VmRecord vm, CancellationToken token)
+    {
+        Probe probe = _probe is { } known && Host.Uptime - known.At < Freshness ? known : new Probe(await hypervisors.CapabilitiesAsync(token), Host.Uptime);
+
+        // After a refusal, the user may install what is missing.
+        _probe = null;
+        arrivals.CheckHardware(vm, directories.Of(vm.Name).Firmware.HasTpm, probe.Host.For(vm.Hardware));
+        _probe = probe;
+    }
+
+    private sealed record Probe(HostCapabilities Host, TimeSpan At);
+}
