@@ -46,6 +46,7 @@ internal static partial class ApiServer
         app.Use((context, next) => AnswerAsync(context, next, logger));
         app.Use(SocketConnections.AnswerAsync);
         app.Use(access.AuthoriseAsync);
+        app.Use(ApiQuery.CheckAsync);
         app.Use(app.Services.GetRequiredService<RequestActors>().ServeAsync);
         foreach (IApiEndpoints endpoints in app.Services.GetServices<IApiEndpoints>())
         {

@@ -29,7 +29,7 @@ internal sealed class BackupEndpoints(
         routes.MapPost(Routes.Backups, ApiMessage.Serve(ApiJson.Default.CreateBackupRequest, ApiJson.Default.ChangeReceipt, (context, request, token) =>
         {
             CheckCaller(context);
-            return schedules.CreateAsync(request, context.Request.Query["update"] == "true", context.Request.Query["dryRun"] == "true", token);
+            return schedules.CreateAsync(request, context.Flag("update"), context.Flag("dryRun"), token);
         }));
         routes.MapDelete(Routes.Backups + "/{name}", ApiMessage.Serve(ApiJson.Default.ChangeReceipt, (context, token) => schedules.DeleteAsync(ApiMessage.Value(context, "name"), token)));
         routes.MapPost(Routes.Backups + "/{name}" + Routes.Run, ApiMessage.Serve(

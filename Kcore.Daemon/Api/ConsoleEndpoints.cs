@@ -61,7 +61,7 @@ internal sealed class ConsoleEndpoints(ConsoleHub consoles, VmDirectories direct
     public async Task LogAsync(HttpContext context, string vm)
     {
         var log = new ConsoleLog(directories.Of(vm).ConsoleLog);
-        bool follow = context.Request.Query["follow"] == "true";
+        bool follow = context.Flag("follow");
         context.Response.ContentType = "application/octet-stream";
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
         CancellationToken token = ended.Token;

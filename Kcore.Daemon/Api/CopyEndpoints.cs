@@ -46,7 +46,7 @@ internal sealed class CopyEndpoints(
     {
         vmRoutes.Map(routes.MapPost, Routes.Failover, async (context, name) =>
             await ApiMessage.Reply(
-                context, await failover.RunAsync(locals.FindReady(name), context.Request.Query["force"] == "true"), ApiJson.Default.VmReceipt));
+                context, await failover.RunAsync(locals.FindReady(name), context.Flag("force")), ApiJson.Default.VmReceipt));
         NodeRoutes.Map(routes.MapGet, Root, "", 0, (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), CopyJson.Default.VmHolding));
         NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
         NodeRoutes.Map(routes.MapPost, Root, Copy + Firmware, MaxRecord, StoreFirmwareAsync);

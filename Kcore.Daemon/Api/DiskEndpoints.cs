@@ -45,9 +45,13 @@ internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, VmRepo
         await (node is { } other ? proxy.ForwardAsync(context, other, $"disk '{name}'") : ApiMessage.Reply(context, disks.Delete(name), ApiJson.Default.ChangeReceipt));
     }
 
-    private Task<DiskReport> ListAsync(HttpContext context) => context.Request.Query["local"] == "true"
-        ? Task.FromResult(Own())
-        : AskAsync(context, (string?)context.Request.Query["vm"] is { Length: > 0 } text ? reports.Locate(text) : null);
+    private Task<DiskReport> ListAsync(HttpContext context)
+    {
+        (string Name, NodeId Node)? vm = (string?)context.Request.Query["vm"] is { Length: > 0 } text ? reports.Locate(text) : null;
+        return context.Flag("local")
+            ? Task.FromResult(new DiskReport([.. disks.List().Where(d => vm is null || d.Vm == vm.Value.Name)], []))
+            : AskAsync(context, vm);
+    }
 
     private async Task<DiskReport> AskAsync(HttpContext context, (string Name, NodeId Node)? vm)
     {

@@ -18,15 +18,16 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
     /// <summary>Nodes that observe the same event record it within this time.</summary>
     private static readonly TimeSpan Spread = TimeSpan.FromMinutes(1);
 
-    /// <param name="query">
-    /// <c>all=true</c> asks all nodes, and <c>brief=true</c> then leaves out the steps of moves. <c>limit</c> is the number of events, and <c>vm</c> selects
+    /// <param name="context">
+    /// In its query, <c>all</c> asks all nodes, and <c>brief</c> leaves out the steps of moves. <c>limit</c> is the number of events, and <c>vm</c> selects
     /// those of one VM.
     /// </param>
     /// <param name="caller">The user on whose behalf the nodes are asked.</param>
     /// <param name="token">Ends the survey.</param>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
-    public async Task<EventReport> ReportAsync(IQueryCollection query, ApiCaller? caller, CancellationToken token)
+    public async Task<EventReport> ReportAsync(HttpContext context, ApiCaller? caller, CancellationToken token)
     {
+        IQueryCollection query = context.Request.Query;
         int limit = UsualLimit;
         if (!StringValues.IsNullOrEmpty(query["limit"]) && (!int.TryParse(query["limit"], NumberStyles.None, CultureInfo.InvariantCulture, out limit) || limit is 0 or > LimitMax))
         {
@@ -35,16 +36,16 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
 
         string? vm = query["vm"] is [{ Length: > 0 } name] ? name : null;
         var own = new EventReport([.. events.Last(limit, vm).AsEnumerable().Reverse()], []);
-        if (query["all"] != "true")
+        if (!context.Flag("all"))
         {
-            return own;
+            return context.Flag("brief") ? new EventReport([.. WithoutSteps(own.Events)], []) : own;
         }
 
         string path = string.Create(CultureInfo.InvariantCulture, $"{Routes.RecentEvents}?limit={limit}{(vm is null ? "" : $"&vm={Uri.EscapeDataString(vm)}")}");
         ImmutableArray<NodeReply<EventReport>> replies = await survey.AskAsync(
             catalog.Current.Current.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left), path, ApiJson.Default.EventReport, _ => Task.FromResult(own), caller, token);
         EventInfo[] merged = [.. Merge(replies.SelectMany(r => r.Answer?.Events ?? []))];
-        IEnumerable<EventInfo> shown = query["brief"] == "true" ? WithoutSteps(merged) : merged;
+        IEnumerable<EventInfo> shown = context.Flag("brief") ? WithoutSteps(merged) : merged;
         return new EventReport([.. shown.TakeLast(limit)], [.. replies.Select(r => r.Failure).OfType<string>()]);
     }
 

@@ -19,7 +19,7 @@ internal sealed class GroupEndpoints(GroupService groups, GroupReports reports, 
     {
         routes.MapGet(Routes.Groups, context => Reply(context, reports.List(), ApiJson.Default.ImmutableArrayGroupSummary));
         routes.MapPost(Routes.Groups, Serve(ApiJson.Default.CreateGroupRequest, ApiJson.Default.ChangeReceipt, (context, request, token) =>
-            groups.CreateAsync(request, context.Request.Query["update"] == "true", context.Request.Query["dryRun"] == "true", token)));
+            groups.CreateAsync(request, context.Flag("update"), context.Flag("dryRun"), token)));
         routes.MapGet(Routes.Groups + "/{name}", Serve(ApiJson.Default.GroupDetail, (context, token) => DescribeAsync(context, Value(context, "name"), token)));
         routes.MapDelete(Routes.Groups + "/{name}", Serve(ApiJson.Default.ChangeReceipt, (context, token) => groups.DeleteAsync(Value(context, "name"), token)));
     }
@@ -27,7 +27,7 @@ internal sealed class GroupEndpoints(GroupService groups, GroupReports reports, 
     private async Task<GroupDetail> DescribeAsync(HttpContext context, string name, CancellationToken token)
     {
         GroupDetail own = reports.Describe(name);
-        if (context.Request.Query["local"] == "true")
+        if (context.Flag("local"))
         {
             return own;
         }

@@ -37,7 +37,7 @@ internal sealed class ImageEndpoints(
     private async Task<ImageInfo[]> ListAsync(HttpContext context, CancellationToken token)
     {
         ImageInfo[] own = [.. images.List()];
-        return context.Request.Query["all"] != "true" ? own :
+        return !context.Flag("all") ? own :
         [
             .. (await survey.AskAsync(
                 catalog.Current.Current.Gossip.Members.Members, Routes.Images, ApiJson.Default.ImageInfoArray, _ => Task.FromResult(own), ApiCaller.Of(context), token)).SelectMany(r => r.Answer ?? []),

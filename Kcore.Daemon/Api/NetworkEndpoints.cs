@@ -23,13 +23,15 @@ internal sealed class NetworkEndpoints(NetworkService networks, NetworkReports n
     {
         routes.MapGet(Routes.Networks, context => Reply(
             context,
-            context.Request.Query["specs"] == "true" ? networkReports.Specs() : networkReports.List(context.Request.Query["all"] == "true"),
+            !context.Flag("specs") ? networkReports.List(context.Flag("all"))
+                : !context.Flag("all") ? networkReports.Specs()
+                : throw new RefusedException(ErrorCode.InvalidArgument, "specs and all exclude each other, because no request creates the network 'default'"),
             ApiJson.Default.ImmutableArrayNetworkSummary));
         routes.MapGet(Routes.Networks + "/{name}", context => Reply(context, networkReports.Describe(Value(context, "name"), context.Request.Query["targetNode"]), ApiJson.Default.NetworkDetail));
         routes.MapPost(Routes.Networks, Serve(ApiJson.Default.CreateNetworkRequest, ApiJson.Default.ChangeReceipt, async (context, request, token) =>
         {
-            bool updates = context.Request.Query["update"] == "true";
-            return context.Request.Query["dryRun"] == "true" ? (await networks.TryAsync([request], updates, token))[0]
+            bool updates = context.Flag("update");
+            return context.Flag("dryRun") ? (await networks.TryAsync([request], updates, token))[0]
                 : request.MoveHostIp == true ? await CreateOnHostAsync(request, token)
                 : await networks.CreateAsync(request, updates, token);
         }));
@@ -39,7 +41,7 @@ internal sealed class NetworkEndpoints(NetworkService networks, NetworkReports n
             NetworkPlanRequest request = await Body(context, ApiJson.Default.NetworkPlanRequest);
             await Reply(
                 context,
-                await networks.TryAsync(request.Networks, updates: context.Request.Query["update"] != "false", context.RequestAborted),
+                await networks.TryAsync(request.Networks, updates: context.Flag("update", usual: true), context.RequestAborted),
                 ApiJson.Default.ImmutableArrayChangeReceipt);
         });
         routes.MapDelete(Routes.Networks + "/{name}", Serve(ApiJson.Default.ChangeReceipt, async (context, token) =>
@@ -54,7 +56,7 @@ internal sealed class NetworkEndpoints(NetworkService networks, NetworkReports n
             ApiJson.Default.ReleasedOrphans,
             (context, request, token) => addresses.ReleaseOrphansAsync(Value(context, "name"), request, token)));
         routes.MapGet(Routes.Ips, Serve(
-            ApiJson.Default.NetworkAddresses, (context, token) => ips.AnswerAsync(context.Request.Query["network"], context.Request.Query["local"] == "true", token)));
+            ApiJson.Default.NetworkAddresses, (context, token) => ips.AnswerAsync(context.Request.Query["network"], context.Flag("local"), token)));
     }
 
     /// <summary>Moves the address of the host to a bridge and creates the network there.</summary>

@@ -16,7 +16,9 @@ internal sealed class NicEndpoints(NicService nics, MoveService moves, AddressRe
     {
         routes.MapGet(Routes.Nics, context => Reply(
             context,
-            context.Request.Query["owner"] is [{ Length: > 0 } owner] ? nics.OwnedBy(owner) : nics.List(context.Request.Query["network"]),
+            context.Request.Query["owner"] is [{ Length: > 0 } owner]
+                ? [.. nics.OwnedBy(owner).Where(n => context.Request.Query["network"] is not [{ } network] || n.Network == network)]
+                : nics.List(context.Request.Query["network"]),
             ApiJson.Default.ImmutableArrayNicInfo));
         routes.MapPost(Routes.Nics, target.Serve("this NIC", Serve(ApiJson.Default.AttachNicRequest, ApiJson.Default.NicInfo, (_, request, token) => nics.AttachAsync(request, token))));
         routes.MapDelete(Routes.Nics + "/{network}/{name}", async context =>
@@ -29,7 +31,7 @@ internal sealed class NicEndpoints(NicService nics, MoveService moves, AddressRe
                 return;
             }
 
-            await Reply(context, await nics.DetachAsync(network, name, context.Request.Query["keep"] == "true", context.RequestAborted), ApiJson.Default.ChangeReceipt);
+            await Reply(context, await nics.DetachAsync(network, name, context.Flag("keep"), context.RequestAborted), ApiJson.Default.ChangeReceipt);
         });
         routes.MapPost(Routes.Reservations, Serve(ApiJson.Default.ReserveNicRequest, ApiJson.Default.NicReservation, (_, request, token) => reservations.ReserveAsync(request, token)));
         routes.MapDelete(Routes.Reservations + "/{network}/{name}", Serve(

@@ -20,7 +20,7 @@ internal sealed class NodeEndpoints(
         routes.MapGet(Routes.Nodes + "/{name}", context => Reply(context, nodeReports.Describe(Value(context, "name")), ApiJson.Default.NodeDetail));
         routes.MapDelete(Routes.Nodes + "/{name}", Serve(
             ApiJson.Default.ChangeReceipt,
-            (context, token) => removals.RemoveAsync(Value(context, "name"), context.Request.Query["force"] == "true", token)));
+            (context, token) => removals.RemoveAsync(Value(context, "name"), context.Flag("force"), token)));
         routes.MapPost(Routes.Drain, drains.ServeAsync);
         routes.MapPost(Routes.Leave, target.Serve(
             "this command", Serve(ApiJson.Default.LeaveRequest, ApiJson.Default.ChangeReceipt, (_, request, token) => departures.LeaveAsync(request, token))));

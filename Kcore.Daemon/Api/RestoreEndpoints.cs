@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
@@ -41,9 +40,10 @@ internal sealed class RestoreEndpoints(VmRoutes vmRoutes, TargetNode target, VmR
     private static Func<Task<Stream>> Accept(HttpContext context) => () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol);
 
     private static ImmutableArray<IncomingDisk> DisksIn(IQueryCollection query) =>
-        [.. query["disk"].Zip(query["bytes"], query["data"]).Select(d => new IncomingDisk(d.First ?? "", NumberIn(d.Second), NumberIn(d.Third)))];
-
-    private static long NumberIn(string? text) => long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : 0;
+        query["disk"].Count == query["bytes"].Count && query["disk"].Count == query["data"].Count
+            ? [.. query["disk"].Zip(query["bytes"], query["data"])
+                .Select(d => new IncomingDisk(d.First ?? "", ApiQuery.Bytes("bytes", d.Second), ApiQuery.Bytes("data", d.Third)))]
+            : throw new RefusedException(ErrorCode.InvalidArgument, "each 'disk' in the query needs one 'bytes' and one 'data'");
 
     private static async Task<byte[]> BodyAsync(HttpContext context)
     {

@@ -68,12 +68,12 @@ internal sealed class SnapshotEndpoints(
 
     private async Task<SnapshotReport> ListAsync(HttpContext context)
     {
-        if (context.Request.Query["local"] == "true")
+        (string Name, NodeId Node)? vm = (string?)context.Request.Query["vm"] is { Length: > 0 } text ? reports.Locate(text) : null;
+        if (context.Flag("local"))
         {
-            return Own();
+            return new SnapshotReport([.. snapshots.List().Where(s => vm is null || s.Vm == vm.Value.Name)], []);
         }
 
-        (string Name, NodeId Node)? vm = (string?)context.Request.Query["vm"] is { Length: > 0 } text ? reports.Locate(text) : null;
         ImmutableArray<NodeReply<SnapshotReport>> replies = await survey.AskAsync(
             catalog.Current.Current.Gossip.Members.Members.Where(m => vm is null ? m.Status != MemberStatus.Left : m.Id == vm.Value.Node),
             Routes.Snapshots + "?local=true",

@@ -30,9 +30,9 @@ internal sealed class StatusEndpoints(
         routes.MapGet(Routes.Doctor, Serve(ApiJson.Default.DoctorReport, (_, token) => doctor.ReportAsync(token)));
         routes.MapGet(Routes.Events, target.Serve("these events", EventsAsync));
         routes.MapGet(Routes.RecentEvents, target.Serve("these events", Serve(
-            ApiJson.Default.EventReport, (context, token) => recent.ReportAsync(context.Request.Query, ApiCaller.Of(context), token))));
+            ApiJson.Default.EventReport, (context, token) => recent.ReportAsync(context, ApiCaller.Of(context), token))));
         routes.MapGet(Routes.Usage, Serve(
-            ApiJson.Default.UsageReport, (context, token) => context.Request.Query["all"] == "true" ? usage.AllAsync(ApiCaller.Of(context), token) : usage.OwnAsync(token)));
+            ApiJson.Default.UsageReport, (context, token) => context.Flag("all") ? usage.AllAsync(ApiCaller.Of(context), token) : usage.OwnAsync(token)));
         routes.MapGet(Routes.UsageHistory, target.Serve("these figures", context => Reply(
             context,
             history.Report(context.Request.Query["guest"] is [{ Length: > 0 } guest] ? guest : null, context.Request.Query["range"]),
@@ -67,7 +67,7 @@ internal sealed class StatusEndpoints(
             throw new RefusedException(ErrorCode.InvalidArgument, "since is not the sequence number of an event");
         }
 
-        bool follow = context.Request.Query["follow"] == "true";
+        bool follow = context.Flag("follow");
         context.Response.ContentType = "application/x-ndjson";
 
         // A client that follows events must not delay the shutdown of the daemon.

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Tasks;
@@ -70,7 +69,7 @@ internal sealed class VmEndpoints(
             context.RequestAborted));
         vmRoutes.Map(routes.MapGet, Routes.Log, (context, name) => consoles.LogAsync(context, locals.Find(name).Name));
         vmRoutes.Map(routes.MapDelete, "", async (context, name) => await ReplyAsync(
-            context, await vms.DeleteAsync(name, IsSet(context, "force"), IsSet(context, "keepDisk"), context.RequestAborted)));
+            context, await vms.DeleteAsync(name, context.Flag("force"), context.Flag("keepDisk"), context.RequestAborted)));
     }
 
     private async Task MoveAsync(HttpContext context)
@@ -89,14 +88,12 @@ internal sealed class VmEndpoints(
     private Task ReceiveDiskAsync(HttpContext context)
     {
         (string vm, string id) = (ApiMessage.Value(context, "name"), Query(context, "id"));
-        long bytes = NumberIn(Query(context, "bytes"));
+        long bytes = ApiQuery.Bytes("bytes", Query(context, "bytes"));
         Task<Stream> Accept() => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol);
         return context.Request.Query["disk"] is [{ } disk]
             ? writer.ServeDataDiskAsync(vm, id, disk, context.Request.Query["storage"], bytes, Accept, context.RequestAborted)
             : writer.ServeAsync(vm, id, bytes, Accept, context.RequestAborted);
     }
-
-    private static long NumberIn(string text) => long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : 0;
 
     private static string Query(HttpContext context, string name) => (string?)context.Request.Query[name] ?? "";
 
@@ -104,7 +101,7 @@ internal sealed class VmEndpoints(
     {
         CreateVmRequest body = await PlacedAsync(context, GuestPassword.Hashed(await ApiMessage.Body(context, ApiJson.Default.CreateVmRequest)));
         NodeId? wanted = target.Other(body.TargetNode) ?? (string.IsNullOrWhiteSpace(body.TargetNode) ? null : self.Id);
-        NodeId? present = IsSet(context, "update") ? reports.PlaceOf(body.Name, wanted) : null;
+        NodeId? present = context.Flag("update") ? reports.PlaceOf(body.Name, wanted) : null;
         if ((present ?? wanted ?? self.Id) is var node && node != self.Id)
         {
             if (wanted is not null && node != wanted)
@@ -116,12 +113,12 @@ internal sealed class VmEndpoints(
             return;
         }
 
-        bool dryRun = IsSet(context, "dryRun");
+        bool dryRun = context.Flag("dryRun");
         var request = VmRequest.Check(body, ApiCaller.Of(context)?.ForPaths);
         bool isMoving = present == self.Id && wanted is not null && wanted != self.Id;
 
         ImmutableArray<VmNic> checkable = dryRun ? Checkable(context, request) : request.Nics;
-        if (IsSet(context, "update") && await settings.UpdateAsync(body, request, dryRun || isMoving, context.RequestAborted) is { } compared)
+        if (context.Flag("update") && await settings.UpdateAsync(body, request, dryRun || isMoving, context.RequestAborted) is { } compared)
         {
             if (dryRun && !isMoving)
             {
@@ -147,10 +144,10 @@ internal sealed class VmEndpoints(
         if (dryRun)
         {
             request = request with { Nics = Checkable(context, request) };
-            disks.CheckSpace(request, Query(context, "plannedBytes").Split(',').Select(NumberIn));
+            disks.CheckSpace(request, Query(context, "plannedBytes").Split(',').Select(text => ApiQuery.Bytes("plannedBytes", text)));
         }
 
-        await prechecks.CheckNewAsync(body, request, dryRun, dryRun && IsSet(context, "plannedDisk"), context.RequestAborted);
+        await prechecks.CheckNewAsync(body, request, dryRun, dryRun && context.Flag("plannedDisk"), context.RequestAborted);
 
         // The name is not in the path of this request.
         using IDisposable onBehalf = events.Actors.Begin(EventActors.Current, request.Name, dryRun ? [] : ["VmCreated", "VmStarted"]);
@@ -168,7 +165,7 @@ internal sealed class VmEndpoints(
         ApiCaller? caller = ApiCaller.Of(context);
 
         // A witness chooses a node without being asked to, unless the caller is going to send the disks to it.
-        bool isPassedOn = self.IsWitness && string.IsNullOrWhiteSpace(body.TargetNode) && caller?.ForwardedBy is null && !IsSet(context, "plannedDisk");
+        bool isPassedOn = self.IsWitness && string.IsNullOrWhiteSpace(body.TargetNode) && caller?.ForwardedBy is null && !context.Flag("plannedDisk");
         if (body.AnyNode != true && !isPassedOn)
         {
             return plain;
@@ -177,10 +174,10 @@ internal sealed class VmEndpoints(
         var request = VmRequest.Check(body, caller?.ForPaths);
         if (reports.PlaceOf(request.Name, preferred: null) is { } place)
         {
-            return isPassedOn && !IsSet(context, "update") ? plain with { TargetNode = place.ToString() } : plain;
+            return isPassedOn && !context.Flag("update") ? plain with { TargetNode = place.ToString() } : plain;
         }
 
-        string dryRun = Routes.Vms + (IsSet(context, "dryRun") ? context.Request.QueryString.Value : "?dryRun=true");
+        string dryRun = Routes.Vms + (context.Flag("dryRun") ? context.Request.QueryString.Value : "?dryRun=true");
         Task CheckAsync(NodeId node) => node == self.Id
             ? CreateHereAsync(context, plain, request, dryRun: true, _ => Task.CompletedTask)
             : proxy.SendAsync(
@@ -218,8 +215,6 @@ internal sealed class VmEndpoints(
 
     private static async Task<StopVmRequest> StopOf(HttpContext context) =>
         context.Request.ContentLength is null or 0 ? new StopVmRequest() : await ApiMessage.Body(context, ApiJson.Default.StopVmRequest);
-
-    private static bool IsSet(HttpContext context, string flag) => context.Request.Query[flag] == "true";
 
     private static Task ReplyAsync(HttpContext context, VmReceipt receipt) => ApiMessage.Reply(context, receipt, ApiJson.Default.VmReceipt);
 }

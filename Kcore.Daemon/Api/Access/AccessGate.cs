@@ -5,7 +5,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Schedules;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using Microsoft.AspNetCore.Routing;
 
 namespace Kcore.Daemon.Api.Access;
 
@@ -46,7 +45,7 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
             return serve(context);
         }
 
-        ApiRoute? route = RouteTable.Find(context.Request.Method, (context.GetEndpoint() as RouteEndpoint)?.RoutePattern.RawText);
+        ApiRoute? route = RouteTable.Find(context);
         if (route is { Audience: Audience.Anybody })
         {
             context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = LoginBytes;

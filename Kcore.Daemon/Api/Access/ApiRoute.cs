@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace Kcore.Daemon.Api.Access;
 
 /// <summary>Who may use a route. Higher roles are included.</summary>
@@ -17,8 +19,12 @@ internal enum Audience
     Anybody,
 }
 
+/// <param name="IsFlag">The value is true or false.</param>
+/// <param name="IsList">The parameter can be repeated.</param>
+internal sealed record QueryParameter(string Name, bool IsFlag = false, bool IsList = false);
+
 /// <summary>One row of the <see cref="RouteTable"/>.</summary>
-/// <param name="Target">The pattern as it is mapped, followed by the names of its query parameters: <c>/v1/vms?dryRun&amp;update</c>.</param>
+/// <param name="Target">The pattern as it is mapped, followed by the names of its query parameters: <c>/v1/vms?dryRun!&amp;update!</c>.</param>
 /// <param name="Id">The name of the method in generated clients. It must not change.</param>
 /// <param name="Text">Markdown. The first sentence is the summary.</param>
 /// <param name="Request">A type of <see cref="Contracts.ApiJson"/>, <see cref="Stream"/> for bytes, or null for no body.</param>
@@ -27,7 +33,11 @@ internal sealed record ApiRoute(string Method, Audience Audience, string Target,
 {
     public string Path { get; } = Target.Split('?')[0];
 
-    public IEnumerable<string> Query => Target.Split('?', '&').Skip(1);
+    public ImmutableArray<QueryParameter> Query { get; } =
+        [.. Target.Split('?', '&').Skip(1).Select(word => new QueryParameter(word.TrimEnd('!', '*'), word.EndsWith('!'), word.EndsWith('*')))];
+
+    /// <summary>Query parameters that have no effect without another one.</summary>
+    public ImmutableArray<(string Parameter, string Other)> Needs { get; init; } = [];
 
     /// <summary>The request can revoke its own token, and is answered all the same.</summary>
     public bool Revokes { get; init; }

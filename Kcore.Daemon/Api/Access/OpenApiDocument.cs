@@ -41,13 +41,13 @@ internal sealed class OpenApiDocument
 
     private static JsonObject Media(string type, JsonObject schema) => new() { [type] = new JsonObject { ["schema"] = schema } };
 
-    private static JsonObject Parameter(string name, bool isInPath) => new()
+    private static JsonObject Parameter(QueryParameter parameter, bool isInPath) => new()
     {
-        ["name"] = name.TrimEnd('*'),
+        ["name"] = parameter.Name,
         ["in"] = isInPath ? "path" : "query",
         ["required"] = isInPath,
-        ["schema"] = name.EndsWith('*') ? new JsonObject { ["type"] = "array", ["items"] = Simple("string") }
-            : Simple(RouteTable.IsFlag(name) ? "boolean" : "string"),
+        ["schema"] = parameter.IsList ? new JsonObject { ["type"] = "array", ["items"] = Simple("string") }
+            : Simple(parameter.IsFlag ? "boolean" : "string"),
     };
 
     private JsonObject Operation(ApiRoute route)
@@ -58,8 +58,8 @@ internal sealed class OpenApiDocument
             ["summary"] = route.Text.Split(". ")[0].TrimEnd('.'),
             ["description"] = $"{route.Text} Needs {route.Requirement}.",
             ["security"] = List(route.Audience == Audience.Anybody ? [] : [new JsonObject { ["token"] = Texts([Account.NameOf(route.Role)]) }]),
-            ["parameters"] = List(route.Path.Split('/').Where(part => part.StartsWith('{')).Select(part => Parameter(part[1..^1], isInPath: true))
-                .Concat(route.Query.Select(name => Parameter(name, isInPath: false)))),
+            ["parameters"] = List(route.Path.Split('/').Where(part => part.StartsWith('{')).Select(part => Parameter(new(part[1..^1]), isInPath: true))
+                .Concat(route.Query.Select(parameter => Parameter(parameter, isInPath: false)))),
             ["responses"] = new JsonObject
             {
                 [route.Answer is null ? "101" : "200"] = route.Answer is { } answer

@@ -32,7 +32,7 @@ internal sealed class TaskEndpoints(TaskBoard tasks, CatalogHub catalog, NodeSur
     private async Task<TaskReport> ListAsync(HttpContext context, CancellationToken token)
     {
         var own = new TaskReport(tasks.List(), []);
-        if (context.Request.Query["local"] == "true")
+        if (context.Flag("local"))
         {
             return own;
         }

@@ -21,7 +21,7 @@ public sealed class OpenApiTests
             ("createGroup", "POST /v1/groups {'name':'all','members':['web']}"), ("getGroup", "GET /v1/groups/all"),
             ("getVm", "GET /v1/vms/web"), ("getNetwork", "GET /v1/networks/private"), ("getNode", "GET /v1/nodes/node-a"),
             .. RouteTable.All.Where(r => r.Method == "GET" && !r.Path.Contains('{', StringComparison.Ordinal) && r.Id != "getOpenApi")
-                .Select(r => (r.Id, $"GET {r.Path}?network=private")),
+                .Select(r => (r.Id, $"GET {r.Path}{(r.Query.Any(p => p.Name == "network") ? "?network=private" : "")}")),
             ("deleteVm", "DELETE /v1/vms/web"), ("getVm", "GET /v1/vms/none"),
         ];
 
