@@ -6,15 +6,9 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Backups;
 
-/// <summary>
-/// The backups of one VM while a command changes them. Other commands wait meanwhile. The kernel ends the lock with the process (flock(2)), and an NFS server ends
-/// it when the host is gone.
-/// </summary>
+/// <summary>The backups of one VM while a command changes them. Other writers wait meanwhile (<see cref="BackupLocks"/>).</summary>
 internal sealed class BackupChain : IDisposable
 {
-    private const int WouldBlock = 11; // EWOULDBLOCK
-    private static readonly TimeSpan Poll = TimeSpan.FromSeconds(1);
-
     private readonly Session _session;
     private readonly string _directory;
     private readonly string _vm;
@@ -35,7 +29,7 @@ internal sealed class BackupChain : IDisposable
             session.Surroundings.Error.WriteLine(Printable.Of($"Warning: other users may be able to read {_own}, because its mode cannot be changed"));
         }
 
-        _lock = Lock(Path.Combine(_own, "lock"));
+        _lock = BackupLocks.ForWriting(session, _own);
         foreach (string left in Folders.SelectMany(f => Directory.GetFiles(f, $"*{BackupFolder.Unfinished}*")).Where(f => BackupFolder.TimeOf(f) is not null))
         {
             DeleteIncomplete(Path.ChangeExtension(left, ".qcow2"));
@@ -117,21 +111,32 @@ internal sealed class BackupChain : IDisposable
 
     /// <summary>
     /// Merges the backups of a series that are not kept into their successors. Damaged backups stay, and take the place of no other one. If this method is
-    /// killed at any point, all remaining backups have the same content, and the next call continues.
+    /// killed at any point, all remaining backups have the same content, and the next call continues. A backup is given up only for a later one that was
+    /// read and found intact, and never during a restore.
     /// </summary>
     /// <param name="upcoming">The time of a backup that has no room yet. It counts as if it existed, but the latest real one stays.</param>
-    /// <exception cref="IOException">A program has failed, for example because the disk is full.</exception>
+    /// <exception cref="IOException">A restore reads the backups, or a program has failed, for example because the disk is full.</exception>
     /// <exception cref="InvalidDataException">A file is damaged.</exception>
     public void Merge(BackupSeries series, Retention keep, DateTimeOffset? upcoming = null)
     {
-        string[] own = [.. All.Values.Where(backup => BackupSeries.Of(backup) == series && Damage.OfBackup(backup) is null)];
-        DateTimeOffset[] times = [.. own.Select(BackupFolder.MadeAt)];
-        ImmutableHashSet<int> kept = keep.Kept(upcoming is { } next ? [.. times, next] : times, _session.Surroundings.Time.LocalTimeZone).Add(own.Length - 1);
-        foreach (string disk in own.Where((_, i) => !kept.Contains(i)))
+        // Damage changes which backups count, so choose again after each finding.
+        List<string> found = [];
+        (string Backup, string Heir)[] expired;
+        do
         {
-            // The disk is about to change, so it must not count as a backup again after a power failure.
-            using FileStream manifest = File.Create(BackupFolder.ManifestOf(disk));
-            FileSync.Flush(manifest);
+            expired = Expired(series, keep, upcoming);
+        }
+        while (!expired.All(e => IsIntact(e.Heir, found)));
+
+        if (expired.Length > 0)
+        {
+            using FileStream alone = BackupLocks.ForMerging(_own);
+            foreach ((string disk, _) in expired)
+            {
+                // The disk is about to change, so it must not count as a backup again after a power failure.
+                using FileStream manifest = File.Create(BackupFolder.ManifestOf(disk));
+                FileSync.Flush(manifest);
+            }
         }
 
         // A file that cannot be merged must not keep the others from freeing their space.
@@ -143,13 +148,22 @@ internal sealed class BackupChain : IDisposable
                 _session.Surroundings.Interrupted.ThrowIfCancellationRequested();
                 try
                 {
-                    Merge(layer, successor);
+                    // The user or an earlier command may have given this backup up.
+                    if (HeirOf(layer.Path) is not { } heir || IsIntact(heir, found))
+                    {
+                        Merge(layer, successor);
+                    }
                 }
                 catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
                 {
                     failed.Add(layer.Path, e);
                 }
             }
+        }
+
+        if (found is [var damage, ..])
+        {
+            throw new InvalidDataException(damage);
         }
 
         if (failed.Values.FirstOrDefault() is { } first)
@@ -160,8 +174,41 @@ internal sealed class BackupChain : IDisposable
 
     public void Dispose() => _lock.Dispose();
 
+    /// <summary>Returns the backups of a series that are not kept, each with the next one that is.</summary>
+    private (string Backup, string Heir)[] Expired(BackupSeries series, Retention keep, DateTimeOffset? upcoming)
+    {
+        string[] own = [.. All.Values.Where(backup => BackupSeries.Of(backup) == series && Damage.OfBackup(backup) is null)];
+        DateTimeOffset[] times = [.. own.Select(BackupFolder.MadeAt)];
+        ImmutableHashSet<int> kept = keep.Kept(upcoming is { } next ? [.. times, next] : times, _session.Surroundings.Time.LocalTimeZone).Add(own.Length - 1);
+        return [.. own.Index().Where(b => !kept.Contains(b.Index)).Select(b => (b.Item, own[kept.Where(i => i > b.Index).Min()]))];
+    }
+
+    /// <summary>Returns the first backup after a disk that has no known damage.</summary>
+    private string? HeirOf(string disk) => After(disk).FirstOrDefault(backup => Damage.OfBackup(backup) is null);
+
+    private IEnumerable<string> After(string disk) => All.Where(backup => backup.Key > BackupFolder.TimeOf(disk)).Select(backup => backup.Value);
+
+    /// <summary>Reads all data of a backup, unless this command has done so already. <see cref="Damage"/> has the result afterwards.</summary>
+    /// <param name="found">Receives the damage.</param>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    private bool IsIntact(string backup, List<string> found)
+    {
+        foreach (string disk in BackupFolder.DisksOf(backup).Where(disk => !Damage.Verified.Contains(disk)))
+        {
+            if (BackupContent.CheckDisk(_session, disk, Damage) is { } damage)
+            {
+                found.Add(damage);
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     private void Merge(DiskLayer layer, DiskLayer? successor)
     {
+        using FileStream alone = BackupLocks.ForMerging(_own);
+
         // The checksums no longer describe the file once it changes. Their space may be needed.
         File.Delete(BackupFolder.SumsOf(layer.Path));
         File.Delete(BackupFolder.NoteOf(layer.Path));
@@ -193,9 +240,11 @@ internal sealed class BackupChain : IDisposable
             switch (disks.Where(d => d.Base is { } name && Path.GetFileName(name) == Path.GetFileName(layer.Path)).ToArray())
             {
                 // A write to a truncated file would extend it with zeros, and hide the damage.
-                case [var only] when BackupFolder.TimeOf(only.Path) is not null && Damage.OfLayers(only.Path) is null:
+                case [var only] when BackupFolder.TimeOf(only.Path) is not null && Damage.OfLayers(only.Path) is null && HeirOf(layer.Path) is not null:
                     return (layer, only);
-                case [] when folder != _own || All.Any(later => later.Key > BackupFolder.TimeOf(layer.Path) && Damage.OfBackup(later.Value) is null):
+
+                // A command that was killed may have left data disks that are later than all backups.
+                case [] when HeirOf(layer.Path) is not null || (folder != _own && !After(layer.Path).Any()):
                     return (layer, null);
             }
         }
@@ -219,25 +268,4 @@ internal sealed class BackupChain : IDisposable
     }
 
     private static string[] Disks(string folder) => Directory.GetFiles(folder, "*.qcow2");
-
-    private FileStream Lock(string path)
-    {
-        for (bool isFirst = true; ; isFirst = false)
-        {
-            try
-            {
-                return new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
-            }
-            catch (IOException e) when (e.HResult == WouldBlock)
-            {
-                if (isFirst)
-                {
-                    _session.Surroundings.Error.WriteLine(Printable.Of($"another command backs up VM '{_vm}' to {_directory}: waiting until it ends"));
-                }
-
-                _session.Surroundings.Pause(Poll);
-                _session.Surroundings.Interrupted.ThrowIfCancellationRequested();
-            }
-        }
-    }
 }

@@ -58,6 +58,8 @@ internal sealed class BackupDamage(bool heedsNotes = false)
 
         if (heedsNotes && damage is not null)
         {
+            // The files that are based on this one are affected too.
+            Array.ForEach([.. _layers.Where(layer => layer.Value is null).Select(layer => layer.Key)], file => _layers.Remove(file));
             _layers[disk] = damage;
         }
     }

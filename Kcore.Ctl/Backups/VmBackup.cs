@@ -34,22 +34,14 @@ internal sealed class VmBackup(Session session, string vm, string directory, Bac
         {
             chain = new BackupChain(session, directory, vm);
             RefuseUnrelated(ownSeries, chain.All.Values.LastOrDefault());
-            JsonObject made;
-            try
+            BackupLocks.AdmitReaders(Path.Combine(directory, vm));
+            JsonObject made = WriteAndMerge(chain, ownSeries, disks, manifests);
+            if (made["notMerged"] is not null && chain.Damage.OfBackup((string)made["file"]!) is not null)
             {
-                made = Write(chain, disks, manifests.DeepClone().AsArray());
-            }
-            catch (Exception e) when (keep is not null && IsFull(e))
-            {
-                if (!MakeRoom(chain, ownSeries, keep))
-                {
-                    throw;
-                }
-
-                made = Write(chain, disks, manifests);
+                // The merge has found damage in the data on which the new backup is based. The next one has the whole disks.
+                made = WriteAndMerge(chain, ownSeries, disks, manifests);
             }
 
-            made["notMerged"] = keep is null ? null : Merge(chain, ownSeries, keep, upcoming: null);
             (made["backups"], made["totalBytes"]) = (chain.All.Count, chain.Bytes);
             return made;
         }
@@ -94,6 +86,27 @@ internal sealed class VmBackup(Session session, string vm, string directory, Bac
         {
             return $"earlier backups are not affected, but cannot be read now: {e.Message}";
         }
+    }
+
+    private JsonObject WriteAndMerge(BackupChain chain, BackupSeries own, string[] disks, JsonArray manifests)
+    {
+        JsonObject made;
+        try
+        {
+            made = Write(chain, disks, manifests.DeepClone().AsArray());
+        }
+        catch (Exception e) when (keep is not null && IsFull(e))
+        {
+            if (!MakeRoom(chain, own, keep))
+            {
+                throw;
+            }
+
+            made = Write(chain, disks, manifests.DeepClone().AsArray());
+        }
+
+        made["notMerged"] = keep is null ? null : Merge(chain, own, keep, upcoming: null);
+        return made;
     }
 
     private JsonObject Write(BackupChain chain, string[] disks, JsonArray manifests)

@@ -71,6 +71,7 @@ internal static class RestoreVm
             var place = new BackupPlace(parsed.Required(from));
             string vm = Trimmed(parsed.GetValue(name)) ?? (place.HasOneVm ? place.Vms()[0] : parsed.Required(name));
             SendingPace? pace = limit.Pace(parsed, session);
+            using IDisposable? held = place.Hold(session, vm);
             var stored = StoredVm.Open(place.Of(vm)[^1], vm, options: null);
             string? asked = Trimmed(parsed.GetValue(disk));
             string wanted = stored.Disks.FirstOrDefault(d => asked is null ? BackupFolder.DiskOf(stored.Backup, d) == place.Path : d == asked)

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Contracts;
 using Kcore.Ctl.Backups;
+using Kcore.Ctl.Commands;
 using Kcore.Ctl.Manifests;
 
 namespace Kcore.Ctl.Restores;
@@ -72,6 +73,12 @@ internal sealed class BackupPlace
             ? [.. BackupFolder.All(Path, found).Values]
             : throw CommandFailure.Invalid($"{Path} has no backup of VM '{vm}'", $"kctl backup list --from {Path}");
     }
+
+    /// <summary>Keeps merges away from the backups of a VM. Choose the backup afterwards, because this call may wait for a merge that ends it.</summary>
+    /// <returns>As <see cref="BackupLocks.ForReading"/>.</returns>
+    /// <exception cref="CommandFailure">The VM has no backups.</exception>
+    public IDisposable? Hold(Session session, string vm, string? copy = null) =>
+        BackupLocks.ForReading(session, System.IO.Path.GetDirectoryName(Of(vm, copy)[^1])!);
 
     private T Readable<T>(Func<T> read)
     {

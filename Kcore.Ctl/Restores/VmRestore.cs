@@ -39,6 +39,7 @@ internal sealed class VmRestore(Session session, BackupPlace place)
     /// <returns>The receipt in the JSON of the daemon.</returns>
     public byte[] Run(string vm)
     {
+        using IDisposable? held = place.Hold(session, vm, Copy);
         string backup = place.Of(vm, Copy)[^1];
         ImmutableArray<VmSummary> vms = Replies.ReadList(session.Client.Get(Routes.Vms), Replies.Json.ImmutableArrayVmSummary);
         VmSummary? Find(string name) => vms.Where(v => v.Name.Equals(name, StringComparison.OrdinalIgnoreCase)).MaxBy(v => v.Name == name);

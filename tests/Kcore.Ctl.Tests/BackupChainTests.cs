@@ -93,7 +93,11 @@ public sealed class BackupChainTests : IDisposable
         string last = Disk(first.AddDays(1), Disk(first, null, random), random), content = HashOf(last);
         Session session = Session(call =>
         {
-            _interrupt.Cancel();
+            if (call.Arguments.Contains("--discard=unmap"))
+            {
+                _interrupt.Cancel();
+            }
+
             return ProgramCall.Start(call);
         });
         using (var chain = new BackupChain(session, _directory.FullName, Vm))
