@@ -36,7 +36,7 @@ internal sealed record ProgramCall(string Program, ImmutableArray<string> Argume
 
         try
         {
-            process.Start();
+            ProgramPath.Start(process);
         }
         catch (Win32Exception e)
         {

@@ -73,8 +73,9 @@ internal static class UiCommand
         surroundings.Interrupted.Register(() => Directory.Delete(directory, recursive: true));
         try
         {
-            using Process? browser = Process.Start(new ProcessStartInfo("xdg-open", [file]) { UseShellExecute = false, RedirectStandardOutput = true, RedirectStandardError = true });
-            return browser is not null && browser.WaitForExit(TimeSpan.FromSeconds(5)) && browser.ExitCode == 0;
+            using Process browser = ProgramPath.Start(
+                new ProcessStartInfo("xdg-open", [file]) { UseShellExecute = false, RedirectStandardOutput = true, RedirectStandardError = true });
+            return browser.WaitForExit(TimeSpan.FromSeconds(5)) && browser.ExitCode == 0;
         }
         catch (Win32Exception)
         {

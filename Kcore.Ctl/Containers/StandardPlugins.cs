@@ -1,3 +1,5 @@
+using Kcore.Contracts;
+
 namespace Kcore.Ctl.Containers;
 
 /// <summary>The standard plugins of the Container Network Interface, which other programs install.</summary>
@@ -15,7 +17,7 @@ internal static class StandardPlugins
     /// <param name="purpose">What needs the plugin, for the error.</param>
     /// <exception cref="CommandFailure">The plugin is not installed.</exception>
     public static string Find(string name, string path, string purpose) =>
-        path.Split(':').Select(directory => Path.Combine(directory, name)).FirstOrDefault(File.Exists)
+        ProgramPath.Find(name, path)
         ?? throw CommandFailure.Invalid(
             $"{purpose} the CNI plugin '{name}', which is not installed", "apt-get install containernetworking-plugins");
 }

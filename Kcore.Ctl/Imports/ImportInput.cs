@@ -50,13 +50,13 @@ internal sealed class ImportInput : IDisposable
 
         try
         {
-            Process unpacker = Process.Start(new ProcessStartInfo(program, "-dc")
+            Process unpacker = ProgramPath.Start(new ProcessStartInfo(program, "-dc")
             {
                 UseShellExecute = false,
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
-            })!;
+            });
             Stream packed = unpacker.StandardInput.BaseStream;
 
             // Nobody waits for this thread, because a read of standard input cannot be cancelled.

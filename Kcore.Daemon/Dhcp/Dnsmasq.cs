@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 
 namespace Kcore.Daemon.Dhcp;

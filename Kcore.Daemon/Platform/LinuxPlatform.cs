@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Netlink.Virtualization;
@@ -61,13 +62,13 @@ internal sealed class LinuxPlatform : IPlatform
         try
         {
             // With the redirections, the program gets none of the daemon's files.
-            using Process process = Process.Start(new ProcessStartInfo("setsid", command)
+            using Process process = ProgramPath.Start(new ProcessStartInfo("setsid", command)
             {
                 UseShellExecute = false,
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
-            })!;
+            });
             return FindProcess(process.Id) ?? throw new IOException($"{command[0]} has ended at once");
         }
         catch (Win32Exception e)

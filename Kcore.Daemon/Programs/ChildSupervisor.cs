@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.ComponentModel;
 using System.Diagnostics;
+using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
 using Kcore.Netlink.Namespaces;
@@ -50,7 +51,8 @@ internal sealed class ChildSupervisor(HomeNamespace home, TimeProvider time) : I
         Process process = new() { StartInfo = start };
         try
         {
-            home.Run(() => program.PrivateDirectory is { } directory ? PrivateDirectory.Run(directory, process.Start) : process.Start());
+            bool Start() => ProgramPath.Start(process);
+            home.Run(() => program.PrivateDirectory is { } directory ? PrivateDirectory.Run(directory, Start) : Start());
         }
         catch (Exception e) when (e is Win32Exception or NetlinkException or IOException or UnauthorizedAccessException)
         {

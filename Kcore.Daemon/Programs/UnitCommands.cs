@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Programs;
@@ -59,7 +60,7 @@ internal sealed class UnitCommands(TimeProvider time, string directory = "")
         using Process process = new() { StartInfo = start };
         try
         {
-            process.Start();
+            ProgramPath.Start(process);
         }
         catch (Win32Exception e)
         {

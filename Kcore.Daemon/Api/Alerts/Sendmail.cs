@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 

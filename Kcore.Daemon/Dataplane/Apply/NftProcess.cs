@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Programs;
@@ -116,7 +117,7 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time) : INftab
         using Process process = new() { StartInfo = start };
         try
         {
-            home.Run(process.Start);
+            home.Run(() => ProgramPath.Start(process));
             Volatile.Write(ref _own, _own.Count < OwnKept ? _own.Add(process.Id) : _own.RemoveAt(0).Add(process.Id));
         }
         catch (Win32Exception e)

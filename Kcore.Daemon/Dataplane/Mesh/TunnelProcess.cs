@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 
 namespace Kcore.Daemon.Dataplane.Mesh;

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
+using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Records;
@@ -59,7 +60,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
             SecureUefi = isArm ? null : Array.Find(_secure, AreThere),
             SmallUefi = isArm ? null : Array.Find(_amd64, AreSmall),
             SmallSecureUefi = isArm ? null : Array.Find(_secure, AreSmall),
-            Tpm = InPath("swtpm"),
+            Tpm = ProgramPath.Find("swtpm"),
             CloudHypervisorFirmware = options.CloudHypervisorFirmware is { } named
                 ? Existing(named, faults)
                 : _cloudHypervisorFolders.Select(f => Path.Combine(f, CloudHypervisorCommand.FirmwareName(architecture))).FirstOrDefault(File.Exists),
@@ -131,7 +132,7 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
 
     private async Task<InstalledProgram?> FindAsync(string? named, string name, List<string> faults, CancellationToken token)
     {
-        if ((named is null ? InPath(name) : Existing(named, faults)) is not { } path)
+        if ((named is null ? ProgramPath.Find(name) : Existing(named, faults)) is not { } path)
         {
             return null;
         }
@@ -145,13 +146,6 @@ internal sealed partial class CapabilityProbe(VmOptions options, TimeProvider ti
         faults.Add(failure ?? $"{path} --version prints no version");
         return null;
     }
-
-    private static string? InPath(string name) =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':')
-            .Concat(["/usr/local/bin", "/usr/bin"])
-            .Where(Path.IsPathRooted)
-            .Select(directory => Path.Combine(directory, name))
-            .FirstOrDefault(File.Exists);
 
     [GeneratedRegex(@"\d+(\.\d+){1,3}", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex VersionNumber();

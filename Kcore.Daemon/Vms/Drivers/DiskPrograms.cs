@@ -1,6 +1,5 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
 

@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
 
@@ -55,7 +56,7 @@ internal static class ImageProgram
         using Process process = new() { StartInfo = start };
         try
         {
-            process.Start();
+            ProgramPath.Start(process);
         }
         catch (Win32Exception e)
         {

@@ -3,7 +3,6 @@ using System.IO.Compression;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Files;
 using Microsoft.Win32.SafeHandles;
 

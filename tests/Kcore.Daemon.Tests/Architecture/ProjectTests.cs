@@ -1,5 +1,8 @@
+using System.Diagnostics;
+using System.Reflection;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
+using Kcore.Contracts;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Architecture;
@@ -47,6 +50,12 @@ public sealed partial class ProjectTests
     public void The_pure_projects_use_no_packages_but_those_that_only_compute() =>
         Assert.All(["Kcore.Gossip", "Kcore.Raft", "Kcore.Contracts"], project => Assert.Empty(
         Elements(project, "PackageReference").Select(e => e.Attribute("Include")!.Value).Except(["MessagePack", "YamlDotNet"])));
+
+    [Fact]
+    public void Only_one_type_starts_programs() => Assert.Equal(
+        [typeof(ProgramPath)],
+        Repository.Projects.SelectMany(project => Assembly.Load(project switch { "Kcore.Ctl" => "kctl", "Kcore.Daemon" => "kcored", _ => project }).GetTypes())
+            .Where(type => TypeReferences.MembersOf(type).Any(member => member.DeclaringType == typeof(Process) && member.Name == nameof(Process.Start))));
 
     [Fact]
     public void A_type_is_named_after_the_one_thing_it_is() => Assert.Empty(
