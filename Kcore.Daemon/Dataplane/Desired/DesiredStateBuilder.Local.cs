@@ -162,6 +162,7 @@ internal sealed partial class DesiredStateBuilder
         List<(string, string)> elements =
         [
             ("inet bridges", network.Bridge),
+            (NftSkeleton.NatBridges, network.Bridge),
             ("inet within", $"{network.Bridge} . {network.Bridge}"),
             .. exits.SelectMany(device => Translation(nat.Gateway, nat.PrefixLength, device).Prepend(("inet egress", device))),
             .. network.Prefix6 is { } prefix ? exits.SelectMany(device => Translation(Subnets.Element(prefix), device, v6: true)) : [],

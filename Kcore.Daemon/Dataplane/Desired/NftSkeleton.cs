@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -54,6 +55,9 @@ internal static class NftSkeleton
     public const string Isolated = "inet isolated";
     public const string WaysOut = "inet ways_out";
 
+    /// <summary>The bridges of nat networks.</summary>
+    public const string NatBridges = "inet nat_bridges";
+
     /// <summary>The VLAN devices of nat networks. All guests with outbound NAT have the address of the host there.</summary>
     public const string Vlans = "inet vlans";
 
@@ -64,6 +68,19 @@ internal static class NftSkeleton
 
     /// <inheritdoc cref="VlanGuests"/>
     public const string VlanGuests6 = "inet vlan_guests6";
+
+    /// <summary>
+    /// Only answers, published ports and the guests of this host enter a nat network. Otherwise every machine with a route by the host would reach all ports.
+    /// The rule matches devices, because a machine of the LAN can choose its source address.
+    /// </summary>
+    private static readonly ImmutableArray<string> _unpublished =
+    [
+        // Such packets have no status, so the next rule would not match them.
+        $"ct state invalid,untracked {IntoNat} drop",
+        $"ct state new {IntoNat} ct status & dnat == 0 reject with icmpx type admin-prohibited",
+    ];
+
+    private const string IntoNat = $"oifname @nat_bridges iifname != @bridges iifname != \"{ContainerBridge.Prefix}*\"";
 
     /// <summary>The middle rule is needed on hosts where br_netfilter passes bridged frames to the forward hook.</summary>
     private static readonly ImmutableArray<string> _forwarded =
@@ -253,6 +270,7 @@ internal static class NftSkeleton
         new(Inet, "vnis", Integer, Expression: Vni),
         new(Inet, "secret_vnis", Integer, Expression: Vni),
         new(Inet, "bridges", "ifname"),
+        new(Inet, "nat_bridges", "ifname"),
         new(Inet, "within", "ifname . ifname"),
         new(Inet, "egress", "ifname"),
         new(Inet, "nat4", "ifname . ipv4_addr", Interval: true),
@@ -343,7 +361,7 @@ internal static class NftSkeleton
         // Translates packets that the host itself sends to a published port.
         new(Inet, "pre_host", "nat", "output", -100, [ToGuests], For: Uses.Translation) { Rules6 = [ToGuests6] },
         new(Inet, "forward", "filter", "forward", -10, _forwarded, NotFor: Uses.Translation),
-        new(Inet, "forward", "filter", "forward", -10, [.. _untranslated, .. _forwarded], For: Uses.Translation),
+        new(Inet, "forward", "filter", "forward", -10, [.. _untranslated, .. _unpublished, .. _forwarded], For: Uses.Translation),
         new(Inet, "vlan_forward", "filter", "forward", -11, [.. _onVlans.Select(packets => $"ct state invalid {packets} drop")], For: Uses.Vlans),
         // The MTU of an overlay is smaller than that of the host. A container inside a VM often does not know this, and the ICMP errors that would tell the other side
         // are lost on some ways through the internet. So the largest segment that a guest asks for is limited to what the route to it can carry.

@@ -60,6 +60,31 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     }
 
     [SkippableFact]
+    public async Task A_machine_of_the_LAN_with_a_route_reaches_only_published_ports()
+    {
+        await ReadyAsync();
+        await using NatNetwork lan = await NatNetwork.CreateAsync(Lan, A, "shut", Three.NextSubnet(), "--publish", "8081:web:80");
+        await using NatNetwork beside = await NatNetwork.CreateAsync(Lan, A, "beside", Three.NextSubnet());
+        Guest web = await lan.AttachAsync("web"), neighbour = await beside.AttachAsync("neighbour");
+        await using Echo published = Echo.Tcp(web, 80, Lan.Directory), tcp = Echo.Tcp(web, 22, Lan.Directory), udp = Echo.Udp(web, 53, Lan.Directory);
+        await Until.SeenAsync(Patience, "the published port answers", () => Echo.AskAsync(Lan.Switch, $"TCP:{A.Address}:8081"));
+        await Command.OutputAsync("ip", "-n", Lan.Switch, "route", "add", web.Address, "via", A.Address);
+        try
+        {
+            foreach (string port in (string[])[$"TCP:{web.Address}:22", $"UDP:{web.Address}:53"])
+            {
+                await Until.SeenAsync(Patience, $"{port} answers the host", () => Echo.AskAsync(A.Namespace, port));
+                await Until.SeenAsync(Patience, $"{port} answers a guest of the host", () => Echo.AskAsync(neighbour.Namespace, port));
+                Assert.NotNull(await Echo.AskAsync(Lan.Switch, port));
+            }
+        }
+        finally
+        {
+            await Command.OutputAsync("ip", "-n", Lan.Switch, "route", "delete", web.Address);
+        }
+    }
+
+    [SkippableFact]
     public async Task Traffic_of_the_host_keeps_the_address_it_chose()
     {
         await ReadyAsync();
