@@ -22,7 +22,7 @@ public sealed partial class ApiQueryTests
         await bench.CreateAsync("db", "--stopped");
         string[] refused =
         [
-            .. RouteTable.All.Select(r => $"{r.Method} {r.Path.Replace("{", "", StringComparison.Ordinal).Replace("}", "", StringComparison.Ordinal)}?other=1"),
+            .. RouteTable.All.Select(r => $"{r.Method} {string.Concat(r.Path.Split('{', '}'))}?other=1"),
             "DELETE /v1/vms/web?dryRun=true", "DELETE /v1/vms/web?keepDisk", "DELETE /v1/vms/web?keepDisk=1", "DELETE /v1/vms/web?keep-disk=true",
             "DELETE /v1/vms/web?keepDisk=true&keepdisk=true", "POST /v1/vms?plannedDisk=true&dryRun=false", "GET /v1/disks/new?id=1&bytes=1G",
         ];
@@ -55,11 +55,12 @@ public sealed partial class ApiQueryTests
     [Fact]
     public void The_handlers_read_the_flags_of_the_table_and_only_as_flags()
     {
-        string[] flags = [.. RouteTable.All.SelectMany(r => r.Query).Where(p => p.IsFlag).Select(p => p.Name).Distinct().Order(StringComparer.Ordinal)];
+        string[] flags =
+            [.. RouteTable.All.SelectMany(r => r.Query).Where(p => p.IsFlag).Select(p => p.Name).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
         ILookup<string, string> read = Repository.Sources("Kcore.Daemon").SelectMany(path => Reading().Matches(Repository.Read(path)))
             .ToLookup(m => m.Groups["way"].Value, m => m.Groups["name"].Value, StringComparer.OrdinalIgnoreCase);
 
-        Assert.Equal(flags, read[".Flag("].Distinct().Order(StringComparer.Ordinal));
+        Assert.Equal(flags, read[".Flag("].Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal));
         Assert.Empty(read["Query["].Intersect(flags, StringComparer.Ordinal));
     }
 
