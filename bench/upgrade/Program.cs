@@ -6,7 +6,7 @@ using Kcore.TestKit.Processes;
 
 // Upgrades clusters of released versions node by node, while guests and VMs answer pings and clients allocate addresses.
 const string Usage = "./dev bench upgrade [--from COMMIT,...] [--order leader-last,leader-first]";
-string[] releases = ["6859027", "ad5b5cc", "d4ee113"];
+string[] releases = ["6859027", "ad5b5cc", "d4ee113", "18e2f6a"];
 string[] orders = ["leader-last", "leader-first"];
 for (int i = 0; i < args.Length; i += 2)
 {

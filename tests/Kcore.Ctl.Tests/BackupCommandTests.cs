@@ -199,10 +199,12 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.Equal([UnixFileMode.None, UnixFileMode.None], Directory.GetFiles(Share).Select(file => File.GetUnixFileMode(file) & Others));
     }
 
-    [SkippableFact]
-    public async Task Backups_of_a_released_version_are_restored_and_continued_and_never_merged()
+    [SkippableTheory]
+    [InlineData("d4ee113.tar.xz")]
+    [InlineData("18e2f6a.tar.xz")]
+    public async Task Backups_of_a_released_version_are_restored_and_continued_and_never_merged(string archive)
     {
-        await Command.OutputAsync("tar", "-xJf", Path.Combine(AppContext.BaseDirectory, "Released", "d4ee113.tar.xz"), "-C", _root.FullName, "backup");
+        await Command.OutputAsync("tar", "-xJf", Path.Combine(AppContext.BaseDirectory, "Released", archive), "-C", _root.FullName, "backup");
         string[] released = Left;
         Assert.Equal(2, released.Length);
         foreach ((string backup, string[] words) in released.Zip<string, string[]>([["FIRST"], ["FIRST", "SECOND"]]))

@@ -1,6 +1,7 @@
 using System.Collections.Specialized;
 using System.Globalization;
 using System.Net.Sockets;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Web;
 using Kcore.Contracts;
@@ -49,10 +50,12 @@ internal sealed class DiskDaemon : IDisposable
         _ when IsDisk(request) => "HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray(),
         ["GET", Routes.Status] => Reply(Samples.Status().Replace("\"c1\"", $"\"{Cluster}\"", StringComparison.Ordinal)),
         ["GET", Routes.Networks] => Reply(Samples.Networks.Replace("\"nodes\":", $"\"spec\":{NetworkSpec},\"nodes\":", StringComparison.Ordinal)),
-        ["GET", Routes.Groups or Routes.Backups or Routes.Nodes] => Reply("[]"),
+        ["GET", Routes.Groups or Routes.Backups or Routes.Nodes or Routes.Nics] => Reply("[]"),
         ["GET", Routes.Vms] => Reply($"[{Samples.Vm(_vm)}]"),
         ["GET", var path] when path == $"{Routes.Vms}/{_vm}" => Reply(Detail()),
         ["POST", Routes.Vms] => Reply(Samples.VmCreated),
+        ["POST", Routes.Groups or Routes.Networks or Routes.Networks + "/private"] =>
+            Reply(JsonSerializer.Serialize(new ChangeReceipt("updated", "Network", "private", "node-a"), ApiJson.Default.ChangeReceipt)),
         _ => Reply(""),
     };
 

@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
@@ -33,12 +35,16 @@ public sealed class ReleasedStateTests : IDisposable
 {
     private const string Folder = "tests/Kcore.Daemon.Tests/Storage/Released";
 
+    /// <summary>The VM that came from libvirt. It has neither an image nor a key.</summary>
+    private const string Imported = "old";
+
     /// <summary>The feature level of the nodes of each archive, and the level that its log requires.</summary>
     private static readonly Dictionary<string, (int Nodes, int Log)> _levels = new(StringComparer.Ordinal)
     {
         ["6859027.tar.xz"] = (0, 0),
         ["ad5b5cc.tar.xz"] = (NodeSubnets.Level, NodeSubnets.Level),
         ["d4ee113.tar.xz"] = (9, 3),
+        ["18e2f6a.tar.xz"] = (13, 4),
     };
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-released-");
@@ -80,7 +86,10 @@ public sealed class ReleasedStateTests : IDisposable
         CatalogEntry[] entries = [.. new CatalogStore(database).Load().Entries.Where(e => !e.IsTombstone)];
         Assert.All(entries, e => Assert.True(e.Kind == KeyHolding.Kind || FactReader.Read(e) is not null, $"{e.Origin.Short} {e.Key} cannot be read"));
         CatalogView view = CatalogViewBuilder.Build(entries);
-        Assert.Equal(networks, view.AllNetworks.Where(n => n.Name != "default").Select(n => $"{n.Name} {n.Spec.TypeName} {n.Spec.Gateway} {n.Spec.Netmask}").Order(StringComparer.Ordinal));
+        Assert.Equal(
+            networks.Select(WithoutRoutedGateway),
+            view.AllNetworks.Where(n => n.Name != "default").Select(n => WithoutRoutedGateway($"{n.Name} {n.Spec.TypeName} {n.Spec.Gateway} {n.Spec.Netmask}"))
+                .Order(StringComparer.Ordinal));
         Assert.Equal(nics, view.Nics.Select(n => Row(view, n.Fact.Network.Value, n.Fact.Name, view.Nodes[n.Node].Name, n.Fact.Address, n.Fact.Mac)).Order(StringComparer.Ordinal));
         (int level, int logLevel) = _levels[archive];
         Assert.All(view.Nodes.Values, n => Assert.Equal(level, n.Level));
@@ -115,13 +124,20 @@ public sealed class ReleasedStateTests : IDisposable
             CheckSettings(more, view);
             CheckDisks(more, $"n{number}", database);
         }
+
+        if (File.Exists(Path.Combine(Root, "team.json")))
+        {
+            JsonNode team = JsonNode.Parse(File.ReadAllText(Path.Combine(Root, "team.json")))!;
+            CheckTeam(team, view);
+            CheckLabelsAndHardware(team, $"n{number}", database);
+        }
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
 
     private void CheckVms(string[] expected, string node, StateDatabase database)
     {
-        VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values];
+        VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values.Where(v => v.IsHere)];
         Assert.Equal(expected, vms.Select(v => $"{v.Name} {node} {(v is { IsWanted: false, Phase: VmPhase.Ready } ? "Stopped" : v.Phase)} {v.Cpus}"));
         var directories = new VmDirectories(Path.Combine(Root, node, "state-vm"), Root);
         foreach (VmRecord vm in vms)
@@ -130,9 +146,14 @@ public sealed class ReleasedStateTests : IDisposable
             Assert.Equal(vm.DiskBytes, new FileInfo(files.Disk).Length);
             (string label, Dictionary<string, byte[]> seed) = new IsoReader(File.ReadAllBytes(files.Seed)).Read(2);
             Assert.Equal("CIDATA", label);
-            Assert.Contains(Assert.Single(vm.SshKeys), Encoding.UTF8.GetString(seed["user-data;1"]), StringComparison.Ordinal);
             Assert.Equal(vm.Name, VmStart.Read(files.Start).Name);
+            if (vm.Name == Imported)
+            {
+                Assert.True(vm.Image.IsNone);
+                continue;
+            }
 
+            Assert.Contains(Assert.Single(vm.SshKeys), Encoding.UTF8.GetString(seed["user-data;1"]), StringComparison.Ordinal);
             using var images = new ImageFolder(directories.Images, TimeProvider.System, NullLogger.Instance);
             Assert.Equal(vm.Image.Sha256, Assert.Single(images.Images).Sha256);
         }
@@ -153,7 +174,7 @@ public sealed class ReleasedStateTests : IDisposable
     /// <summary>n1 has a VM with a further disk and snapshots. n2 has a protected VM and a kept disk.</summary>
     private void CheckDisks(JsonNode more, string node, StateDatabase database)
     {
-        VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values];
+        VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values.Where(v => v.IsHere)];
         var directories = new VmDirectories(Path.Combine(Root, node, "state-vm"), Root);
         var disks = new DiskStore(directories);
         Assert.Equal(node == "n2" ? ["off-2"] : [], vms.Where(v => v.Protection is not null).Select(v => v.Name));
@@ -171,6 +192,41 @@ public sealed class ReleasedStateTests : IDisposable
             Assert.Equal(snapshot.Name == "first" ? "FIRST" : "FIRSTSECOND", written);
         }
     }
+
+    private static void CheckTeam(JsonNode team, CatalogView view)
+    {
+        DateTimeOffset soonAfter = new(2027, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        Account? account = new StoredAccounts(view).Verify((string)team["token"]!, soonAfter)?.Account;
+        Assert.Equal(("ci", Role.Viewer), (account?.Name, account?.Role));
+        Assert.Equal("ops", Assert.Single(new AlertSettings(view.Settings).Alerts).Spec.Name);
+    }
+
+    /// <summary>n1 has the VM with a label, and the replica of the VM of n2. n3 has the imported VM.</summary>
+    private void CheckLabelsAndHardware(JsonNode team, string node, StateDatabase database)
+    {
+        VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values.OrderBy(v => v.Name, StringComparer.Ordinal)];
+        Assert.Equal(node == "n1" ? ["off-1 env=prod"] : [], vms.Where(v => v.Labels is not null).Select(v => $"{v.Name} {v.Labels}"));
+        Assert.Equal(node == "n1" ? ["off-2"] : [], vms.Where(v => v.Phase == VmPhase.Standby).Select(v => v.Name));
+        foreach (VmRecord vm in vms)
+        {
+            DiskLabel label = Assert.IsType<DiskLabel>(DiskLabel.Read(Path.Combine(Root, node, "state-vm", "vms", vm.Name, "disk0.json")));
+            Assert.True(label.IsOf(vm.Id));
+            Assert.NotNull(label.History);
+            Assert.Equal((vm.IsHere ? DiskRole.Disk : DiskRole.Copy, vm.Identity!.Uuid), (label.Role, label.Uuid));
+        }
+
+        if (node == "n3")
+        {
+            VmRecord vm = Assert.Single(vms);
+            VmNic nic = Assert.Single(vm.Nics);
+            string mac = string.Join(':', nic.Mac!.GetAddressBytes().Select(b => $"{b:x2}"));
+            string hardware = $"{vm.Hardware!.Machine} {nic.Model} {mac} {vm.Identity!.Uuid} {Assert.Single(vm.Hardware.Disks!.Value).Serial}";
+            Assert.All(Words(team["hardware"]!), word => Assert.Contains(word, hardware, StringComparison.Ordinal));
+        }
+    }
+
+    /// <summary>Each node has its own gateway in a routed network, and 18e2f6a lists that of one node.</summary>
+    private static string WithoutRoutedGateway(string row) => row.Split(' ') is [var name, "routed", _, var netmask] ? $"{name} routed {netmask}" : row;
 
     private static string[] Words(JsonNode list) => [.. list.AsArray().Select(word => (string)word!)];
 
