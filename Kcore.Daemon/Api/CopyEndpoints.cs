@@ -83,7 +83,7 @@ internal sealed class CopyEndpoints(
 
     private async Task FailOverAsync(HttpContext context, string name)
     {
-        var consent = new FailoverConsent(context.Request.Query["force"] == "true", context.Request.Query["ownerIsOff"] == "true");
+        var consent = new FailoverConsent(context.Flag("force"), context.Flag("ownerIsOff"));
         await ApiMessage.Reply(context, await failover.RunAsync(name, consent), ApiJson.Default.VmReceipt);
     }
 
