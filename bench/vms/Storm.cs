@@ -12,7 +12,7 @@ namespace Kcore.Bench.Vms;
 /// The workload of tests/Kcore.VmSimulation with real daemons, kctl and QEMU. Each round has several commands at once, and mostly a fault. Afterwards every
 /// VM must run once, and its disk, its copy and its backup must have every flushed write.
 /// </summary>
-internal sealed class Storm(NodeLan lan, List<StormHost> hosts, Random random)
+internal sealed class Storm(NodeLan lan, List<PowerCutHost> hosts, Random random)
 {
     private const string Network = "storm";
     private const int RoundsOfOneVm = 8;
@@ -26,28 +26,17 @@ internal sealed class Storm(NodeLan lan, List<StormHost> hosts, Random random)
     /// <returns>Whether no promise was broken.</returns>
     public static async Task<bool> RunAsync(TimeSpan duration, int seed)
     {
-        await using NodeLan lan = await NodeLan.CreateAsync(3);
-        List<StormHost> hosts = [];
+        await using PowerCutSite site = await PowerCutSite.StartAsync(3, Binaries.Daemon);
         try
         {
-            foreach (LanNode node in lan.Nodes)
-            {
-                hosts.Add(await StormHost.StartAsync(node));
-            }
-
-            await FaultCourse.VotersAsync(lan, 3);
-            await new Storm(lan, hosts, new Random(seed)).RunAsync(duration);
+            await new Storm(site.Lan, [.. site.Hosts], new Random(seed)).RunAsync(duration);
             return true;
         }
         catch (Exception e)
         {
-            hosts.ForEach(host => Console.WriteLine($"--- {host.Node.Name}\n{host.Node.LogTail(40)}"));
+            Console.WriteLine(site.LogTails(40));
             Console.WriteLine($"VIOLATION: {e}");
             return false;
-        }
-        finally
-        {
-            await Task.WhenAll(hosts.Select(host => host.DisposeAsync().AsTask()));
         }
     }
 
@@ -100,7 +89,7 @@ internal sealed class Storm(NodeLan lan, List<StormHost> hosts, Random random)
         }
     }
 
-    private async Task FaultAsync(StormHost host)
+    private async Task FaultAsync(PowerCutHost host)
     {
         string fault = Pick("no fault", "power cut", "power cut", "power cut", "crash", "stopped daemon", "hang", "split", "killed hypervisor", "full disk");
         (TimeSpan lasts, string vm) = (TimeSpan.FromSeconds(Pick(1, 1, 4, 12, 30)), Pick([.. _guests]).Name);
@@ -142,7 +131,7 @@ internal sealed class Storm(NodeLan lan, List<StormHost> hosts, Random random)
     }
 
     /// <summary>Waits until a VM writes again and has its protection back. Then compares its disk and its copy with its records.</summary>
-    private async Task<StormHost> SettleAsync(StormGuest guest)
+    private async Task<PowerCutHost> SettleAsync(StormGuest guest)
     {
         await Task.WhenAll(lan.Nodes.Select(node => node.KctlAsync("node", "drain", node.Name, "--undo")));
         ReadConsoles();

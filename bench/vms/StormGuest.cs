@@ -1,3 +1,4 @@
+using Kcore.TestKit.Faults;
 using Kcore.TestKit.Vms;
 
 namespace Kcore.Bench.Vms;
@@ -18,7 +19,7 @@ internal sealed class StormGuest(string name)
 
     /// <summary>Reads the console of the VM on a host, if there is one.</summary>
     /// <exception cref="InvalidOperationException">A number has two records: two guests have run, or one has lost a flushed write.</exception>
-    public void Read(StormHost host)
+    public void Read(PowerCutHost host)
     {
         foreach (string line in LinesOf(host.PathOf(name, "console.log")).Where(l => l.Length == 2 * RecordBytes && l.All(c => c is >= 'a' and <= 'p')))
         {

@@ -7,7 +7,10 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
-/// <summary>A protected VM with two disks survives what happens to its node. <c>./dev bench vms protect</c> repeats this, and measures the times.</summary>
+/// <summary>
+/// A protected VM with two disks survives what happens to its node. After each cut, both disks must equal their copies, except for the writes in flight.
+/// <c>./dev bench vms protect</c> repeats this, and measures the times.
+/// </summary>
 [Collection(Alone.Name)]
 public sealed class ProtectedVmTests(ITestOutputHelper output)
 {

@@ -44,8 +44,9 @@ public sealed class QmpConnection : IDisposable
         return connection;
     }
 
+    /// <returns>The result of the command.</returns>
     /// <exception cref="InvalidOperationException">QEMU refused the command.</exception>
-    public async Task RunAsync(string command, JsonObject? arguments = null)
+    public async Task<JsonNode> RunAsync(string command, JsonObject? arguments = null)
     {
         JsonObject request = new() { ["execute"] = command };
         if (arguments is not null)
@@ -62,9 +63,9 @@ public sealed class QmpConnection : IDisposable
                 throw new InvalidOperationException($"{command}: {error["desc"]}");
             }
 
-            if (message["return"] is not null)
+            if (message["return"] is { } result)
             {
-                return;
+                return result;
             }
 
             _events.Add(message);

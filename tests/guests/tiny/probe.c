@@ -2,7 +2,7 @@
 //   UDP port 7001 gets a numbered datagram every 10 ms.
 //   TCP port 7002 gets a line for each record on the disk: its number, sent after the flush, and the number of failed writes since the start.
 //   With a second disk, each record is written there when the first one has it.
-//   Meanwhile, random blocks are overwritten without a flush.
+//   Meanwhile, random blocks are overwritten without a flush. These writes are numbered too, and each record names the last one that its flush covers.
 // probe last [DISK]: prints the number of the last record on the disk, and "whole" if no earlier record is missing, otherwise "gaps".
 //   With a second disk, the record is the last one on both. If a disk is older than the other one, it has gaps. Fails if another probe runs.
 #include <arpa/inet.h>
@@ -24,6 +24,7 @@ enum { SLOTS = 256, STRIDE = 256 << 10, RING = 48 << 20, LOAD = 192 << 20, LOAD_
 static const char *address;
 static int disk, second = -1;
 static _Atomic unsigned failed;
+static _Atomic uint64_t loaded;
 
 static void *new_block(void) {
   void *block;
@@ -55,8 +56,9 @@ static void *beat(void *unused) {
 static void *load(void *unused) {
   uint64_t *block = new_block();
   for (;;) {
-    block[0]++;
+    block[0] = loaded + 1;
     if (pwrite(disk, block, BLOCK, LOAD + (off_t)(random() % LOAD_BLOCKS) * BLOCK) != BLOCK) failed++;
+    loaded++;
     usleep(PAUSE_US);
   }
   return unused;
@@ -90,9 +92,14 @@ static int write_records(void) {
   int is_whole, s = connect_to(SOCK_STREAM, RECORD_PORT);
   uint64_t *block = new_block(), n = last_record(&is_whole);
   char line[48];
+  pthread_t thread;
+  // Begin above the numbers of earlier boots.
+  loaded = n << 32;
+  if (pthread_create(&thread, NULL, load, NULL)) return 1;
   for (;;) {
     block[0] = ++n;
     block[1] = ~n;
+    block[2] = loaded;
     if (write_record(disk, block, n) || (second >= 0 && write_record(second, block, n))) failed++;
     int length = sprintf(line, "%llu %u\n", (unsigned long long)n, failed);
     if (write(s, line, length) != length) return 1;
@@ -109,7 +116,7 @@ int main(int argc, char **argv) {
   if (is_run) {
     pthread_t thread;
     address = argv[2];
-    if (pthread_create(&thread, NULL, beat, NULL) || pthread_create(&thread, NULL, load, NULL)) return 1;
+    if (pthread_create(&thread, NULL, beat, NULL)) return 1;
     return write_records();
   }
   if (argc >= 2 && !strcmp(argv[1], "last")) {

@@ -1,22 +1,18 @@
 using System.Diagnostics;
-using System.Globalization;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Vms;
 
-/// <summary>Measures what the protection of a VM costs its guest, and how long the VM is away after its node has lost power.</summary>
-internal static class Protection
+/// <summary>Measures what the protection of a VM costs its guest.</summary>
+internal static class ProtectionCosts
 {
-    private const int Rounds = 3;
     private const int WrittenMebibytes = 32;
 
     private static readonly TimeSpan _quiet = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan _writing = TimeSpan.FromSeconds(3);
 
-    /// <returns>The number of power cuts after which a guarantee was violated.</returns>
-    public static async Task<int> RunAsync(int cuts)
+    public static async Task RunAsync(int rounds)
     {
         string image = await VmLab.ImageAsync();
         await using NodeLan lan = await NodeLan.CreateAsync(4);
@@ -28,7 +24,7 @@ internal static class Protection
         await FaultCourse.VotersAsync(lan, 3);
         using ProtectionCourse course = await ProtectionCourse.CreateAsync(lan, image);
         Costs alone = new(), with = new();
-        for (int i = 0; i < Rounds; i++)
+        for (int i = 0; i < rounds; i++)
         {
             await with.MeasureAsync(course);
             await course.ProtectAsync(false);
@@ -38,30 +34,6 @@ internal static class Protection
 
         Console.WriteLine($"without protection: {alone}");
         Console.WriteLine($"with protection:    {with}");
-        Samples started = new(), leader = new(), answered = new();
-        int wrong = 0;
-        for (int i = 0; i < cuts && wrong == 0; i++)
-        {
-            try
-            {
-                await (i % 5 == 4 ? course.LeadAsync() : Task.CompletedTask);
-
-                // The guest writes meanwhile.
-                await Task.Delay(_writing);
-                TakeOver cut = await course.CutAsync(hasPower: false);
-                (cut.LedLog ? leader : started).Add(cut.Started.TotalSeconds);
-                answered.Add(cut.Answered.TotalSeconds);
-                Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{i + 1}: {cut.From} to {cut.To}, started after {cut.Started.TotalSeconds:0.0} s, answered after {cut.Answered.TotalSeconds:0.0} s, record {cut.Records}"));
-            }
-            catch (InvalidOperationException e)
-            {
-                wrong++;
-                Console.WriteLine($"WRONG: {e.Message}");
-            }
-        }
-
-        Console.WriteLine($"{cuts} power cuts, {wrong} wrong; started after {started.Text("0.0")} s, if the node led the log {leader.Text("0.0")} s; answered after {answered.Text("0.0")} s; median (least to most)");
-        return wrong;
     }
 
     /// <summary>What the guest and its node notice.</summary>

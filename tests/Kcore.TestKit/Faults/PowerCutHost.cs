@@ -1,0 +1,101 @@
+using System.Runtime.InteropServices;
+using Kcore.Contracts;
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
+using Microsoft.Win32.SafeHandles;
+
+namespace Kcore.TestKit.Faults;
+
+/// <summary>A node whose VMs are on a file system of their own, so that a power cut loses what was not flushed.</summary>
+public sealed partial class PowerCutHost : IAsyncDisposable
+{
+    // EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH in linux/ext4.h.
+    private const nuint ShutDown = 0x8004587d;
+    private const uint WithoutFlush = 2;
+
+    private PowerCutHost(LanNode node, SmallDisk disk) => (Node, Disk) = (node, disk);
+
+    public LanNode Node { get; }
+
+    public SmallDisk Disk { get; }
+
+    /// <summary>For a host with a guest in a namespace that must outlast the power cut. After a boot, the daemon no longer trusts that namespace.</summary>
+    public bool KeepsBootId { get; set; }
+
+    private string BootId => Path.Combine(Node.Directory, "boot-id");
+
+    /// <summary>A file that is overwritten without a flush before each power cut.</summary>
+    private string Canary => Path.Combine(Node.VmDirectory, "canary");
+
+    /// <summary>Mounts the file system. The daemon is not started.</summary>
+    public static async Task<PowerCutHost> CreateAsync(LanNode node)
+    {
+        PowerCutHost host = new(node, await SmallDisk.MountAsync(node, node.VmDirectory, mebibytes: 700));
+        await File.WriteAllTextAsync(host.BootId, $"{Guid.NewGuid()}");
+        using SafeFileHandle canary = File.OpenHandle(host.Canary, FileMode.CreateNew, FileAccess.Write);
+        await RandomAccess.WriteAsync(canary, Guid.NewGuid().ToByteArray(), 0);
+        FileSync.Flush(canary);
+        return host;
+    }
+
+    /// <summary>Starts a daemon that sees the boot id of this host. <see cref="LanNode.Start"/> starts the same program again.</summary>
+    public async Task StartAsync(string daemon)
+    {
+        // 'ip netns exec' gives the script a mount namespace of its own.
+        string script = Path.Combine(Node.Directory, "kcored");
+        await File.WriteAllTextAsync(script, $"#!/bin/sh -e\nmount --bind '{BootId}' /proc/sys/kernel/random/boot_id\nexec '{daemon}' \"$@\"\n");
+        File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        Node.Start(new DaemonSettings { Program = script });
+    }
+
+    public string PathOf(string vm, string file) => Path.Combine(Node.VmDirectory, "vms", vm, file);
+
+    /// <summary>Kills all processes, drops the unflushed data of the VMs, and gives the host a new boot id. The host stays off.</summary>
+    /// <param name="beforeLoss">Runs when no process is left, while the files still have everything.</param>
+    /// <returns>Whether an unflushed write was lost. It survives if the kernel happens to write it back in time, for example for a <c>sync</c>.</returns>
+    public async Task<bool> CutPowerAsync(Action? beforeLoss = null)
+    {
+        byte[] unflushed = Guid.NewGuid().ToByteArray();
+        using (SafeFileHandle canary = File.OpenHandle(Canary, FileMode.Open, FileAccess.Write))
+        {
+            await RandomAccess.WriteAsync(canary, unflushed, 0);
+            await KillAllAsync();
+            beforeLoss?.Invoke();
+            if (Control(canary, ShutDown, WithoutFlush) != 0)
+            {
+                throw new IOException($"the file system cannot be shut down: {Marshal.GetLastPInvokeErrorMessage()}");
+            }
+        }
+
+        // The mount namespaces of the other nodes keep the old device busy, so continue with a copy.
+        string image = Path.Combine(Node.Directory, "disk");
+        await Command.OutputAsync("umount", "--lazy", Node.VmDirectory);
+        await Command.OutputAsync("cp", "--sparse=always", image, image + ".new");
+        File.Move(image + ".new", image, overwrite: true);
+        await Command.OutputAsync("mount", "-o", "loop", image, Node.VmDirectory);
+        await (KeepsBootId ? Task.CompletedTask : File.WriteAllTextAsync(BootId, $"{Guid.NewGuid()}"));
+
+        // A real host has this directory in /run.
+        await Command.OutputAsync("rm", "-rf", "--one-file-system", Node.VmSocketDirectory);
+        byte[] found = await File.ReadAllBytesAsync(Canary);
+        return !found.SequenceEqual(unflushed);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await KillAllAsync();
+        await Disk.DisposeAsync();
+    }
+
+    [LibraryImport("libc", EntryPoint = "ioctl", SetLastError = true)]
+    private static partial int Control(SafeFileHandle file, nuint request, in uint flags);
+
+    private async Task KillAllAsync()
+    {
+        await (Node.IsRunning ? Node.KillAsync() : Task.CompletedTask);
+        while ((await Command.OutputAsync("ip", "netns", "pids", Node.Namespace)).Split('\n', StringSplitOptions.RemoveEmptyEntries) is [_, ..] pids)
+        {
+            await Command.RunAsync("kill", ["-KILL", .. pids]);
+        }
+    }
+}
