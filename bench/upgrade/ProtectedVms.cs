@@ -6,7 +6,7 @@ using Kcore.TestKit.Vms;
 
 namespace Kcore.Bench.Upgrade;
 
-/// <summary>A running and a stopped VM that the older version protects. Its copies have no labels, so the current version makes them again.</summary>
+/// <summary>A running and a stopped VM that the older version protects. The current version makes copies without labels again.</summary>
 internal sealed class ProtectedVms(NodeLan lan, IReadOnlyList<TestVm> vms)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
