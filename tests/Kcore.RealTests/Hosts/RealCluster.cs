@@ -19,7 +19,7 @@ public sealed class RealCluster : IAsyncLifetime
 
     internal IReadOnlyList<RealHost> Hosts => _lan is null ? throw new SkipException(WhyNot) : _hosts;
 
-    private static string? WhyNot =>
+    internal static string? WhyNot =>
         !Environment.IsPrivilegedProcess ? "needs root" : RuntimeInformation.OSArchitecture != Architecture.X64 ? "needs an x86_64 machine" : null;
 
     public async Task InitializeAsync()
@@ -35,7 +35,13 @@ public sealed class RealCluster : IAsyncLifetime
         _lan = await RealLan.CreateAsync();
         _hosts = [new(_lan, qemu, bookworm, 1), new(_lan, qemu.WithOlderProcessor(), trixie, 2), new(_lan, qemu, trixie, 3)];
         await Task.WhenAll(_hosts.Select(host => host.CreateAsync()));
-        await InstallAsync(_hosts[0], package);
+        await _hosts[0].RunAsync("""
+            mkfs.btrfs --quiet /dev/vdb
+            mkdir /var/lib/kcore-vm
+            echo '/dev/vdb /var/lib/kcore-vm btrfs defaults 0 0' >> /etc/fstab
+            mount /var/lib/kcore-vm
+            """);
+        await InstallAsync(_hosts, package);
     }
 
     public async Task DisposeAsync()
@@ -49,19 +55,15 @@ public sealed class RealCluster : IAsyncLifetime
     /// <summary>Waits until no host reports a problem.</summary>
     internal Task HealthyAsync() => Task.WhenAll(Hosts.Select(host => host.UntilAsync("kctl status")));
 
-    private async Task InstallAsync(RealHost first, string package)
+    /// <summary>Makes a cluster of three hosts with the overlay <c>private</c>. The first one gets the image <c>tiny</c>.</summary>
+    internal static async Task InstallAsync(RealHost[] hosts, string package)
     {
+        RealHost first = hosts[0];
         GuestImage tiny = await GuestImages.TinyAsync();
         await first.ReceiveAsync(tiny.Path ?? throw new InvalidOperationException(tiny.MissingBecause), "tiny");
         await first.ReceiveAsync(package, "kcore.deb");
-        await first.RunAsync("""
-            mkfs.btrfs --quiet /dev/vdb
-            mkdir /var/lib/kcore-vm
-            echo '/dev/vdb /var/lib/kcore-vm btrfs defaults 0 0' >> /etc/fstab
-            mount /var/lib/kcore-vm
-            apt-get install -qq ./kcore.deb
-            """);
-        await Task.WhenAll(_hosts[1..].Select(host => first.RunAsync($"kctl node install --ssh root@{host.Address} --package kcore.deb")));
+        await first.RunAsync("apt-get install -qq ./kcore.deb");
+        await Task.WhenAll(hosts[1..].Select(host => first.RunAsync($"kctl node install --ssh root@{host.Address} --package kcore.deb")));
         await first.UntilAsync("kctl status -o json | jq -e '.consensus.voters | length == 3'");
         await first.RunAsync("kctl pull image /root/tiny; kctl create network private --type vxlan --gateway-ip 10.250.0.1 --wait");
     }

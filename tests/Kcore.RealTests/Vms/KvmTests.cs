@@ -59,30 +59,6 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
     }
 
     [SkippableFact]
-    public async Task A_protected_VM_starts_on_another_host_with_its_last_flushed_write()
-    {
-        string address = await CreateVmAsync("guarded");
-        await WriteAsync("guarded", address, "before-protection");
-        await H1.RunAsync("kctl set vm guarded --copy-on h2");
-        await H1.UntilAsync("kctl describe vm guarded | grep 'Protected: *yes' || { kctl describe vm guarded; false; }");
-        await GetAsync(H1, address, "cgi-bin/disk?data=last");
-
-        await H1.CutPowerAsync();
-        try
-        {
-            await ReadAsync(H3, address, "last");
-            await AssertAcceleratedAsync(H2, "guarded");
-        }
-        finally
-        {
-            await H1.PowerOnAsync();
-        }
-
-        await Cluster.HealthyAsync();
-        Assert.Equal("0", await H1.RunAsync($"echo {PidOf("guarded")}"));
-    }
-
-    [SkippableFact]
     public async Task A_backup_on_NFS_restores_the_data()
     {
         await ChangeAsync(
@@ -135,7 +111,7 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
         Assert.Equal(Confinement.Expected, await host.RunAsync(Confinement.Script("own", "other", "off")));
     }
 
-    private static async Task AssertAcceleratedAsync(RealHost host, string vm)
+    internal static async Task AssertAcceleratedAsync(RealHost host, string vm)
     {
         string files = await host.RunAsync($"find /proc/{PidOf(vm)}/fd -type l -printf '%l\\n'");
         Assert.Contains("anon_inode:kvm-vm", files, StringComparison.Ordinal);

@@ -1,0 +1,111 @@
+using System.Diagnostics;
+using System.Globalization;
+using Kcore.RealTests.Hosts;
+using Kcore.TestKit;
+using Xunit.Abstractions;
+
+namespace Kcore.RealTests.Vms;
+
+/// <summary>
+/// High availability with the QEMU of Debian 13. The VM runs on h1, and has its replica on h2. h3 is the third voter, and receives the reports of the
+/// guest (<c>tests/guests/tiny/probe.c</c>).
+/// </summary>
+[Collection(OwnHosts.Name)]
+public sealed class FailoverTests(ITestOutputHelper output)
+{
+    /// <summary>A line for each record that the guest has flushed: its number, and the number of failed writes.</summary>
+    private const string Reports = "/run/reports";
+
+    private const string IsProtected = "kctl describe vm guarded | grep 'Protected: *yes' || { kctl describe vm guarded; false; }";
+    private const string Journal = "journalctl --quiet --lines 60 --unit 'kcore*'";
+
+    private readonly long _begun = Stopwatch.GetTimestamp();
+
+    [SkippableFact]
+    public async Task A_guest_that_writes_all_the_time_becomes_protected_and_has_its_flushed_records_after_the_failover()
+    {
+        Skip.If(RealCluster.WhyNot is not null, RealCluster.WhyNot);
+        string package = PackageFile.Find();
+        RealImage trixie = await RealImage.PrepareAsync(DebianRelease.Trixie);
+        HostQemu qemu = await HostQemu.ChooseAsync(trixie);
+        await using RealLan lan = await RealLan.CreateAsync();
+        RealHost[] hosts = [new(lan, qemu, trixie, 1), new(lan, qemu, trixie, 2), new(lan, qemu, trixie, 3)];
+        await Task.WhenAll(hosts.Select(host => host.CreateAsync()));
+        Say("the hosts have booted");
+        try
+        {
+            await RealCluster.InstallAsync(hosts, package);
+            Say("the cluster is installed");
+            await FailOverAsync(hosts[0], hosts[1], hosts[2]);
+        }
+        finally
+        {
+            foreach (RealHost host in hosts)
+            {
+                Say($"journal of {host.Name}\n{(await host.TryAsync(Journal)).Stdout}");
+            }
+        }
+    }
+
+    /// <summary>Starts the probe in the guest, unless it runs.</summary>
+    /// <returns>The id of the boot, the uptime, the last record on the disk before the probe started, and whether all earlier records were there.</returns>
+    private static async Task<string[]> ObserveAsync(RealHost observer, string address) => (await observer.UntilAsync(
+        $"ip netns exec observer curl --silent --show-error --fail --connect-timeout 5 --max-time 120 http://{address}/cgi-bin/observe "
+            + "| grep -E ' (whole|gaps)$'")).Split(' ');
+
+    /// <summary>Waits until the guest has flushed this number of further records.</summary>
+    private static async Task WritesAsync(RealHost observer, int records)
+    {
+        string lines = await observer.RunAsync($"wc -l < {Reports}");
+        await observer.UntilAsync($"tail -n 1 {Reports}; (( $(wc -l < {Reports}) >= {lines} + {records} ))");
+    }
+
+    /// <summary>Returns the last record that the guest has reported. None of its writes may have failed.</summary>
+    private static async Task<long> FlushedAsync(RealHost observer)
+    {
+        string[] report = (await observer.RunAsync($"grep -E '^[0-9]+ [0-9]+$' {Reports} | tail -n 1")).Split(' ');
+        Assert.True(report[1] == "0", $"{report[1]} writes have failed in the guest");
+        return long.Parse(report[0], CultureInfo.InvariantCulture);
+    }
+
+    private async Task FailOverAsync(RealHost owner, RealHost replica, RealHost observer)
+    {
+        await observer.UntilAsync("kctl describe network private");
+        await observer.RunAsync($"""
+            ip netns add observer
+            kctl attach nic observer --network private --netns observer
+            touch {Reports}
+            systemd-run --unit reports ip netns exec observer socat -u TCP4-LISTEN:7002,reuseaddr,fork OPEN:{Reports},append
+            """);
+        await observer.UntilAsync("ip netns exec observer ss -Hltn | grep :7002");
+        string address = await owner.RunAsync(
+            "kctl create vm guarded --network private --firmware bios --image tiny --cpus 1 --memory 192 --disk 256M --wait --timeout 7m -o json "
+                + "| jq -r .vm.address");
+        string boot = (await ObserveAsync(observer, address))[0];
+        await WritesAsync(observer, 20);
+        Say($"the guest writes: record {await FlushedAsync(observer)}");
+
+        await owner.RunAsync($"kctl set vm guarded --copy-on {replica.Name}");
+        await owner.UntilAsync(IsProtected);
+        Say($"the VM is protected: record {await FlushedAsync(observer)}");
+        await WritesAsync(observer, 50);
+        Assert.Equal(boot, (await ObserveAsync(observer, address))[0]);
+        Say($"journal of {owner.Name} before its power cut\n{await owner.RunAsync(Journal)}");
+        await owner.UntilAsync(IsProtected);
+
+        await owner.CutPowerAsync();
+
+        await replica.UntilAsync($"kctl get vms -o json | jq -e '.[] | ., (.node == \"{replica.Name}\" and .state == \"Running\")'");
+        long flushed = await FlushedAsync(observer);
+        string[] after = await ObserveAsync(observer, address);
+        Say($"the guest had flushed record {flushed}, and answers after the failover: {string.Join(' ', after)}");
+        Assert.NotEqual(boot, after[0]);
+        Assert.InRange(long.Parse(after[2], CultureInfo.InvariantCulture), flushed, long.MaxValue);
+        Assert.Equal("whole", after[3]);
+        await KvmTests.AssertAcceleratedAsync(replica, "guarded");
+        await WritesAsync(observer, 10);
+        Assert.InRange(await FlushedAsync(observer), flushed + 1, long.MaxValue);
+    }
+
+    private void Say(string text) => output.WriteLine($"{Stopwatch.GetElapsedTime(_begun).TotalSeconds:0} s: {text}");
+}
