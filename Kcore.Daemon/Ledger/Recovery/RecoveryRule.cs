@@ -32,12 +32,18 @@ internal static class RecoveryRule
     /// <summary>The reason for a refusal together with the remedy, or null if the recovery is allowed.</summary>
     public static string? Reject(StoreView store, IReadOnlyList<Survivor> survivors, IReadOnlyList<string> lost)
     {
+        if (survivors.FirstOrDefault(s => s.Name == store.Name && s.Position != store.Last) is { } own)
+        {
+            return $"{own.Name} is this node, and its log is at {store.Last}, not at {own.Position}: run kcored recover --show on all nodes again";
+        }
+
+        Survivor[] others = [.. survivors.Where(s => s.Name != store.Name)];
         HashSet<string> named = new(StringComparer.Ordinal);
-        foreach (string name in survivors.Select(s => s.Name).Concat(lost))
+        foreach (string name in others.Select(s => s.Name).Concat(lost))
         {
             if (name == store.Name)
             {
-                return $"{name} is this node: name only the other nodes";
+                return $"{name} is this node, so its disk is not lost";
             }
 
             if (store.Others.All(o => o.Name != name))
@@ -57,13 +63,13 @@ internal static class RecoveryRule
             return $"nothing is said of {Names(unnamed)}: give --survivor NODE=TERM:INDEX for each whose disk exists (kcored recover --show, there), --lost NODE for each whose disk is gone";
         }
 
-        if (survivors.OrderByDescending(s => s.Position).FirstOrDefault() is { } best && best.Position.CompareTo(store.Last) > 0)
+        if (others.OrderByDescending(s => s.Position).FirstOrDefault() is { } best && best.Position.CompareTo(store.Last) > 0)
         {
             return $"{best.Name} is at {best.Position} and this node at {store.Last}: what this one lacks would be forgotten; recover there";
         }
 
         int voters = store.Others.Count(o => o.Votes) + (store.Votes ? 1 : 0);
-        int present = survivors.Count(s => store.Others.Any(o => o.Name == s.Name && o.Votes)) + (store.Votes ? 1 : 0);
+        int present = others.Count(s => store.Others.Any(o => o.Name == s.Name && o.Votes)) + (store.Votes ? 1 : 0);
         return present > voters / 2
             ? $"{present} of {voters} voters have their disks: start kcored on them; the cluster then continues by itself, and nothing is lost"
             : null;

@@ -21,6 +21,13 @@ public sealed class RecoveryRuleTests
         Assert.Contains("this node", RecoveryRule.Reject(Store, [], ["a", "b", "c", "d"]), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void This_node_may_be_named_with_its_own_position_and_then_counts_once()
+    {
+        Assert.Null(RecoveryRule.Reject(Store, [new Survivor("a", Store.Last)], ["b", "c", "d"]));
+        Assert.Contains("not at 3:127", RecoveryRule.Reject(Store, [new Survivor("a", new LogPosition(3, 127))], ["b", "c", "d"]), StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData(3, 129)]
     [InlineData(4, 1)]
