@@ -74,6 +74,9 @@ public sealed record ClusterReport
 
     /// <summary>Every known problem of the cluster. If the list is not empty, <c>kctl cluster status</c> exits with code 9.</summary>
     public required ImmutableArray<string> Degraded { get; init; }
+
+    /// <summary>The command that begins or finishes a recovery. Null if none is due.</summary>
+    public string? Next { get; init; }
 }
 
 /// <summary>A node with a copy of the log. The numbers come from the leader and are null if the leader was not asked.</summary>

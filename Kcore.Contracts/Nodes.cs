@@ -71,6 +71,9 @@ public sealed record NodeDetail
 
     /// <summary>Problems that an operator should look at, each with a remedy.</summary>
     public required ImmutableArray<string> Warnings { get; init; }
+
+    /// <summary>The command that helps if the node is dead. Null for other nodes, and while its host answers.</summary>
+    public string? Next { get; init; }
 }
 
 /// <param name="State"><c>works</c>, <c>too-small</c> (large packets are lost), <c>broken</c> (all packets are lost) or <c>unknown</c> (no result yet).</param>

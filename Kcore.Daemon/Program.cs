@@ -6,6 +6,7 @@ using Kcore.Contracts;
 using Kcore.Daemon;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Web;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
@@ -130,13 +131,19 @@ static int Recover(string? file, Dictionary<string, string?> flags, RecoverFlags
 {
     try
     {
+        string typed = string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Select(KctlCommand.Quoted).Prepend("kcored"));
         OfflineRecovery.Run(
-            DaemonOptions.Load(file, flags).Node.DataDir, new RecoverRequest(asked.Survivors, asked.Lost, asked.Show, asked.Yes), Console.Out);
+            DaemonOptions.Load(file, flags).Node.DataDir, new RecoverRequest(asked.Survivors, asked.Lost, asked.Show, asked.Yes, typed), Console.Out);
         return 0;
     }
     catch (Exception e) when (e is ConfigurationException or RecoveryRefusedException or StorageException)
     {
         Console.Error.WriteLine($"kcored recover: {e.Message}");
+        if (e is RecoveryRefusedException { Next: { } remedy })
+        {
+            Console.Error.WriteLine($"Next: {remedy}");
+        }
+
         return e is ConfigurationException ? CommandLine.UsageError : Failure;
     }
 }

@@ -34,6 +34,11 @@ internal static class ClusterText
             labels.Add("Transit", range);
         }
 
+        if (report.HeldBack is { } blocked)
+        {
+            labels.Add("Blocked", $"{blocked} addresses");
+        }
+
         if (!older.IsEmpty)
         {
             labels.Add("Upgrade", $"{older.Length} {(older.Length == 1 ? "node runs" : "nodes run")} an older version").Indent(older);
@@ -46,6 +51,7 @@ internal static class ClusterText
             Columns,
             voters.Select(v => Row(v, v.Name == report.Leader ? "leader" : "voter"))
                 .Concat(report.Learners.OrEmpty().Select(l => Row(l, "learner"))));
+        NextLine.Write(output, report.Next);
     }
 
     public static void WriteHttps(TextWriter output, HttpsInfo? https)

@@ -33,8 +33,8 @@ internal static class NodeText
             .Add("Version", summary.Version)
             .Add("VXLAN", summary.VxlanDisabled ? "disabled" : "enabled")
             .Add("Underlay", node.UnderlayInterface is null ? "-" : $"{node.UnderlayInterface}, MTU {node.UnderlayMtu}")
-            .Add("Gossip port", $"{node.GossipPort}")
-            .Add("Raft port", $"{node.RaftPort}");
+            .Add("Gossip port", node.GossipPort == 0 ? "-" : $"{node.GossipPort}")
+            .Add("Raft port", node.RaftPort == 0 ? "-" : $"{node.RaftPort}");
         if (node.WireguardKey is { } key)
         {
             labels.Add("WireGuard key", key)
@@ -49,6 +49,7 @@ internal static class NodeText
             .Indent(node.Networks.OrEmpty().Select(n => $"{n?.Network} {n?.State}{(n?.Reason is null ? "" : $": {n.Reason}")}"));
         ImmutableArray<string> warnings = node.Warnings.OrEmpty();
         labels.Add("Warnings", warnings.IsEmpty ? "(none)" : $"{warnings.Length}").Indent(warnings).Write(output);
+        NextLine.Write(output, node.Next);
     }
 
     private static string StatusOf(NodeSummary node) => node.Drained ? $"{node.Status},drained" : node.Status ?? "";

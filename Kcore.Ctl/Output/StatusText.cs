@@ -39,6 +39,7 @@ internal static class StatusText
             .Add("Digest", status.Digest)
             .Indent(status.DigestDiffers.OrEmpty())
             .Write(output);
+        NextLine.Write(output, status.Next);
     }
 
     private static string StateOf(MemberLine member) =>

@@ -44,10 +44,11 @@ internal sealed class ClusterReports(
         int sound = told is null ? view.Voters.Count(v => v.IsSeen) : voters.Count(v => v.State == "ok");
         ImmutableArray<string> observers =
         [
-            .. now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left)
+            .. now.Members.Where(m => m.Status != MemberStatus.Left)
                 .Where(m => !voters.Concat(learners).Any(v => v.NodeId == m.Id.ToString()))
                 .Select(m => m.Name).Order(StringComparer.Ordinal),
         ];
+        ImmutableArray<Finding> problems = [.. findings.Current.Where(f => f.Check == "log" || (f.Check == "quorum" && !isQuorate))];
         return new ClusterReport
         {
             Node = self.Name,
@@ -71,7 +72,8 @@ internal sealed class ClusterReports(
             DefaultEncryption = now.View.DefaultEncryption,
             TransitRange = now.View.TransitRange?.ToString(),
             OlderNodes = OlderNodes.Of(now) is { IsEmpty: false } older ? older : null,
-            Degraded = [.. Degraded(told, isQuorate, voters), .. Recovered(heldBack)],
+            Degraded = [.. Degraded(told, isQuorate, voters, problems)],
+            Next = problems.FirstOrDefault(f => f.Next is not null)?.Next,
         };
     }
 
@@ -165,7 +167,7 @@ internal sealed class ClusterReports(
             now.NameOf(node),
             node.ToString(),
             member.StoreId.ToString("x32"),
-            now.Gossip.Members.Find(node)?.Status.ToString().ToLowerInvariant() ?? "unknown",
+            now.StatusOf(node),
             told?.Match,
             told is null ? null : lag,
             (long?)told?.Heard.TotalMilliseconds,
@@ -183,15 +185,7 @@ internal sealed class ClusterReports(
         ? await AskAsync<long?>(limit => open.Loop.ReadAsync<long?>(() => open.State.RecoveredIndex == 0 ? null : open.State.HeldBack, limit), token)
         : null;
 
-    private static IEnumerable<string> Recovered(long? heldBack)
-    {
-        if (heldBack is { } count)
-        {
-            yield return $"the cluster was recovered, and {count} addresses are blocked: when all remaining nodes have joined, kctl cluster recover-finalize releases them";
-        }
-    }
-
-    private IEnumerable<string> Degraded(LogSummary? told, bool isQuorate, ImmutableArray<ClusterMember> voters)
+    private IEnumerable<string> Degraded(LogSummary? told, bool isQuorate, ImmutableArray<ClusterMember> voters, ImmutableArray<Finding> problems)
     {
         if (cluster.State.Current.Phase != ClusterPhase.Member)
         {
@@ -199,9 +193,9 @@ internal sealed class ClusterReports(
             yield break;
         }
 
-        if (!isQuorate)
+        foreach (Finding finding in problems)
         {
-            yield return "no quorum: no new addresses; what exists keeps working";
+            yield return finding.Text;
         }
 
         foreach (ClusterMember voter in voters.Where(v => told is null ? v.Health is not "alive" and not "suspect" : v.State != "ok"))
@@ -212,11 +206,6 @@ internal sealed class ClusterReports(
         if (isQuorate && told is null)
         {
             yield return "the leader does not answer this node";
-        }
-
-        foreach (Finding finding in findings.Current.Where(f => f.Check == "log"))
-        {
-            yield return finding.Text;
         }
     }
 }

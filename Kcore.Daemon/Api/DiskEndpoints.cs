@@ -52,7 +52,7 @@ internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, VmRepo
     private async Task<DiskReport> AskAsync(HttpContext context, (string Name, NodeId Node)? vm)
     {
         ImmutableArray<NodeReply<DiskReport>> replies = await survey.AskAsync(
-            catalog.Current.Current.Gossip.Members.Members.Where(m => vm is null ? m.Status != MemberStatus.Left : m.Id == vm.Value.Node),
+            catalog.Current.Current.Surveyed.Where(m => vm is null || m.Id == vm.Value.Node),
             Routes.Disks + "?local=true",
             ApiJson.Default.DiskReport,
             _ => Task.FromResult(Own()),

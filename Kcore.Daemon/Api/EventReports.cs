@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
-using Kcore.Gossip;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;
 
@@ -42,7 +41,7 @@ internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurv
 
         string path = string.Create(CultureInfo.InvariantCulture, $"{Routes.RecentEvents}?limit={limit}{(vm is null ? "" : $"&vm={Uri.EscapeDataString(vm)}")}");
         ImmutableArray<NodeReply<EventReport>> replies = await survey.AskAsync(
-            catalog.Current.Current.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left), path, ApiJson.Default.EventReport, _ => Task.FromResult(own), caller, token);
+            catalog.Current.Current.Surveyed, path, ApiJson.Default.EventReport, _ => Task.FromResult(own), caller, token);
         EventInfo[] merged = [.. Merge(replies.SelectMany(r => r.Answer?.Events ?? []))];
         IEnumerable<EventInfo> shown = query["brief"] == "true" ? WithoutSteps(merged) : merged;
         return new EventReport([.. shown.TakeLast(limit)], [.. replies.Select(r => r.Failure).OfType<string>()]);

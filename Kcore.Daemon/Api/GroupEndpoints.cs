@@ -4,7 +4,6 @@ using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Dataplane.Facts;
-using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -33,7 +32,7 @@ internal sealed class GroupEndpoints(GroupService groups, GroupReports reports, 
         }
 
         ImmutableArray<NodeReply<GroupDetail>> replies = await survey.AskAsync(
-            catalog.Current.Current.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left),
+            catalog.Current.Current.Surveyed,
             $"{Routes.Groups}/{Uri.EscapeDataString(own.Name)}?local=true",
             ApiJson.Default.GroupDetail,
             _ => Task.FromResult(own),

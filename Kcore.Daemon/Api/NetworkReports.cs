@@ -194,7 +194,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             : now.View.Nodes.TryGetValue(node, out NodeFact? host) ? host.Vtep.ToString() : null,
         fact.State.ToString(),
         fact.Reason,
-        now.Gossip.Members.Find(node)?.Status.ToString().ToLowerInvariant() ?? "unknown",
+        now.StatusOf(node),
         network.Home is not null && network.Spec.Type == NetworkType.Nat ? LocalNetworkChecks.ExternalOf(network.Spec, node, now.View)?.ToString() : null,
         now.View.Nodes.TryGetValue(node, out NodeFact? software) && OlderNodes.MissingOn(node, software, network.Spec, now) is { } missing ? missing
             : node == self.Id ? FirewallWarning(network)

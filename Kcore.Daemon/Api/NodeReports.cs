@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Addressing;
@@ -16,24 +17,26 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
     public ImmutableArray<NodeSummary> List()
     {
         CatalogSnapshot now = catalog.Current.Current;
-        return [.. now.Gossip.Members.Members.Select(m => Summary(m, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
+        return [.. now.Members.Select(m => Summary(m, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
     }
 
     public NodeDetail Describe(string nameOrId)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        Member member = now.FindNode(nameOrId.Trim()) is { } id && now.Gossip.Members.Find(id) is { } found
+        Member member = now.FindNode(nameOrId.Trim()) is { } id && now.MemberOf(id) is { } found
             ? found
             : throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId}' is not known", next: "kctl get nodes");
         now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
         bool isSelf = member.Id == self.Id;
+        HostState host = hosts.Current.Of(member.Id);
+        RemovalAdvice? advice = member.Status == MemberStatus.Dead && host != HostState.Answers ? RemovalAdvice.ForDead(member.Id, now) : null;
         return new NodeDetail
         {
             Summary = Summary(member, now),
             AddressReason = isSelf ? underlay.Current.Advertised.Reason : null,
             UnderlayInterface = fact?.UnderlayInterface,
             UnderlayMtu = fact?.UnderlayMtu,
-            Host = isSelf ? null : TextOf(hosts.Current.Of(member.Id)),
+            Host = isSelf ? null : TextOf(host),
             Path = paths.Direct.Current.Of(member.Id) is { } path ? new NodePath(TextOf(path.State), path.Full, path.Passes) : null,
             Epoch = member.Epoch,
             Incarnation = member.Incarnation,
@@ -50,7 +53,8 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             ],
             Warnings = isSelf
                 ? [.. findings.Current.Select(f => f.Text)]
-                : [.. WarningsOf(member, hosts.Current.Of(member.Id)), .. PathWarnings(member)],
+                : [.. WarningsOf(member, host), .. PathWarnings(member), .. advice is null ? Array.Empty<string>() : [advice.Text]],
+            Next = advice?.Next,
         };
     }
 
@@ -87,7 +91,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
         {
             yield return host switch
             {
-                HostState.Silent => $"neither kcored nor the host answers, so other nodes send nothing to its guests; if it is gone for good: kctl node remove {member.Name}",
+                HostState.Silent => "neither kcored nor the host answers, so other nodes send nothing to its guests",
                 HostState.Answers => "kcored does not answer, but the host does, so its guests stay reachable; check kcored there",
                 HostState.Mute => "kcored does not answer, and the host never answered a ping, so its guests may still run; check the host",
                 _ => "kcored does not answer; its guests may still run",

@@ -75,7 +75,7 @@ internal sealed class SnapshotEndpoints(
 
         (string Name, NodeId Node)? vm = (string?)context.Request.Query["vm"] is { Length: > 0 } text ? reports.Locate(text) : null;
         ImmutableArray<NodeReply<SnapshotReport>> replies = await survey.AskAsync(
-            catalog.Current.Current.Gossip.Members.Members.Where(m => vm is null ? m.Status != MemberStatus.Left : m.Id == vm.Value.Node),
+            catalog.Current.Current.Surveyed.Where(m => vm is null || m.Id == vm.Value.Node),
             Routes.Snapshots + "?local=true",
             ApiJson.Default.SnapshotReport,
             _ => Task.FromResult(Own()),

@@ -50,7 +50,7 @@ internal sealed class StatusReports(
             ClusterEpoch = state.Cluster?.Epoch ?? 0,
             Digest = now.Digest,
             DigestDiffers = differences.Differing,
-            Members = [.. now.Gossip.Members.Members.Select(m => LineOf(m, now)).OrderBy(m => m.Name, StringComparer.Ordinal)],
+            Members = [.. now.Members.Select(m => LineOf(m, now)).OrderBy(m => m.Name, StringComparer.Ordinal)],
             Consensus = Consensus(now),
             Dataplane = new DataplaneStatus(
                 pass.Networks.Count,
@@ -62,6 +62,7 @@ internal sealed class StatusReports(
                 [.. own.Where(f => f.Check == "networks").Select(f => f.Text)]),
             Degraded = [.. all.Where(f => f.Severity == "failure").Select(f => f.Text)],
             Findings = all,
+            Next = FindingOrder.MostUrgent(all)?.Next,
             Vms = [.. CountVms(now)],
         };
     }

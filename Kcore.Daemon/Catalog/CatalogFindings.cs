@@ -42,6 +42,11 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
 
     private static IEnumerable<Finding> OfNodes(CatalogSnapshot now)
     {
+        foreach (Member member in now.Missing.Where(m => m.Status == MemberStatus.Dead))
+        {
+            yield return ClusterFindings.Of(member);
+        }
+
         foreach (IGrouping<string, NodeId> called in now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left).GroupBy(m => m.Name, m => m.Id).OrderBy(g => g.Key, StringComparer.Ordinal))
         {
             if (called.Count() > 1)

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
@@ -14,14 +15,30 @@ internal sealed record CatalogSnapshot(GossipView Gossip, CatalogView View)
 {
     public string Digest => Gossip.Digest.ToString("x16", CultureInfo.InvariantCulture);
 
+    /// <summary>See <see cref="MissingNodes"/>.</summary>
+    public ImmutableArray<Member> Missing { get; init; } = [];
+
+    /// <summary>All nodes that users see: the members of gossip and the missing nodes.</summary>
+    public IEnumerable<Member> Members => Gossip.Members.Members.Concat(Missing);
+
+    /// <summary>The nodes whose answers a complete list needs. Omits missing nodes that a daemon which has just started may still meet.</summary>
+    public IEnumerable<Member> Surveyed =>
+        Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left).Concat(Missing.Where(m => m.Status == MemberStatus.Dead));
+
+    /// <summary>Returns one of <see cref="Members"/>, or null.</summary>
+    public Member? MemberOf(NodeId node) => Gossip.Members.Find(node) ?? Missing.FirstOrDefault(m => m.Id == node);
+
+    /// <summary>The state of a node as users see it, such as <c>alive</c>.</summary>
+    public string StatusOf(NodeId node) => MemberOf(node)?.Status.ToString().ToLowerInvariant() ?? "unknown";
+
     public string NameOf(NodeId node) =>
-        Gossip.Members.Find(node)?.Name ?? (View.Nodes.TryGetValue(node, out NodeFact? fact) ? fact.Name : node.Short);
+        Gossip.Members.Find(node)?.Name ?? View.Nodes.GetValueOrDefault(node)?.Name ?? View.Admissions.FirstOrDefault(a => a.Node == node)?.Name ?? node.Short;
 
     public bool IsWitness(NodeId node) => View.Nodes.GetValueOrDefault(node) is { IsWitness: true };
 
     /// <summary>Finds a node by name or id. Returns null if there is none.</summary>
     /// <exception cref="RefusedException">Several nodes have this name.</exception>
-    public NodeId? FindNode(string nameOrId) => NodeNames.Meant(nameOrId, Gossip.Members.Members.Select(m => (m.Id, m.Name)), Gossip);
+    public NodeId? FindNode(string nameOrId) => NodeNames.Meant(nameOrId, Members.Select(m => (m.Id, m.Name)), Gossip);
 
     /// <summary>Returns the name of a live node that takes VMs and NICs, for commands that errors suggest. Null if there is none.</summary>
     /// <param name="present">The node that has the VM or NIC now.</param>
@@ -37,12 +54,17 @@ internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time,
 {
     private static readonly Throttle _respite = new(PerFact: TimeSpan.FromMicroseconds(5), Most: TimeSpan.FromMilliseconds(250));
 
+    /// <summary>How often the loop checks whether a missing node has become dead.</summary>
+    private static readonly TimeSpan _missingPace = TimeSpan.FromSeconds(1);
+
     public Published<CatalogSnapshot> Current { get; } = new(new CatalogSnapshot(cluster.View.Current, CatalogView.Empty));
 
     private readonly CatalogViewBuilder _builder = new();
+    private readonly MissingNodes _missing = new();
 
     public async Task RunAsync(CancellationToken stoppingToken)
     {
+        long started = time.GetTimestamp();
         while (true)
         {
             (GossipView gossip, long revision) = cluster.View.Read();
@@ -52,7 +74,9 @@ internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time,
             long begun = time.GetTimestamp();
             CatalogView view = gossip.Origins == last.Gossip.Origins ? last.View : _builder.Next(gossip.Origins);
             TimeSpan rest = _respite.After(time.GetElapsedTime(begun), gossip.Origins.Sum(o => o.Entries.Length));
-            Current.Replace(new CatalogSnapshot(gossip, view));
+            var next = new CatalogSnapshot(gossip, view);
+            ImmutableArray<Member> missing = _missing.In(next, time.GetElapsedTime(started));
+            Current.Replace(next with { Missing = missing });
             if (gossip.Digest != last.Gossip.Digest)
             {
                 // Log this here and not in the gossip loop, so that the loop can forward the change to the next node without delay.
@@ -64,7 +88,14 @@ internal sealed partial class CatalogHub(ClusterLoop cluster, TimeProvider time,
                 await Task.Delay(rest, time, stoppingToken);
             }
 
-            await cluster.View.ChangedSince(revision, stoppingToken);
+            if (missing.Any(m => m.Status == MemberStatus.Suspect))
+            {
+                await TimeLimit.TryAsync(token => cluster.View.ChangedSince(revision, token), _missingPace, time, stoppingToken);
+            }
+            else
+            {
+                await cluster.View.ChangedSince(revision, stoppingToken);
+            }
         }
     }
 

@@ -27,6 +27,12 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
     /// <summary>The text of the finding for a member that does not answer.</summary>
     public static string TextOf(string node, MemberStatus status) => $"node {node} is {status.ToString().ToLowerInvariant()}";
 
+    /// <summary>The finding for a member that does not answer. Its command changes nothing, because the host may only be rebooting.</summary>
+    public static Finding Of(Member member) => new("members", Severity.Failure, TextOf(member.Name, member.Status), $"kctl describe node {member.Name}")
+    {
+        TextInCheck = $"{member.Name} ({member.Endpoint.Address}) is {member.Status.ToString().ToLowerInvariant()}",
+    };
+
     internal static IEnumerable<Finding> Membership(ClusterState state)
     {
         if (state.Phase != ClusterPhase.Member)
@@ -47,11 +53,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
     {
         foreach (Member member in members.Members.Where(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead))
         {
-            string status = member.Status.ToString().ToLowerInvariant();
-            yield return new Finding("members", Severity.Failure, TextOf(member.Name, member.Status))
-            {
-                TextInCheck = $"{member.Name} ({member.Endpoint.Address}) is {status}",
-            };
+            yield return Of(member);
         }
 
         if (cluster.LockedOut is { } lockedOut)

@@ -1,10 +1,13 @@
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Ledger.Recovery;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Ledger;
 
 /// <summary>Finds problems of the replicated log. They do not affect existing NICs and networks.</summary>
-internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Published<ClusterState> cluster) : IFindingSource
+internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, CatalogHub catalog, Published<ClusterState> cluster) : IFindingSource
 {
     public IEnumerable<Finding> Findings
     {
@@ -17,15 +20,11 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Pu
 
             if (quorum.Current is { HasQuorum: false } view)
             {
-                string missing = string.Join(", ", view.Voters.Where(v => !v.IsSeen).Select(v => v.Name));
-                yield return new Finding(
-                    "quorum",
-                    Severity.Failure,
-                    $"no quorum (voters: {(view.Voters.IsEmpty ? "unknown" : string.Join(", ", view.Voters.Select(v => v.Name)))}; missing: {(missing.Length == 0 ? "none" : missing)}): no new addresses; what exists keeps working")
-                {
-                    TextInCheck = $"no quorum; missing: {missing}",
-                    IsClusterWide = true,
-                };
+                yield return NoQuorum(view, quorum.Recovery);
+            }
+            else if (ledger.Open is { State.RecoveredIndex: not 0 })
+            {
+                yield return Recovered(catalog.Current.Current);
             }
 
             if (ledger.Damage is { } fault)
@@ -43,5 +42,24 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Pu
                 yield return new Finding("log", Severity.Failure, "the disk of this node's log is nearly full; this node does not lead");
             }
         }
+    }
+
+    /// <summary>Suggests the last step only when no node is missing, because the guests of a missing node may have the blocked addresses.</summary>
+    internal static Finding Recovered(CatalogSnapshot now) => new(
+        "log",
+        Severity.Failure,
+        "the cluster was recovered, and addresses are blocked: when all remaining nodes have joined, kctl cluster recover-finalize releases them",
+        now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? "kctl cluster recover-finalize" : "kctl get nodes")
+    {
+        IsClusterWide = true,
+    };
+
+    private static Finding NoQuorum(QuorumView view, RecoveryAdvice? recovery)
+    {
+        string voters = view.Voters.IsEmpty ? "unknown" : string.Join(", ", view.Voters.Select(v => v.Name));
+        string missing = view.Voters.All(v => v.IsSeen) ? "none" : string.Join(", ", view.Voters.Where(v => !v.IsSeen).Select(v => v.Name));
+        string wayOut = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
+        string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working{wayOut}";
+        return new Finding("quorum", Severity.Failure, text, recovery?.Next) { TextInCheck = $"no quorum; missing: {missing}{wayOut}", IsClusterWide = true };
     }
 }

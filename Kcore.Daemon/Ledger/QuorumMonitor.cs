@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Ledger.Recovery;
 using Kcore.Daemon.Ledger.Replication;
 using Kcore.Daemon.Ledger.Requests;
 using Kcore.Gossip;
@@ -41,7 +42,7 @@ internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, Le
             CatalogSnapshot now = catalog.Current.Current;
             ImmutableArray<VoterView> voters =
             [
-                .. route.Voters.Select(v => new VoterView(v, now.NameOf(v), now.Gossip.Members.Find(v)?.Status.ToString().ToLowerInvariant() ?? "unknown"))
+                .. route.Voters.Select(v => new VoterView(v, now.NameOf(v), now.StatusOf(v)))
                     .OrderBy(v => v.Name, StringComparer.Ordinal),
             ];
             if (ledger.Status is { Fault: LedgerFault.None, IsMember: true } status)
@@ -60,6 +61,10 @@ internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, Le
 
     /// <summary>True if there is a quorum, or if it was lost so recently that the voters may still be electing a leader.</summary>
     public bool MayAnswerSoon => Current is var view && (view.HasQuorum || time.GetUtcNow() - view.Since < ElectionMax);
+
+    /// <summary>The way out if most voters do not return. Null while a majority is alive.</summary>
+    public RecoveryAdvice? Recovery => RecoveryAdvice.Of(
+        catalog.Current.Current, route.Voters, ledger.Status is { IsMember: true } status ? [.. status.Learners.Select(l => new NodeId(l.NodeUid))] : []);
 
     /// <summary>Records that the log answered a request.</summary>
     public void Answered()
@@ -90,6 +95,7 @@ internal sealed class QuorumMonitor(ClusterLedger ledger, CatalogHub catalog, Le
         ImmutableArray<string> help =
         [
             missing.Length > 0 ? $"{(give is null ? "try again" : "it completes by itself")} when {string.Join(" or ", missing)} is back" : "all voters are seen: check TCP port 7947 between them, and their disks",
+            .. Recovery is { } recovery ? [recovery.Text] : Array.Empty<string>(),
             .. give is null ? Array.Empty<string>() : [$"to give up: {give}"],
         ];
         return new RefusedException(ErrorCode.Unavailable, $"no quorum: {what}", [.. Evidence(view, last), .. help], "kctl cluster status");

@@ -232,6 +232,12 @@ public sealed class OutputTests
     }
 
     [Fact]
+    public void Status_ends_with_the_next_command() => Assert.EndsWith(
+        "\nNext: kctl describe node node-bb\n",
+        Kctl.Against(_ => Reply(Samples.Status("\"node-bb is dead\"").Insert(1, """ "next":"kctl describe node node-bb",""")), "status").Out,
+        StringComparison.Ordinal);
+
+    [Fact]
     public void Status_counts_the_VMs_and_names_drained_nodes()
     {
         string report = Samples.Status()

@@ -27,7 +27,7 @@ internal sealed class AlertReview(LocalNode self, ICatalog catalog, AlertStore s
             .ToDictionary(a => a, a => _rules.GetValueOrDefault(a) ?? new AlertRules(a, AlertStore.NewId));
         var situation = new AlertSituation(
             _rules.Count == 0 ? [] : [.. FindingsOf(now).Select(AlertSettings.Limited)],
-            [.. now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left)],
+            [.. now.Members.Where(m => m.Status != MemberStatus.Left)],
             Now,
             Time.GetUtcNow());
         foreach ((Alert alert, AlertRules rules) in _rules)

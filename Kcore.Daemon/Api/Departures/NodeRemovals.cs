@@ -30,7 +30,10 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         Check(node, name, force, now);
         if (await proposals.ProposeAsync(new LedgerCommand.NodeRemove(node, force, force ? NextHolder.SameName : NextHolder.ByNetwork), LogPatience, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(refused.Code, refused.Text, ["--force also removes its NICs"], $"kctl node remove {name} --force");
+            var advice = RemovalAdvice.ForRefusal(node, catalog.Current.Current);
+            throw force
+                ? new RefusedException(refused.Code, refused.Text, next: "kctl get nodes")
+                : new RefusedException(refused.Code, refused.Text, [advice.Text], advice.Next);
         }
 
         // Wait until the removal is visible on this node. It is committed, so a late catalog is no error. Other nodes apply it asynchronously.
@@ -56,14 +59,15 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         }
 
         ImmutableArray<string> nics = NicsOf(node, now);
-        ImmutableArray<string> vms = [.. HostedVms.NamesOf(node, now.View).Select(n => $"VM {n}")];
+        ImmutableArray<string> vms = [.. now.View.Vms.Where(v => v.Node == node).Select(v => $"VM {v.Fact.Name}")];
         if (!(nics.IsEmpty && vms.IsEmpty) && !force)
         {
+            var advice = RemovalAdvice.ForRefusal(node, now);
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"node '{name}' has {nics.Length} NIC{(nics.Length == 1 ? "" : "s")}{(vms.IsEmpty ? "" : $" and {vms.Length} VM{(vms.Length == 1 ? "" : "s")}")}",
-                [.. vms, .. nics, "--force is for a node that does not come back: only NICs with the same names can request their addresses again"],
-                $"kctl node remove {name} --force");
+                [.. vms, .. nics, advice.Text],
+                advice.Next);
         }
 
         // The removed voter stops at once. The remaining voters must form a majority, or the set of voters could not be changed any more.
@@ -75,7 +79,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
                 ErrorCode.FailedPrecondition,
                 $"node '{name}' votes, and the other voters alone are no majority ({others} of {voters.Length} are alive)",
                 [
-                    .. voters.Select(v => $"voter {now.NameOf(v)}: {now.Gossip.Members.Find(v)?.Status.ToString().ToLowerInvariant() ?? "unknown"}"),
+                    .. voters.Select(v => $"voter {now.NameOf(v)}: {now.StatusOf(v)}"),
                     isAlive ? "a node that leaves passes its vote on first" : "another voter has to come back first",
                 ],
                 isAlive ? $"kctl node leave {name}" : "kctl cluster status");
@@ -93,13 +97,8 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
     private static string NetworkOf(NetworkUid network, CatalogSnapshot now) =>
         now.View.NetworksByUid.TryGetValue(network, out Catalog.View.Network? found) ? found.Name : network.ToString()[..8];
 
-    /// <summary>Finds a node among the members and in the log. Members that started after a node died may know it from the log only.</summary>
-    private static NodeId? Find(string nameOrId, CatalogSnapshot now) => NodeNames.Meant(
-        nameOrId,
-        // The log has the name that a node had when it was admitted.
-        now.Gossip.Members.Members.Where(m => !now.View.Removals.ContainsKey(m.Id)).Select(m => (m.Id, m.Name))
-            .Concat(now.View.Admissions.Select(a => (a.Node, a.Name))),
-        now.Gossip);
+    private static NodeId? Find(string nameOrId, CatalogSnapshot now) =>
+        NodeNames.Meant(nameOrId, now.Members.Where(m => !now.View.Removals.ContainsKey(m.Id)).Select(m => (m.Id, m.Name)), now.Gossip);
 
     private static bool IsMeant(string nameOrId, NodeId node, string name) =>
         NodeId.TryParse(nameOrId, out NodeId id) ? id == node : string.Equals(name, nameOrId, StringComparison.Ordinal);

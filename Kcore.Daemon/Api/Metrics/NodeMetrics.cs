@@ -62,7 +62,7 @@ internal sealed class NodeMetrics(
             "kcore_peers",
             "Other members, by what this node holds of them.",
             Enum.GetValues<MemberStatus>().Select(s => new Sample(
-                known.Gossip.Members.Members.Count(m => m.Id != self.Id && m.Status == s), ("state", s.ToString().ToLowerInvariant()))));
+                known.Members.Count(m => m.Id != self.Id && m.Status == s), ("state", s.ToString().ToLowerInvariant()))));
         text.Gauge(
             "kcore_state_digest",
             "First 52 bits of the digest of this node's copy of the catalog; the same on all nodes.",

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
-using Kcore.Gossip;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -39,7 +38,7 @@ internal sealed class TaskEndpoints(TaskBoard tasks, CatalogHub catalog, NodeSur
 
         CatalogSnapshot now = catalog.Current.Current;
         ImmutableArray<NodeReply<TaskReport>> replies = await survey.AskAsync(
-            now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left && now.View.Nodes.GetValueOrDefault(m.Id) is not { Level: < TaskBoard.Level }),
+            now.Surveyed.Where(m => now.View.Nodes.GetValueOrDefault(m.Id) is not { Level: < TaskBoard.Level }),
             Routes.Tasks + "?local=true",
             ApiJson.Default.TaskReport,
             _ => Task.FromResult(own),

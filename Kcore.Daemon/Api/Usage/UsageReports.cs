@@ -3,7 +3,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Paths;
-using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Usage;
 
@@ -30,7 +29,7 @@ internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObs
     {
         CatalogSnapshot now = catalog.Current.Current;
         ImmutableArray<NodeReply<UsageReport>> replies = await survey.AskAsync(
-            now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left), Routes.Usage, ApiJson.Default.UsageReport, OwnAsync, caller, token);
+            now.Surveyed, Routes.Usage, ApiJson.Default.UsageReport, OwnAsync, caller, token);
         return new UsageReport(
             [.. replies.SelectMany(r => r.Answer?.Nodes ?? []).Select(n => NodeRoom.WithVms(n, now)).OrderBy(n => n.Node, StringComparer.Ordinal)],
             [.. replies.Select(r => r.Failure).OfType<string>().Order(StringComparer.Ordinal)]);

@@ -8,14 +8,19 @@ using Kcore.Raft;
 namespace Kcore.Daemon.Ledger.Recovery;
 
 /// <summary>The arguments of <c>kcored recover</c>.</summary>
-/// <param name="Survivors">The other nodes whose disks still exist, each as <c>NODE=TERM:INDEX</c>.</param>
+/// <param name="Survivors">The nodes whose disks still exist, each as <c>NODE=TERM:INDEX</c>. This node may be among them.</param>
 /// <param name="Lost">Nodes whose disks are lost.</param>
 /// <param name="Show">Only print what the store contains.</param>
 /// <param name="Yes">Perform the recovery. If false, only print what it would do.</param>
-internal sealed record RecoverRequest(IReadOnlyList<string> Survivors, IReadOnlyList<string> Lost, bool Show, bool Yes);
+/// <param name="Typed">The command as the user has typed it.</param>
+internal sealed record RecoverRequest(IReadOnlyList<string> Survivors, IReadOnlyList<string> Lost, bool Show, bool Yes, string Typed);
 
 /// <summary>The recovery was refused. The message contains the reason and the remedy.</summary>
-internal sealed class RecoveryRefusedException(string message) : Exception(message);
+internal sealed class RecoveryRefusedException(string message, string? next = null) : Exception(message)
+{
+    /// <summary>A command that removes the obstacle, or null.</summary>
+    public string? Next { get; } = next;
+}
 
 /// <summary>
 /// Implements <c>kcored recover</c>. If a majority of the voters lost their disks, it makes the cluster continue from this node's copy of the log. The daemon
@@ -64,7 +69,9 @@ internal static class OfflineRecovery
             output.WriteLine("Nodes that return from an older epoch take part again after they have received a new copy of this log.");
             if (!request.Yes)
             {
-                output.WriteLine("Nothing was changed. The same command with --yes does it.");
+                output.WriteLine("Continue only if the lost nodes are off and cannot start with their disks. If they still run, the cluster splits in two.");
+                output.WriteLine("Nothing was changed. The same command with --yes does it. To wait for the nodes instead: systemctl start kcored");
+                output.WriteLine($"Next: {request.Typed} --yes");
                 return;
             }
 
@@ -73,7 +80,7 @@ internal static class OfflineRecovery
         }
         catch (StoreBusyException)
         {
-            throw new RecoveryRefusedException($"a daemon uses {raft}: stop kcored first (systemctl stop kcored)");
+            throw new RecoveryRefusedException($"a daemon uses {raft}: stop kcored first, and repeat this command", "systemctl stop kcored");
         }
         catch (NewerVersionException newer)
         {
@@ -93,6 +100,7 @@ internal static class OfflineRecovery
     {
         NodeIdentity.RaiseClusterEpoch(meta, store.Epoch);
         output.WriteLine($"Done. Start kcored on {store.Name}, then the others; kctl cluster status on {store.Name} shows how far they are.");
+        output.WriteLine("Next: systemctl start kcored");
     }
 
     private static StoreView Read(PosixFileLayer files, MetaStore meta)

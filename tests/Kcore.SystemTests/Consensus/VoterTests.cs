@@ -137,6 +137,7 @@ public sealed class VoterTests(ITestOutputHelper output)
         KctlResult vm = await here.KctlAsync("create", "vm", "web", "--network", VoterCluster.Network, "--image", "/nowhere.img");
         Assert.Contains("VM 'web' was not created", vm.Stderr, StringComparison.Ordinal);
         Assert.Contains("try again when ", vm.Stderr, StringComparison.Ordinal);
+        Assert.Contains("lost for good: kcored recover --lost ", vm.Stderr, StringComparison.Ordinal);
         Assert.DoesNotContain("by itself", vm.Stderr, StringComparison.Ordinal);
 
         // Without a quorum, existing guests work and NICs can be detached.

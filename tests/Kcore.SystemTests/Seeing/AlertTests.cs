@@ -44,7 +44,7 @@ public sealed class AlertTests(ITestOutputHelper output)
         Assert.Equal([a.Name, b.Name, a.Name], posts.Select(p => (string)p["sender"]!));
         Assert.Equal((string?)posts[1]["id"], (string?)posts[2]["id"]);
         Assert.Equal(titles, mails.Select(m => m.Split('|')[1]));
-        Assert.Matches(@"^ops@example.org\|.*\|Next: kctl get nodes\|", mails[1]);
+        Assert.Matches($@"^ops@example.org\|.*\|Next: kctl describe node {a.Name}\|", mails[1]);
     });
 
     [Trait("Category", "slow")]
