@@ -182,8 +182,8 @@ public sealed class NodeLan : IAsyncDisposable
         return last;
     }
 
-    /// <summary>The node can neither send to nor receive from the others.</summary>
-    public Task PartitionAsync(LanNode node) => FaultAsync($"iifname {Port(node)} drop", $"oifname {Port(node)} drop");
+    /// <summary>Each of the nodes can neither send to nor receive from any other one.</summary>
+    public Task PartitionAsync(params IReadOnlyList<LanNode> nodes) => FaultAsync($"iifname {Ports(nodes)} drop", $"oifname {Ports(nodes)} drop");
 
     /// <summary>The node can send to the others but receives nothing from them.</summary>
     public Task DeafenAsync(LanNode node) => FaultAsync($"oifname {Port(node)} drop");

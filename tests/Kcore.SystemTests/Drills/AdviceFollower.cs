@@ -1,0 +1,81 @@
+using Kcore.TestKit.Processes;
+
+namespace Kcore.SystemTests.Drills;
+
+/// <summary>An operator who knows only <c>kctl status</c>, and otherwise runs the commands that Kcore prints after <c>Next:</c>.</summary>
+/// <param name="shell">Runs a command line (second argument) on a node (first argument).</param>
+internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> shell)
+{
+    private const string Label = "Next: ";
+    private const int Partial = 8;
+    private const int Degraded = 9;
+
+    /// <summary>These commands change nothing, so the operator may repeat them while the cluster works by itself.</summary>
+    private static readonly string[] _views = ["kctl status", "kctl doctor", "kctl cluster status", "kctl get ", "kctl describe ", "kctl events", "kctl top"];
+
+    private readonly List<string> _changes = [];
+
+    /// <summary>The commands other than views that have run, also refused ones, in order.</summary>
+    public IReadOnlyList<string> Changes => _changes;
+
+    /// <summary>Reads the status of a node once, and follows its advice to the end.</summary>
+    /// <returns>Null if the status is ok. Otherwise, what the operator has seen last.</returns>
+    /// <exception cref="BadAdviceException">A command was refused without a way on, or the advice leads back to a command on the way to it.</exception>
+    public async Task<string?> StepAsync(string node)
+    {
+        CommandResult status = await shell(node, "kctl status");
+        return status.ExitCode == 0 ? null
+            : NextIn(status) is { } next ? $"{await FollowAsync(node, next, ["kctl status"])}\n{status}"
+            : $"the status of {node} has no advice: {status}";
+    }
+
+    private async Task<string> FollowAsync(string node, string command, string[] path)
+    {
+        if (path.Contains(command, StringComparer.Ordinal))
+        {
+            throw new BadAdviceException($"the advice leads in a circle: {string.Join(" → ", path)} → {command}");
+        }
+
+        // A finding outlasts its cause by a few seconds. If it stays, the caller's timeout reports this text.
+        if (_changes.Contains(command, StringComparer.Ordinal))
+        {
+            return $"the advice leads in a circle: '{command}' has already run";
+        }
+
+        if (!IsView(command))
+        {
+            _changes.Add(command);
+        }
+
+        CommandResult result = await shell(node, command);
+        if (IsRefused(command, result))
+        {
+            string remedy = NextIn(result) ?? throw new BadAdviceException($"'{command}' is refused without advice: {result}");
+            string outcome = await FollowAsync(node, remedy, [.. path, command]);
+
+            // The same command with more options replaces the refused one. Any other remedy removes an obstacle.
+            if (remedy.StartsWith(command + " ", StringComparison.Ordinal))
+            {
+                return outcome;
+            }
+
+            result = await shell(node, command);
+            if (IsRefused(command, result))
+            {
+                throw new BadAdviceException($"'{command}' is still refused after '{remedy}': {result}");
+            }
+        }
+
+        return NextIn(result) is { } next ? await FollowAsync(node, next, [.. path, command]) : $"the advice ends with '{command}'";
+    }
+
+    private static bool IsView(string command) => _views.Any(view => command.Contains(view, StringComparison.Ordinal));
+
+    private static bool IsRefused(string command, CommandResult result) => result.ExitCode != 0 && !(IsView(command) && result.ExitCode is Partial or Degraded);
+
+    private static string? NextIn(CommandResult result) =>
+        $"{result.Stdout}\n{result.Stderr}".Split('\n').LastOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal))?[Label.Length..].Trim();
+}
+
+/// <summary>An operator cannot go on with what Kcore has printed.</summary>
+public sealed class BadAdviceException(string message) : Exception(message);

@@ -1,0 +1,39 @@
+using Kcore.TestKit.Processes;
+
+namespace Kcore.SystemTests.Drills;
+
+/// <summary>A drill must fail if the advice is bad.</summary>
+public sealed class AdviceFollowerTests
+{
+    private readonly List<string> _run = [];
+
+    [Fact]
+    public async Task A_command_with_more_options_replaces_the_refused_one_and_neither_runs_again()
+    {
+        AdviceFollower follower = Follower(("kctl status", 9, "kctl failover"), ("kctl failover", 7, "kctl failover --force"), ("kctl failover --force", 0, null));
+
+        await follower.StepAsync("a");
+
+        Assert.Contains("leads in a circle", await follower.StepAsync("a"), StringComparison.Ordinal);
+        Assert.Equal(["kctl status", "kctl failover", "kctl failover --force", "kctl status"], _run);
+    }
+
+    [Theory]
+    [InlineData(null, "refused without advice")]
+    [InlineData("kctl get nodes", "still refused")]
+    [InlineData("kctl status", "leads in a circle")]
+    [InlineData("kctl node remove b", "leads in a circle")]
+    public async Task A_refusal_that_leads_no_further_fails(string? next, string reason)
+    {
+        AdviceFollower follower = Follower(("kctl status", 9, "kctl node remove b"), ("kctl node remove b", 7, next), ("kctl get nodes", 0, null));
+
+        Assert.Contains(reason, (await Assert.ThrowsAsync<BadAdviceException>(() => follower.StepAsync("a"))).Message, StringComparison.Ordinal);
+    }
+
+    private AdviceFollower Follower(params (string Command, int ExitCode, string? Next)[] answers) => new((_, command) =>
+    {
+        _run.Add(command);
+        (_, int code, string? next) = answers.Single(a => a.Command == command);
+        return Task.FromResult(new CommandResult(command, code, "", next is null ? "" : $"Next: {next}\n", TimeSpan.Zero));
+    });
+}

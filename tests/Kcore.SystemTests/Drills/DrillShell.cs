@@ -1,0 +1,51 @@
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
+using Xunit.Abstractions;
+
+namespace Kcore.SystemTests.Drills;
+
+/// <summary>Runs a printed command as the root shell of a host would. The nodes of a LAN have neither systemd nor ssh, so this class stands in for both.</summary>
+internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
+{
+    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+
+    private readonly HashSet<string> _shown = new(StringComparer.Ordinal);
+
+    public async Task<CommandResult> RunAsync(string node, string command)
+    {
+        // Quotes only enclose the command of ssh, because no name in a drill has a space.
+        string[] words = command.Replace("'", "", StringComparison.Ordinal).Split(' ');
+        CommandResult result = await RunAsync(lan.Nodes.Single(n => n.Name == node), words);
+
+        // Views are repeated while the drill waits. Show each of them only when its advice changes.
+        string text = result.Stdout + result.Stderr;
+        if (_shown.Add($"{node} {command} {result.ExitCode} {text.Split('\n').LastOrDefault(l => l.StartsWith("Next: ", StringComparison.Ordinal))}"))
+        {
+            output.WriteLine($"{node}# {command}\n{text}");
+        }
+
+        return result;
+    }
+
+    private async Task<CommandResult> RunAsync(LanNode node, string[] words)
+    {
+        switch (words)
+        {
+            case ["kctl", .. var arguments]:
+                return (await node.KctlAsync(arguments, _patience)).Command;
+            case ["kcored", .. var arguments]:
+                // An installed host has this directory in its configuration file.
+                string[] directory = arguments.Contains("--data-dir", StringComparer.Ordinal) ? [] : ["--data-dir", node.DataDirectory];
+                return await Command.RunAsync(Binaries.Daemon, [.. arguments, .. directory]);
+            case ["ssh", var login, .. var remote] when lan.Nodes.FirstOrDefault(n => n.IsRunning && login == $"root@{n.Address}") is { } other:
+                return await RunAsync(other, remote);
+            case ["systemctl", "stop", "kcored"]:
+                return new CommandResult(string.Join(' ', words), await node.TerminateAsync(), "", "", TimeSpan.Zero);
+            case ["systemctl", "start", "kcored"]:
+                node.Start();
+                return new CommandResult(string.Join(' ', words), 0, "", "", await node.AnswersAsync(_patience));
+            default:
+                throw new BadAdviceException($"'{string.Join(' ', words)}' cannot run on {node.Name}");
+        }
+    }
+}
