@@ -7,8 +7,8 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Catalog;
 
 /// <summary>
-/// Finds the nodes that the log has admitted and that gossip does not know. Gossip stores no members, so it forgets a dead node when all daemons restart. Pure:
-/// the caller passes the time.
+/// Finds the nodes that the log has admitted and that gossip does not know. Gossip stores no members, so it forgets a dead node when all daemons restart.
+/// Pure: the caller passes the time.
 /// </summary>
 internal sealed class MissingNodes
 {
@@ -26,7 +26,9 @@ internal sealed class MissingNodes
     {
         MembershipView members = now.Gossip.Members;
         bool isGossiping = members.Find(members.Self) is not null;
-        NodeId[] missing = [.. now.View.Admissions.Select(a => a.Node).Where(n => isGossiping && members.Find(n) is null && !now.View.Removals.ContainsKey(n))];
+        NodeId[] missing = isGossiping
+            ? [.. now.View.Admissions.Select(a => a.Node).Where(n => members.Find(n) is null && !now.View.Removals.ContainsKey(n))]
+            : [];
         _missing.Update(missing, time);
         return
         [

@@ -116,7 +116,11 @@ internal static class CommandLine
         var config = new Option<string?>("--config") { Description = $"Configuration file in YAML (default: {DefaultConfigFile}, if it exists)" };
         var dataDirectory = new Option<string?>("--data-dir") { Description = "Directory with the state of this node (default: /var/lib/kcore)" };
         var show = new Option<bool>("--show") { Description = "Change nothing, and print how up to date this node's copy of the log is" };
-        var survivors = new Option<string[]>("--survivor") { Description = "A node with a copy of the log, and what --show prints there; repeatable", HelpName = "NODE=TERM:INDEX" };
+        var survivors = new Option<string[]>("--survivor")
+        {
+            Description = "A node with a copy of the log, and what --show prints there; repeatable",
+            HelpName = "NODE=TERM:INDEX",
+        };
         var lost = new Option<string[]>("--lost") { Description = "A node whose disk, and copy of the log, is lost; repeatable", HelpName = "NODE" };
         var yes = new Option<bool>("--yes") { Description = "Restore the cluster. Without this option, the command only says what it would do" };
         var command = new Command("recover", "Restore a cluster after most voters lost their disks, from this node's copy of the log. Voters are the nodes that keep this log. Stop kcored first.")

@@ -118,6 +118,7 @@ internal sealed class ConfirmedCatalog(ClusterLedger ledger, ClusterLoop cluster
     {
         string[] missing = [.. sight.Current.Voters.Where(v => !v.IsSeen).Select(v => v.Name)];
         string why = missing.Length > 0 ? $": not seen are the voters {string.Join(", ", missing)}" : last.Length > 0 ? $": {last}" : "";
-        return $"no quorum of the voters confirmed it within {patience.TotalSeconds:0.#} s{why}{(sight.Recovery is { } recovery ? $" ({recovery.Text})" : "")}";
+        string wayOut = sight.Recovery is { } recovery ? $" ({recovery.Text})" : "";
+        return $"no quorum of the voters confirmed it within {patience.TotalSeconds:0.#} s{why}{wayOut}";
     }
 }

@@ -6,7 +6,7 @@ namespace Kcore.Daemon.Ledger.Recovery;
 
 /// <summary>The way out of a lost quorum. All refusals and reports take it from here.</summary>
 /// <param name="Text">The command with its condition.</param>
-/// <param name="Next">The command, which only shows what a recovery would do. Null while a voter is only suspect, or if this node does not know where to run it.</param>
+/// <param name="Next">The command, which only shows what a recovery would do. Null while a voter is only suspect, or if no node to run it is known.</param>
 internal sealed record RecoveryAdvice(string Text, string? Next)
 {
     /// <param name="learners">The learners that this node knows.</param>

@@ -71,7 +71,8 @@ internal sealed class AdviceFollower(Func<string, string, Task<CommandResult>> s
 
     private static bool IsView(string command) => _views.Any(view => command.Contains(view, StringComparison.Ordinal));
 
-    private static bool IsRefused(string command, CommandResult result) => result.ExitCode != 0 && !(IsView(command) && result.ExitCode is Partial or Degraded);
+    private static bool IsRefused(string command, CommandResult result) =>
+        result.ExitCode != 0 && !(IsView(command) && result.ExitCode is Partial or Degraded);
 
     private static string? NextIn(CommandResult result) =>
         $"{result.Stdout}\n{result.Stderr}".Split('\n').LastOrDefault(line => line.StartsWith(Label, StringComparison.Ordinal))?[Label.Length..].Trim();

@@ -10,7 +10,8 @@ public sealed class AdviceFollowerTests
     [Fact]
     public async Task A_command_with_more_options_replaces_the_refused_one_and_neither_runs_again()
     {
-        AdviceFollower follower = Follower(("kctl status", 9, "kctl failover"), ("kctl failover", 7, "kctl failover --force"), ("kctl failover --force", 0, null));
+        AdviceFollower follower = Follower(
+            ("kctl status", 9, "kctl failover"), ("kctl failover", 7, "kctl failover --force"), ("kctl failover --force", 0, null));
 
         await follower.StepAsync("a");
 

@@ -22,6 +22,9 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
 
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
 
+    /// <summary>The limit for all commands of the advice together.</summary>
+    private static readonly TimeSpan _wholeAdvice = TimeSpan.FromMinutes(8);
+
     private readonly List<PoweredHost> _hosts = [];
     private GuestWatch? _watch;
     private string? _bootId;
@@ -92,7 +95,7 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
         // After a boot, a missing quorum is reported before a missing node, and it ends by itself.
         await Until.SeenAsync(_patience, "the survivors report the failure", async () =>
             (await survivors[^1].StatusAsync()).Findings?.Any(f => f is { Severity: "failure", Check: not "quorum" }) == true ? null : "they do not");
-        await Until.SeenAsync(_patience, "the advice leads to a healthy cluster", async () =>
+        await Until.SeenAsync(_wholeAdvice, "the advice leads to a healthy cluster", async () =>
         {
             foreach (LanNode node in survivors.Reverse())
             {

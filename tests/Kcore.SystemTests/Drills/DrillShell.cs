@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Drills;
 
-/// <summary>Runs a printed command as the root shell of a host would. The nodes of a LAN have neither systemd nor ssh, so this class stands in for both.</summary>
+/// <summary>Runs a printed command as the root shell of a host would. It stands in for systemd and ssh, which the nodes of a LAN lack.</summary>
 internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
 {
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
