@@ -1,5 +1,6 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Ledger.Recovery;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -7,7 +8,8 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Ledger;
 
 /// <summary>Finds problems of the replicated log. They do not affect existing NICs and networks.</summary>
-internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, CatalogHub catalog, Published<ClusterState> cluster) : IFindingSource
+internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, CatalogHub catalog, GossipReports gossip, Published<ClusterState> cluster)
+    : IFindingSource
 {
     public IEnumerable<Finding> Findings
     {
@@ -20,7 +22,7 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
 
             if (quorum.Current is { HasQuorum: false } view)
             {
-                yield return NoQuorum(view, quorum.Recovery);
+                yield return NoQuorum(view, quorum.Recovery, gossip.IsIsolated);
             }
             else if (ledger.Open is { State.RecoveredIndex: not 0 })
             {
@@ -54,12 +56,14 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
         IsClusterWide = true,
     };
 
-    private static Finding NoQuorum(QuorumView view, RecoveryAdvice? recovery)
+    /// <summary>Suggests no recovery while voters are only suspect. An isolated node is the exception, because it never declares a member dead.</summary>
+    internal static Finding NoQuorum(QuorumView view, RecoveryAdvice? recovery, bool isIsolated)
     {
         string voters = view.Voters.IsEmpty ? "unknown" : string.Join(", ", view.Voters.Select(v => v.Name));
         string missing = view.Voters.All(v => v.IsSeen) ? "none" : string.Join(", ", view.Voters.Where(v => !v.IsSeen).Select(v => v.Name));
         string wayOut = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
         string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working{wayOut}";
-        return new Finding("quorum", Severity.Failure, text, recovery?.Next) { TextInCheck = $"no quorum; missing: {missing}{wayOut}", IsClusterWide = true };
+        string? next = recovery is null || (recovery.HasSuspects && !isIsolated) ? null : recovery.Next;
+        return new Finding("quorum", Severity.Failure, text, next) { TextInCheck = $"no quorum; missing: {missing}{wayOut}", IsClusterWide = true };
     }
 }

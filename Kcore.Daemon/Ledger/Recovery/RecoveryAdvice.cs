@@ -6,9 +6,12 @@ namespace Kcore.Daemon.Ledger.Recovery;
 
 /// <summary>The way out of a lost quorum. All refusals and reports take it from here.</summary>
 /// <param name="Text">The command with its condition.</param>
-/// <param name="Next">The command, which only shows what a recovery would do. Null while a voter is only suspect, or if no node to run it is known.</param>
+/// <param name="Next">The command, which only shows what a recovery would do. Null if no node to run it is known.</param>
 internal sealed record RecoveryAdvice(string Text, string? Next)
 {
+    /// <summary>A node that the command calls lost is only suspect.</summary>
+    public bool HasSuspects { get; init; }
+
     /// <param name="learners">The learners that this node knows.</param>
     /// <returns>Null if a majority of the voters is alive, because a recovery would not help then.</returns>
     public static RecoveryAdvice? Of(CatalogSnapshot now, ImmutableArray<NodeId> voters, ImmutableArray<NodeId> learners)
@@ -30,7 +33,7 @@ internal sealed record RecoveryAdvice(string Text, string? Next)
         }
 
         string next = isHere ? $"kcored recover {flags}" : $"ssh root@{other!.Endpoint.Address} kcored recover {flags}";
-        return new RecoveryAdvice($"{condition}: {next}", lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }) ? null : next);
+        return new RecoveryAdvice($"{condition}: {next}", next) { HasSuspects = lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }) };
 
         bool IsAlive(NodeId node) => now.MemberOf(node) is { Status: MemberStatus.Alive };
     }

@@ -18,8 +18,11 @@ public sealed class RecoveryAdviceTests
         new RecoveryAdvice("if node-b and node-c are lost for good: kcored recover --lost node-b --lost node-c", "kcored recover --lost node-b --lost node-c"),
         RecoveryAdvice.Of(With(MemberStatus.Dead), [B], [A, C]));
 
-    [Fact]
-    public void A_suspect_voter_gives_no_next_command() => Assert.Null(RecoveryAdvice.Of(With(MemberStatus.Suspect), [A, B, C], [])!.Next);
+    [Theory]
+    [InlineData(false, null)]
+    [InlineData(true, "kcored recover --lost node-b --lost node-c")]
+    public void A_suspect_voter_counts_as_lost_only_on_an_isolated_node(bool isIsolated, string? next) => Assert.Equal(
+        next, LogFindings.NoQuorum(new QuorumView(false, null, [], null), RecoveryAdvice.Of(With(MemberStatus.Suspect), [A, B, C], []), isIsolated).Next);
 
     [Fact]
     public void A_node_without_the_log_names_a_node_that_has_it()
