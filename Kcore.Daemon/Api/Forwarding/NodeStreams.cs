@@ -19,7 +19,7 @@ internal sealed record RemoteNode(NodeId Id, string Name, NodeSoftware? Software
     public bool IsAlive { get; init; }
 
     /// <returns>Null if the node is not a known member.</returns>
-    public static RemoteNode? Find(CatalogSnapshot now, NodeId node) => now.Gossip.Members.Find(node) is { } member
+    public static RemoteNode? Find(CatalogSnapshot now, NodeId node) => now.MemberOf(node) is { } member
         ? new RemoteNode(node, member.Name, now.View.Nodes.TryGetValue(node, out NodeFact? fact) ? new NodeSoftware(fact.Level, fact.Version) : null, new IPEndPoint(member.Endpoint.Address, member.RaftPort))
         {
             IsAlive = member.Status == MemberStatus.Alive,
@@ -81,6 +81,12 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
     {
         RemoteNode node = find(target)
             ?? throw new RefusedException(ErrorCode.Unavailable, $"node {target.Short} is not known here; nothing was changed", next: "kctl get nodes");
+        if (node.Endpoint.Port == 0)
+        {
+            // Only the log knows the node (MissingNodes).
+            throw new RefusedException(ErrorCode.Unavailable, $"node {node.Name} does not answer; nothing was changed", next: $"kctl describe node {node.Name}");
+        }
+
         if (places?.TryEnter(target) == false)
         {
             throw new RefusedException(

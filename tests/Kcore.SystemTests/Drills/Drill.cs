@@ -25,7 +25,7 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     /// <summary>The limit for all commands of the advice together.</summary>
     private static readonly TimeSpan _wholeAdvice = TimeSpan.FromMinutes(8);
 
-    private readonly List<PoweredHost> _hosts = [];
+    private readonly List<PowerCutHost> _hosts = [];
     private GuestWatch? _watch;
     private string? _bootId;
 
@@ -125,7 +125,7 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     public async ValueTask DisposeAsync()
     {
         _watch?.Dispose();
-        foreach (PoweredHost host in _hosts)
+        foreach (PowerCutHost host in _hosts)
         {
             await host.DisposeAsync();
         }
@@ -134,12 +134,12 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     private async Task StartAsync()
     {
         // A cluster that has a network is never dissolved into that of a later node, so the first node stays a voter.
-        _hosts.Add(await PoweredHost.StartAsync(A, VmNodes.BiosSettings, DiskMebibytes));
+        await AddHostAsync(A);
         await A.AnswersAsync(_patience);
         (await A.KctlAsync("create", "network", Network, "--type", "vxlan", "--gateway-ip", "10.94.0.1", "--wait")).OrThrow();
         foreach (LanNode node in lan.Nodes.Skip(1))
         {
-            _hosts.Add(await PoweredHost.StartAsync(node, VmNodes.BiosSettings, DiskMebibytes));
+            await AddHostAsync(node);
         }
 
         await FaultCourse.VotersAsync(lan, lan.Nodes.Count < 3 ? 1 : 3);
@@ -165,5 +165,11 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
         Assert.True(
             answer!.BootId == _bootId ? watch.FailedWrites == 0 : answer.IsWhole && answer.Record >= flushed,
             $"the guest had flushed record {flushed}, {watch.FailedWrites} writes have failed, and it answers {answer}");
+    }
+
+    private async Task AddHostAsync(LanNode node)
+    {
+        _hosts.Add(await PowerCutHost.CreateAsync(node, DiskMebibytes));
+        await _hosts[^1].StartAsync(Binaries.Daemon, VmNodes.BiosSettings);
     }
 }

@@ -28,9 +28,9 @@ public sealed partial class PowerCutHost : IAsyncDisposable
     private string Canary => Path.Combine(Node.VmDirectory, "canary");
 
     /// <summary>Mounts the file system. The daemon is not started.</summary>
-    public static async Task<PowerCutHost> CreateAsync(LanNode node)
+    public static async Task<PowerCutHost> CreateAsync(LanNode node, int mebibytes = 700)
     {
-        PowerCutHost host = new(node, await SmallDisk.MountAsync(node, node.VmDirectory, mebibytes: 700));
+        PowerCutHost host = new(node, await SmallDisk.MountAsync(node, node.VmDirectory, mebibytes));
         await File.WriteAllTextAsync(host.BootId, $"{Guid.NewGuid()}");
         using SafeFileHandle canary = File.OpenHandle(host.Canary, FileMode.CreateNew, FileAccess.Write);
         await RandomAccess.WriteAsync(canary, Guid.NewGuid().ToByteArray(), 0);
@@ -39,13 +39,13 @@ public sealed partial class PowerCutHost : IAsyncDisposable
     }
 
     /// <summary>Starts a daemon that sees the boot id of this host. <see cref="LanNode.Start"/> starts the same program again.</summary>
-    public async Task StartAsync(string daemon)
+    public async Task StartAsync(string daemon, DaemonSettings? settings = null)
     {
         // 'ip netns exec' gives the script a mount namespace of its own.
         string script = Path.Combine(Node.Directory, "kcored");
         await File.WriteAllTextAsync(script, $"#!/bin/sh -e\nmount --bind '{BootId}' /proc/sys/kernel/random/boot_id\nexec '{daemon}' \"$@\"\n");
         File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
-        Node.Start(new DaemonSettings { Program = script });
+        Node.Start((settings ?? new DaemonSettings()) with { Program = script });
     }
 
     public string PathOf(string vm, string file) => Path.Combine(Node.VmDirectory, "vms", vm, file);
