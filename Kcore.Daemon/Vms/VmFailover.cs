@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -70,12 +71,12 @@ internal sealed class VmFailover(
         string name = catalog.Current.Current.NameOf(peer);
         try
         {
-            await YieldAsync(vm, peer, consent, limit.Token);
+            ImmutableArray<string> warnings = await YieldAsync(vm, peer, consent, limit.Token);
             await table.Current.WhenAsync(s => s.Find(vm.Name) is not { IsHere: true }, limit.Token);
             HostedVm? There(CatalogSnapshot s) =>
                 s.View.Vms.FirstOrDefault(v => v.Node == peer && v.Fact.Id == vm.Id && v.Fact.State is VmState.Running or VmState.Stopped or VmState.Failed);
             VmFact fact = There(await catalog.Current.WhenAsync(s => There(s) is not null, limit.Token))!.Fact;
-            return new VmReceipt("failed over", reports.Summarise(vm) with { Node = name, State = fact.State.ToString(), Reason = fact.Reason }, [], []);
+            return new VmReceipt("failed over", reports.Summarise(vm) with { Node = name, State = fact.State.ToString(), Reason = fact.Reason }, [], warnings);
         }
         catch (OperationCanceledException) when (limit.IsOver)
         {
@@ -83,7 +84,8 @@ internal sealed class VmFailover(
         }
     }
 
-    private async Task YieldAsync(VmRecord vm, NodeId peer, FailoverConsent consent, CancellationToken token)
+    /// <returns>What the user should know.</returns>
+    private async Task<ImmutableArray<string>> YieldAsync(VmRecord vm, NodeId peer, FailoverConsent consent, CancellationToken token)
     {
         CatalogSnapshot now = await ownership.ReadAsync(token);
         if (now.View.Protections.GetValueOrDefault(vm.Id) is not { Ending: CopyEnding.None } row || (row.Owner, row.Copy) != (self.Id, peer))
@@ -91,10 +93,13 @@ internal sealed class VmFailover(
             throw Unknown(vm, now.NameOf(peer));
         }
 
+        ImmutableArray<string> warnings = [];
         if (!(row.IsComplete && await TryReportAsync(vm, peer, CopyNews.Unchanged, token)))
         {
-            DateTimeOffset flushed = (await copies.AskAsync(peer, vm.Id, token)).FlushedAt ?? throw NeverComplete(vm, now.NameOf(peer));
-            consent.Check(vm.Name, now.NameOf(peer), new ReplicaAge(flushed, IsMixed: false), self.Name, mayRunAlone: false);
+            VmHolding there = await copies.AskAsync(peer, vm.Id, token);
+            var age = new ReplicaAge(there.FlushedAt ?? throw NeverComplete(vm, now.NameOf(peer)), there.IsMixed);
+            consent.Check(vm.Name, now.NameOf(peer), age, self.Name, mayRunAlone: false);
+            warnings = [age.Text(vm.Name, now.NameOf(peer))];
 
             // If the takeover fails, this copy must not count.
             vms.Of(vm).Loss = "its copy is out of date";
@@ -114,6 +119,7 @@ internal sealed class VmFailover(
         local.Status.Current.Process?.EndAtOnce();
         await ownership.ProposeAsync(new LedgerCommand.PutProtection(row with { IsComplete = true, IsClaimed = true }, row.ChangedIndex), token);
         local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its copy, on request");
+        return warnings;
     }
 
     private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, CopyNews news, CancellationToken token)

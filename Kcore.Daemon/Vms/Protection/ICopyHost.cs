@@ -109,7 +109,8 @@ internal sealed record CopyAnswer(string? Obstacle, DateTimeOffset? ComparedAt =
 /// <param name="Phase">Null if it has no record of the VM.</param>
 /// <param name="History">Null unless the VM is ready on the node, and all its disks are there.</param>
 /// <param name="FlushedAt">As <see cref="DiskLabel.FlushedAt"/>.</param>
-internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt);
+/// <param name="IsMixed">As <see cref="ReplicaAge.IsMixed"/>.</param>
+internal sealed record VmHolding(VmPhase? Phase, bool IsProtected, DiskHistory? History, DateTimeOffset? FlushedAt, bool IsMixed = false);
 
 /// <summary>The answer to <see cref="Moves.IVmDestination.OfferCopyAsync"/>.</summary>
 internal sealed record CopyOffer(CopyBases? Copy);

@@ -42,6 +42,12 @@ internal static class OwnerRules
             return isRunning && !s.IsAlone ? OwnerStep.Freeze : OwnerStep.Rest;
         }
 
+        if (s is { IsAlone: true, Row.IsClaimed: true } && !work.IsDiskLost)
+        {
+            // A user has taken this node for dead, and has chosen a replica that is out of date.
+            return OwnerStep.DeclareIncomplete;
+        }
+
         bool isReleasing = work.IsReleasing || work.IsBusy;
         if (work.Guest != GuestPresence.Present)
         {

@@ -230,7 +230,7 @@ internal sealed class ProtectionLoop(
             ProtectedVm known = vms.Of(vm);
             ProtectionFact? row = answer.View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } living ? living : null;
             known.LeaseEnd = ProtectionRules.LeaseAfter(known.LeaseEnd, asked, row, self.Id);
-            if (known.InDoubtUntil > TimeSpan.Zero && (answer.View.Protections.GetValueOrDefault(vm.Id) is null || row?.Owner == self.Id))
+            if (known.InDoubtUntil > TimeSpan.Zero && (answer.View.Protections.GetValueOrDefault(vm.Id) is null || ProtectionRules.IsRenewed(row, self.Id)))
             {
                 known.InDoubtUntil = TimeSpan.Zero;
                 locals.Of(vm).Wake();

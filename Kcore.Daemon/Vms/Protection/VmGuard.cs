@@ -33,20 +33,15 @@ internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, Ev
         {
             try
             {
-                bool isNew = _armed.GetValueOrDefault(vm) is var armed && (armed.Hypervisor != hypervisor || Host.Uptime >= armed.Deadline);
-                if (isNew)
+                if (_armed.GetValueOrDefault(vm) is var armed && (armed.Hypervisor != hypervisor || Host.Uptime >= armed.Deadline))
                 {
                     Review(vm);
                 }
 
                 _armed[vm] = (hypervisor, Host.Uptime + limit);
 
-                // With systemd, the file only tells the next daemon that a guard was armed.
-                if (isNew || !runner.Restarts)
-                {
-                    Write(PathOf(units.Directories, vm), hypervisor, _armed[vm].Deadline);
-                }
-
+                // With systemd, the file only tells the next daemon whether the watchdog has ended the hypervisor.
+                Write(PathOf(units.Directories, vm), hypervisor, _armed[vm].Deadline);
                 if (runner.Restarts)
                 {
                     return Host.Current.SetWatchdog(hypervisor, limit);

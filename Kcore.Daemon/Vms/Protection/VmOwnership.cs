@@ -54,7 +54,7 @@ internal sealed class VmOwnership(
 
         // Until the next start is prepared, the disk of an older version has no history.
         DiskHistory? history = vm.Phase == VmPhase.Ready && label is not null ? label.History ?? disks.Claim(vm) : null;
-        return new VmHolding(vm.Phase, vm.Protection is not null, history, label?.FlushedAt);
+        return new VmHolding(vm.Phase, vm.Protection is not null, history, label?.FlushedAt, IsMixed: label?.Role == DiskRole.OutdatedCopy);
     }
 
     /// <summary>Returns what another node has of a VM. Null if it does not answer, or is too old to know.</summary>
