@@ -27,6 +27,9 @@ internal sealed class VmStandby(
     VmRunner runner, ConsoleHub consoles, VmNics own, MoveService nics, IConfirmedCatalog log, IProposals proposals, VmOwnership ownership,
     StoppingNodes stopping)
 {
+    /// <summary>An owner that comes and goes without reaching the log delays a takeover at most this often.</summary>
+    private const int ReturnsMax = 2;
+
     /// <summary>How often the rules are asked while the other node may have failed. Its failure must be noticed soon.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(1);
 
@@ -57,7 +60,7 @@ internal sealed class VmStandby(
         CatalogSnapshot now = local.Watch.Read(catalog.Current, s => OwnerOf(vm, s));
         (ProtectionFact? row, bool isHeard, bool isListed) = OwnerOf(vm, now);
         bool isAwaited = isHeard || (row is not null && stopping.Awaits(row.Owner, vm));
-        CopyStep step = ProtectionRules.Next(new CopySituation(self.Id, row, store.IsSound(vm), isAwaited, Host.Uptime, ClaimedSince(row)));
+        CopyStep step = ProtectionRules.Next(new CopySituation(self.Id, row, store.IsSound(vm), isAwaited, Host.Uptime, ClaimedSince(row, isHeard)));
         switch (step)
         {
             case CopyStep.Promote:
@@ -118,15 +121,24 @@ internal sealed class VmStandby(
         local.Report(s => new VmStatus(VmState.Moving) { MoveEnd = s.MoveEnd });
     }
 
-    /// <summary>Returns when this process has first seen the present claim in the log. Null if there is no claim.</summary>
-    private TimeSpan? ClaimedSince(ProtectionFact? row)
+    /// <summary>
+    /// Returns when this process has first seen the present claim in the log. Null if there is no claim. The time begins again when a silent owner is
+    /// heard, so that it can remove the claim after a failure of the switch.
+    /// </summary>
+    private TimeSpan? ClaimedSince(ProtectionFact? row, bool isHeard)
     {
         if (row is not { IsClaimed: true })
         {
             return null;
         }
 
-        return _claims.AddOrUpdate(row.Vm, _ => new Claimed(row.ChangedIndex, Host.Uptime), (_, known) => known.Index == row.ChangedIndex ? known : new Claimed(row.ChangedIndex, Host.Uptime)).Since;
+        var first = new Claimed(row.ChangedIndex, Host.Uptime, WasSilent: !isHeard, Returns: 0);
+        return _claims.AddOrUpdate(row.Vm, first, (_, known) => known switch
+        {
+            _ when known.Index != row.ChangedIndex => first,
+            { WasSilent: true, Returns: < ReturnsMax } when isHeard => first with { Returns = known.Returns + 1 },
+            _ => known with { WasSilent = !isHeard },
+        }).Since;
     }
 
     /// <summary>Prepares the NICs for their hand-over. Those that are prepared already stay so.</summary>
@@ -275,5 +287,5 @@ internal sealed class VmStandby(
     }
 
     /// <param name="Index">The log index of the claim.</param>
-    private sealed record Claimed(ulong Index, TimeSpan Since);
+    private sealed record Claimed(ulong Index, TimeSpan Since, bool WasSilent, int Returns);
 }
