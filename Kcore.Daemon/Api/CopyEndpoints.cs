@@ -89,7 +89,8 @@ internal sealed class CopyEndpoints(
 
     /// <summary>For older nodes, which do not know <see cref="Forwarding.ReplicaStreams"/>.</summary>
     private Task ServeAsync(HttpContext context, UInt128 id, string disk) => store.ServeAsync(
-        new ReplicaRequest(id, NodeRoutes.NumberOf(context, "copy"), disk), () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
+        new ReplicaRequest(id, NodeRoutes.NumberOf(context, "copy"), disk),
+        () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
 
     private async Task StoreFirmwareAsync(HttpContext context, UInt128 id)
     {

@@ -125,9 +125,11 @@ internal sealed class ReplicaFailover(
             string next = $"kctl failover vm {vm.Name}";
             if (row.IsComplete && store.IsSound(vm))
             {
-                string when = vm.IsWanted ? $"starts on node {self.Name} after {StoppingNodes.Grace.TotalMinutes:0} minutes, or" : $"moves to node {self.Name}";
+                string when = vm.IsWanted ? $"starts on node {self.Name} after {StoppingNodes.Grace.TotalMinutes:0} minutes, or"
+                    : $"moves to node {self.Name}";
                 return !stopping.Awaits(row.Owner, vm) ? null : new Finding(
-                    "vms", vm.IsWanted ? Severity.Failure : Severity.Warning, $"VM {vm.Name} is off, because node {owner} has stopped; it {when} on request", next);
+                    "vms", vm.IsWanted ? Severity.Failure : Severity.Warning,
+                    $"VM {vm.Name} is off, because node {owner} has stopped; it {when} on request", next);
             }
 
             // A daemon that stops in order leaves its guests running.

@@ -14,7 +14,7 @@ namespace Kcore.Daemon.Api.Forwarding;
 /// <summary>Writes copies of disks on other nodes, by calling <see cref="CopyEndpoints"/> and <see cref="ReplicaStreams"/> there.</summary>
 internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy) : ICopyHost
 {
-    /// <summary>The requests for single VMs to one node at a time. They leave the other connections to users (<see cref="ForwardedRequests.MaxPerNode"/>).</summary>
+    /// <summary>Requests for single VMs to one node at a time. The other connections are for users (<see cref="ForwardedRequests.MaxPerNode"/>).</summary>
     private const int RequestsMax = 8;
 
     private readonly ConcurrentDictionary<NodeId, SemaphoreSlim> _turns = [];
@@ -32,7 +32,8 @@ internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy
             return new PeerConnection(answer.Body, answer);
         }
 
-        byte[] request = JsonSerializer.SerializeToUtf8Bytes(new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), CopyJson.Default.ReplicaRequest);
+        byte[] request = JsonSerializer.SerializeToUtf8Bytes(
+            new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), CopyJson.Default.ReplicaRequest);
         NodeStream stream = await proxy.Streams.OpenReplicaAsync(node, request, token);
         return new PeerConnection(stream.Stream, stream);
     }
@@ -56,7 +57,8 @@ internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy
     }
 
     public Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token) => PostAsync(
-        node, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Firmware}?from={self.Id}", update, CopyJson.Default.FirmwareUpdate, CopyJson.Default.CopyAnswer, token);
+        node, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Firmware}?from={self.Id}", update,
+        CopyJson.Default.FirmwareUpdate, CopyJson.Default.CopyAnswer, token);
 
     public async Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token)
     {
@@ -92,5 +94,6 @@ internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy
         return await proxy.SendAsync(node, HttpMethod.Post, path, body, requestType, answerType, null, token);
     }
 
-    private Task<Turn> TakeTurnAsync(NodeId node, CancellationToken token) => Turn.TakeAsync(_turns.GetOrAdd(node, _ => new SemaphoreSlim(RequestsMax)), token);
+    private Task<Turn> TakeTurnAsync(NodeId node, CancellationToken token) =>
+        Turn.TakeAsync(_turns.GetOrAdd(node, _ => new SemaphoreSlim(RequestsMax)), token);
 }

@@ -84,7 +84,8 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         if (node.Endpoint.Port == 0)
         {
             // Only the log knows the node (MissingNodes).
-            throw new RefusedException(ErrorCode.Unavailable, $"node {node.Name} does not answer; nothing was changed", next: $"kctl describe node {node.Name}");
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"node {node.Name} does not answer; nothing was changed", next: $"kctl describe node {node.Name}");
         }
 
         if (places?.TryEnter(target) == false)

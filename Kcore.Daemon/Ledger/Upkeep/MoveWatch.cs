@@ -40,6 +40,7 @@ internal sealed class MoveWatch
         return [.. _pending.For(Limit, now).Union(_unclaimed.For(UnclaimedLimit, now)).Order().Select(m => new LedgerCommand.AbortMove(m))];
     }
 
-    private static bool IsUnclaimed(HostedVm vm, MoveFact move, CatalogView view) => vm.Node == move.Nic.From && vm.Fact.Attachments.Contains(move.Nic.Attachment)
+    private static bool IsUnclaimed(HostedVm vm, MoveFact move, CatalogView view) =>
+        vm.Node == move.Nic.From && vm.Fact.Attachments.Contains(move.Nic.Attachment)
         && view.Protections.GetValueOrDefault(vm.Fact.Id) is { IsClaimed: false };
 }

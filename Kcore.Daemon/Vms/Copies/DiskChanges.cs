@@ -107,7 +107,8 @@ internal sealed class DiskChanges(QmpMonitor guest, VmFiles files, UInt128 copy,
     {
         stream.ReadTimeout = stream.WriteTimeout = (int)ReadTimeout.TotalMilliseconds;
         var from = new NbdClient(stream, _reading, since);
-        return from.Size == bytes && (since is null || from.HasChanges) ? from : throw new IOException($"the disk has {from.Size} bytes, and its copy {bytes}");
+        return from.Size == bytes && (since is null || from.HasChanges) ? from
+            : throw new IOException($"the disk has {from.Size} bytes, and its copy {bytes}");
     }
 
     /// <param name="since">A bitmap whose frozen copy is exported. Null for the whole disk.</param>

@@ -14,7 +14,7 @@ internal sealed record PeerConnection(Stream Stream, IAsyncDisposable Connection
     /// <summary>The writes to the disk (NBD).</summary>
     public const string Disk = "disk";
 
-    /// <summary>Precedes the name of a disk whose copy on the target node is updated (<see cref="Moves.ReusedCopy"/>). Moves of stopped VMs use it too.</summary>
+    /// <summary>Precedes the name of a disk whose copy on the target node is updated (<see cref="Moves.ReusedCopy"/>). Also for stopped VMs.</summary>
     public const string Copy = "copy-";
 
     /// <summary>The memory and the devices (migration stream of QEMU).</summary>

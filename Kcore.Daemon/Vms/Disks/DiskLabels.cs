@@ -21,7 +21,7 @@ internal sealed class DiskLabels(VmDirectories directories)
     /// <summary>Returns the labels of the VM in its storages.</summary>
     public IEnumerable<DiskLabel> InStorages(VmRecord vm) => _store.LabelsOf(vm).Select(DiskLabel.Read).OfType<DiskLabel>().Where(l => l.IsOf(vm.Id));
 
-    /// <summary>Whether each directory of the VM has a label of the VM that meets a condition. A power cut between two writes lets the labels differ.</summary>
+    /// <summary>Whether each directory of the VM has a label of the VM that meets a condition. After a power cut, the labels can differ.</summary>
     public bool AllInStorages(VmRecord vm, Func<DiskLabel, bool> condition) =>
         _store.LabelsOf(vm).Select(DiskLabel.Read).All(label => label is not null && label.IsOf(vm.Id) && condition(label));
 

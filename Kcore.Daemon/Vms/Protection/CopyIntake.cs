@@ -126,7 +126,8 @@ internal sealed class CopyIntake(
         // The label comes before the files, so that an empty file never has the base of an earlier one.
         DiskRole role = isUnchanged ? DiskRole.Copy : DiskRole.OutdatedCopy;
         Disk[] changing = [.. _store.Of(copy).Where(d => !d.Exists || Host.Files.LengthOf(d.Path) != d.Spec.Bytes)];
-        var stamps = (known?.Files ?? []).Where(f => copy.AllDisks.Any(d => d.Name == f.Key) && changing.All(d => d.Name != f.Key)).ToDictionary(StringComparer.Ordinal);
+        var stamps = (known?.Files ?? []).Where(f => copy.AllDisks.Any(d => d.Name == f.Key) && changing.All(d => d.Name != f.Key))
+            .ToDictionary(StringComparer.Ordinal);
         _labels.Write(copy, (known ?? DiskLabel.Of(copy)) with
         {
             Role = role,

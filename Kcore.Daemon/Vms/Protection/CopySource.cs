@@ -73,7 +73,8 @@ internal sealed class CopySource(
         }
 
         using Turn turn = await Turn.TakeAsync(_copying, token);
-        if (local.Status.Current.Process != begun.Process || PresenceOf(local.Status.Current) != PresenceOf(begun) || !vm.Equals(table.Current.Current.Find(vm.Name)))
+        if (local.Status.Current.Process != begun.Process || PresenceOf(local.Status.Current) != PresenceOf(begun)
+            || !vm.Equals(table.Current.Current.Find(vm.Name)))
         {
             // The next step begins with the present state.
             return null;
@@ -203,7 +204,7 @@ internal sealed class CopySource(
     public static bool NeedsAnnouncement(VmRecord vm, ProtectedVm known) =>
         vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } } && known.Loss is null && !Configuration(vm).Equals(known.Announced);
 
-    /// <summary>Looks at the mirror after an event of the hypervisor, flushes the copy from time to time, and tells its node about changes of the VM.</summary>
+    /// <summary>Looks at the mirror after an event of the hypervisor, flushes the copy regularly, and tells its node about changes of the VM.</summary>
     public async Task TendAsync(VmRecord vm, CancellationToken token)
     {
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
@@ -260,7 +261,8 @@ internal sealed class CopySource(
     private static bool IsCheckpointDue(ProtectedVm known) => Host.Uptime - known.FlushedAt >= FlushInterval && known.Disk is { HasChanges: true };
 
     /// <summary>Whether a hypervisor without a control connection may wait for a mirror that has no relay. Its guest and its move would wait too.</summary>
-    private static bool IsBlocked(VmRecord vm, LocalVm local, ProtectedVm known) => vm.Protection!.IsAlone && local.Monitor is null or { Ended.IsCompleted: true }
+    private static bool IsBlocked(VmRecord vm, LocalVm local, ProtectedVm known) =>
+        vm.Protection!.IsAlone && local.Monitor is null or { Ended.IsCompleted: true }
         && (known.IsMirroring || vm.Phase is VmPhase.Leaving or VmPhase.RollingBack || local.Status.Current is { State: VmState.Running, Reason: not null });
 
     private void BeginEpoch(VmRecord vm)
@@ -327,7 +329,8 @@ internal sealed class CopySource(
         async Task AnsweredAsync()
         {
             long start = time.GetTimestamp();
-            while (local is { Monitor: null or { Ended.IsCompleted: true }, Status.Current.Process.IsAlive: true } && time.GetElapsedTime(start) < ReconnectTimeout)
+            while (local is { Monitor: null or { Ended.IsCompleted: true }, Status.Current.Process.IsAlive: true }
+                && time.GetElapsedTime(start) < ReconnectTimeout)
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(250), time, token);
             }

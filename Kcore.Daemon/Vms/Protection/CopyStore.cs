@@ -223,7 +223,8 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
 
         // After a restart of this host, the copy may lack writes that the guest has not flushed yet.
         DiskHistory stored = label.History!;
-        bool isEqual = IsAtRest(label) ? report.Stamps is null || DiskStamp.AreSameFiles(report.Stamps, label.Bases!) : IsOfThisBoot(vm) && !report.IsEndUnseen;
+        bool isEqual = IsAtRest(label) ? report.Stamps is null || DiskStamp.AreSameFiles(report.Stamps, label.Bases!)
+            : IsOfThisBoot(vm) && !report.IsEndUnseen;
         if (last.Id != stored.Last.Id || last.Flush < stored.Last.Flush || !isEqual)
         {
             throw Missing(vm.Id);
@@ -240,7 +241,8 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         DateTimeOffset now = _confirmedAt[vm.Id] = time.GetUtcNow();
         if (stamps is not null || last != stored.Last || report.HasFlushes != label.HasFlushes || label.ComparedAt is null)
         {
-            Seal(vm, isRepaired: false, l => l with { History = stored.WithLast(last), Bases = stamps ?? l.Bases, FlushedAt = now, HasFlushes = report.HasFlushes });
+            Seal(vm, isRepaired: false, l =>
+                l with { History = stored.WithLast(last), Bases = stamps ?? l.Bases, FlushedAt = now, HasFlushes = report.HasFlushes });
         }
     }
 

@@ -6,7 +6,7 @@ using Kcore.Daemon.Vms.Files;
 namespace Kcore.Daemon.Vms.Protection;
 
 /// <summary>
-/// Keeps the <see cref="FirmwareFiles"/> of a copy current. <see cref="Copies.MirrorRelay"/> waits for it before each write, so the copies are never newer than
+/// Keeps the <see cref="FirmwareFiles"/> of a copy current. <see cref="Copies.MirrorRelay"/> waits for it before each write, so the disks are never newer than
 /// these files. A new object assumes that the copy has nothing.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle to close.")]

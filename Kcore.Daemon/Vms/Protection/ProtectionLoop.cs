@@ -126,7 +126,8 @@ internal sealed class ProtectionLoop(
                 yield return new ProtectionStep.Renew();
             }
 
-            foreach (IGrouping<NodeId?, VmRecord> together in all.Records.Values.Where(IsChecked).GroupBy(v => v.Protection!.Peer).Where(g => g.Any(IsCheckDue)))
+            ILookup<NodeId?, VmRecord> byPeer = all.Records.Values.Where(IsChecked).ToLookup(v => v.Protection!.Peer);
+            foreach (IGrouping<NodeId?, VmRecord> together in byPeer.Where(g => g.Any(IsCheckDue)))
             {
                 yield return new ProtectionStep.Check(together.Key, [.. together]);
             }
@@ -214,7 +215,8 @@ internal sealed class ProtectionLoop(
         return new OwnerWork(guest)
         {
             IsBusy = vm.Phase != VmPhase.Ready,
-            IsReleasing = jobs.Has(vm.Name, Job.Change) || (protection.IsAlone ? IsEnding || isEndangered : known.Loss is not null || (isCopyOver && !isDiskLost)),
+            IsReleasing = jobs.Has(vm.Name, Job.Change)
+                || (protection.IsAlone ? IsEnding || isEndangered : known.Loss is not null || (isCopyOver && !isDiskLost)),
             IsYielding = jobs.Has(vm.Name, Job.Failover),
             IsDiskLost = isDiskLost,
         };

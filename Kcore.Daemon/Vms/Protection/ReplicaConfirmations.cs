@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Drivers;
@@ -76,8 +77,9 @@ internal sealed class ReplicaConfirmations(
 
     private VmRecord[] Together(VmRecord vm, CatalogSnapshot now) =>
     [
-        .. table.Current.Current.Records.Values.Where(other => other is { Phase: VmPhase.Standby, IsWanted: true } && other.Protection?.Peer == vm.Protection?.Peer
-            && (other.Id == vm.Id || (now.View.Protections.GetValueOrDefault(other.Id) is { Ending: Catalog.Facts.CopyEnding.None } row && row.Copy == self.Id))),
+        .. table.Current.Current.Records.Values.Where(other => other is { Phase: VmPhase.Standby, IsWanted: true }
+            && other.Protection?.Peer == vm.Protection?.Peer
+            && (other.Id == vm.Id || (now.View.Protections.GetValueOrDefault(other.Id) is { Ending: CopyEnding.None } row && row.Copy == self.Id))),
     ];
 
     private async Task CheckHardwareAsync(VmRecord vm, CancellationToken token)

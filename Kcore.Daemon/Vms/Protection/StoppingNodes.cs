@@ -34,7 +34,7 @@ internal sealed class StoppingNodes(ICatalog catalog, IQuorum quorum)
         }
     }
 
-    /// <summary>Whether a VM waits for an owner that has stopped in order. A failover would leave its snapshots behind, and a VM that is off gains nothing.</summary>
+    /// <summary>Whether a VM waits for an owner that has stopped in order. A failover leaves snapshots behind, and a VM that is off gains nothing.</summary>
     public bool Awaits(NodeId owner, VmRecord vm) => SinceStop(owner) is { } since && (!vm.IsWanted || since < Grace);
 
     /// <summary>Whether a running guest must go on without its replica now, because the replica or the quorum is about to disappear.</summary>
@@ -53,7 +53,8 @@ internal sealed class StoppingNodes(ICatalog catalog, IQuorum quorum)
 
     private bool IsStopping(NodeId node) => SinceStop(node) < Stopping;
 
-    private TimeSpan? SinceStop(NodeId node) => Notes.Current.GetValueOrDefault(node) is { } note && note.Epoch == EpochOf(node) ? Host.Uptime - note.At : null;
+    private TimeSpan? SinceStop(NodeId node) =>
+        Notes.Current.GetValueOrDefault(node) is { } note && note.Epoch == EpochOf(node) ? Host.Uptime - note.At : null;
 
     private uint? EpochOf(NodeId node) => catalog.Current.Current.Gossip.Members.Find(node)?.Epoch;
 }

@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, EventLog events)
 {
-    /// <summary>The guard process sleeps until its deadline, but not longer than this, because the clock of the sleep stops while the host is suspended.</summary>
+    /// <summary>The guard process sleeps at most this long, because the clock of the sleep stops while the host is suspended.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<string, RunningProcess> _processes = new(StringComparer.Ordinal);

@@ -145,7 +145,8 @@ internal sealed class VmStandby(
     private async Task<ImmutableArray<MoveId>> PrepareNicsAsync(VmRecord vm, ProtectionFact row, CancellationToken token)
     {
         // An earlier claim of another node, or an interrupted move, must not block the takeover.
-        foreach (MoveFact other in catalog.Current.Current.View.Moves.Where(m => m.IsPending && (m.Nic.Name, m.Nic.From) == (vm.Name, row.Owner) && m.Nic.To != self.Id))
+        bool Blocks(MoveFact m) => m.IsPending && (m.Nic.Name, m.Nic.From) == (vm.Name, row.Owner) && m.Nic.To != self.Id;
+        foreach (MoveFact other in catalog.Current.Current.View.Moves.Where(Blocks))
         {
             await ProposeAsync(new LedgerCommand.AbortMove(other.Move), token);
         }

@@ -56,7 +56,8 @@ public sealed partial class ApiQueryTests
     public void The_handlers_read_the_flags_of_the_table_and_only_as_flags()
     {
         string[] flags =
-            [.. RouteTable.All.SelectMany(r => r.Query).Where(p => p.IsFlag).Select(p => p.Name).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
+            [.. RouteTable.All.SelectMany(r => r.Query).Where(p => p.IsFlag).Select(p => p.Name)
+                .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
         ILookup<string, string> read = Repository.Sources("Kcore.Daemon").SelectMany(path => Reading().Matches(Repository.Read(path)))
             .ToLookup(m => m.Groups["way"].Value, m => m.Groups["name"].Value, StringComparer.OrdinalIgnoreCase);
 
