@@ -108,7 +108,9 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
         await Task.WhenAll(vms.Select(vm => c.CreateAsync(vm, "--stopped")));
         await Task.WhenAll(vms.Select(vm => c.WriteProtectedAsync(vm, vm)));
 
-        // The first node restarts without the file of one disk, so that it cannot know whether the copy is current.
+        // A running guest goes on without its copy when its daemon stops. Its disk is lost meanwhile, so the copy stays out of date.
+        (await c.A.KctlAsync("start", "vm", "late")).OrThrow();
+        await ProtectedAsync(c.A, "late");
         await RestartAsync(c.A, () => File.Delete(DiskOf(c.A, "late")));
         await Task.WhenAll(ProtectedAsync(c.A, "db"), ProtectedAsync(c.A, "gone"));
         Directory.Delete(Path.GetDirectoryName(DiskOf(c.A, "db"))!, recursive: true);
