@@ -44,6 +44,20 @@ public sealed class VmCommandTests : IDisposable
         Assert.Equal(["POST /v1/vms/gone/stop", "POST /v1/vms/web-01/stop", "POST /v1/vms/web-02/stop"], daemon.Requests);
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData("?force=true", "--force")]
+    [InlineData("?ownerIsOff=true", "--owner-is-off")]
+    [InlineData("?force=true&ownerIsOff=true", "--force", "--owner-is-off")]
+    public void A_failover_accepts_only_the_risks_that_the_user_names(string query, params string[] options)
+    {
+        using var daemon = new FakeDaemon(_ => Reply(Samples.VmReceipt("failed over")));
+        (ExitCode code, string output, _) = Kctl.Run(daemon.Path, ["failover", "vm", "web-01", .. options]);
+        Assert.Equal(ExitCode.Done, code);
+        Assert.Contains("failed over VM", output, StringComparison.Ordinal);
+        Assert.Equal([$"POST /v1/vms/web-01/failover{query}"], daemon.Requests);
+    }
+
     [Fact]
     public void Ssh_gets_the_address_and_the_user_of_the_image()
     {

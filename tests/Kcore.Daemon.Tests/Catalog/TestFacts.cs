@@ -97,6 +97,8 @@ internal static class TestFacts
         FactCodec.Encode(new MoveFact(
             new MoveId(move), new MovingNic(new AttachmentId(1), new NetworkUid(network), "web-01", Mac(1), IPAddress.Parse("10.88.0.2"), from ?? A, to ?? B), begun, handedOver, sourceKnows, targetKnows)));
 
+    public static CatalogEntry Row(ProtectionFact row) => Entry(NodeId.Raft, FactKeys.Protection(row.Vm), FactKind.Protection, FactCodec.Encode(row));
+
     public static CatalogEntry Admitted(NodeId node) =>
         Entry(NodeId.Raft, FactKeys.Admission(node), FactKind.Admission, FactCodec.Encode(new AdmissionFact(node, 7, "any")));
 

@@ -1,12 +1,15 @@
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Seed;
@@ -18,7 +21,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Replies of hypervisors, user data for guests, and disks from other nodes.</summary>
 internal static class VmTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, Labels, UserDataText, Disk, Copy, Snapshot];
+    public static readonly Func<FuzzTarget>[] All = [Qmp, Keys, Labels, UserDataText, Disk, Copy, Requests, Replica, Snapshot];
 
     private static FuzzTarget Snapshot() => new(
         "snapshot-list",
@@ -142,13 +145,6 @@ internal static class VmTargets
 
         // The open file remains usable after it is deleted.
         File.Delete(path);
-        byte[] Request(CopyCommand command, ulong at, uint length)
-        {
-            byte[] bytes = new byte[CopyRequest.HeaderBytes];
-            new CopyRequest(command, 0, 7, at, length).Write(bytes);
-            return bytes;
-        }
-
         byte[] flags = [0, 0, 0, 3], go = [.. "IHAVEOPT"u8, 0, 0, 0, 7, 0, 0, 0, 10, 0, 0, 0, 4, .. "copy"u8, 0, 0];
         byte[] key = Contracts.BlockSum.BytesOf(7);
         return new FuzzTarget(
@@ -156,7 +152,7 @@ internal static class VmTargets
             new ByteMutator(isBigEndian: true),
             [
                 [.. flags, .. "IHAVEOPT"u8, 0, 0, 0, 8, 0, 0, 0, 0, .. go, .. Request(CopyCommand.Write, 4096, 5), 1, 2, 3, 4, 5, .. Request(CopyCommand.Flush, 0, 0), .. Request(CopyCommand.Disconnect, 0, 0)],
-                [.. flags, .. go, .. Request(CopyCommand.Read, 0, 512), .. Request(CopyCommand.WriteZeroes, Size - 5, 5), .. Request(CopyCommand.Trim, 0, 4096)],
+                [.. flags, .. go, .. Request(CopyCommand.WriteZeroes, Size - 5, 5), .. Request(CopyCommand.Trim, 0, 4096)],
                 [.. flags, .. go, .. Request(CopyCommand.Sums, 5, Size - 5), .. key, .. Request(CopyCommand.Sums, 0, 0), .. key],
                 [.. flags, .. go, .. Request(CopyCommand.Checkpoint, 0, 8), .. "mirror.1"u8, .. Request(CopyCommand.Disconnect, 0, 0)],
             ],
@@ -173,6 +169,62 @@ internal static class VmTargets
             AllocationPerByte = 512,
             Cost = 50,
         };
+    }
+
+    /// <summary>The requests that QEMU sends to a relay, and that a relay sends to a replica.</summary>
+    private static FuzzTarget Requests()
+    {
+        const int Size = 256 * 1024, Long = RequestReader.PieceBytes + 512;
+        return new FuzzTarget(
+            "vm-copy-requests",
+            new ByteMutator(isBigEndian: true),
+            [
+                [.. Request(CopyCommand.Write, Size - Long, Long), .. new byte[Long], .. Request(CopyCommand.Flush, 0, 0)],
+                [.. Request(CopyCommand.Read, 0, 512), .. Request(CopyCommand.WriteZeroes, 0, Size), .. Request(CopyCommand.Write, 4096, 2), 1, 2],
+                [.. Request(CopyCommand.Sums, 5, Size - 5), .. BlockSum.BytesOf(7), .. Request(CopyCommand.Checkpoint, 0, 8), .. "mirror.1"u8],
+            ],
+            bytes =>
+            {
+                var reader = new RequestReader(Size);
+                ReadOnlyMemory<byte> rest = bytes;
+                int pieces = 0;
+                for (; reader.TryRead(ref rest, out RequestPiece piece); pieces++)
+                {
+                    CopyRequest request = piece.Request;
+                    bool isInside = request.Command == CopyCommand.Checkpoint || (UInt128)request.At + request.Length <= Size;
+                    if (!isInside || piece.Data.Length != request.DataLength || piece.Data.Length > RequestReader.PieceBytes)
+                    {
+                        throw new FuzzFailureException($"{request} was accepted with {piece.Data.Length} bytes.", bytes);
+                    }
+                }
+
+                return pieces > 0 ? pieces : null;
+            })
+        {
+            IsRefusal = exception => exception is InvalidDataException,
+        };
+    }
+
+    /// <summary>The first frame of a stream for a replica.</summary>
+    private static FuzzTarget Replica()
+    {
+        static byte[] Write(object request) => JsonSerializer.SerializeToUtf8Bytes((ReplicaRequest)request, CopyJson.Default.ReplicaRequest);
+        return new FuzzTarget(
+            "vm-replica-stream",
+            new JsonMutator("\"Vm\"", "\"Copy\"", "\"Disk\"", "\"IsComparison\"", "\"../x\""),
+            [Write(new ReplicaRequest(UInt128.MaxValue, 1, VmDisk.Boot)), Write(new ReplicaRequest(7, 0, "data", IsComparison: true))],
+            bytes => ReplicaStreams.Decode(bytes))
+        {
+            IsRefusal = exception => exception is InvalidDataException,
+            Write = Write,
+        };
+    }
+
+    private static byte[] Request(CopyCommand command, ulong at, uint length)
+    {
+        byte[] bytes = new byte[CopyRequest.HeaderBytes];
+        new CopyRequest(command, 0, 7, at, length).Write(bytes);
+        return bytes;
     }
 
     /// <summary>A connection whose other side has sent everything already, and ignores the answers.</summary>

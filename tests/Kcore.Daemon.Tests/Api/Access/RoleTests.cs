@@ -89,7 +89,8 @@ public sealed class RoleTests
         ILookup<bool, string> betweenNodes = (
             from endpoint in bench.Services.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>()
             from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? []
-            select $"{method} {endpoint.RoutePattern.RawText}").ToLookup(route => route.Split('/') is [_, _, "arrivals" or "copies", ..]);
+            select $"{method} {endpoint.RoutePattern.RawText}")
+            .ToLookup(route => route.Split('/') is [_, _, "arrivals" or "copies" or "copying-nodes", ..]);
         Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), RouteTable.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
         await AllAsync(admin, 404, betweenNodes[true].Select(route => Filled(route, "1")));
 

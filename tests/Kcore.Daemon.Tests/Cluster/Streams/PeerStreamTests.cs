@@ -40,7 +40,15 @@ public sealed class PeerStreamTests : IAsyncLifetime
                 [StreamKind.Join] = (_, _, _, _) => throw new InvalidDataException("malformed"),
             },
             _time,
-            NullLogger.Instance);
+            NullLogger.Instance,
+            new Dictionary<StreamKind, SessionHandler>
+            {
+                [StreamKind.Replica] = async (_, first, stream, token) =>
+                {
+                    await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Replica, Last: true, first), token);
+                    await StreamFrame.ReadAsync(stream, token);
+                },
+            });
         _listening = listener.RunAsync(_stop.Token);
         return Task.CompletedTask;
     }
@@ -155,6 +163,23 @@ public sealed class PeerStreamTests : IAsyncLifetime
         }
 
         Assert.Equal(0, await ReadAsync(await OpenAsync(IPAddress.Parse("127.0.2.1"))).WaitAsync(Patience));
+    }
+
+    [Fact]
+    public async Task The_streams_of_replicas_leave_the_connections_of_their_node_for_other_requests()
+    {
+        ClusterTls tls = Tls(1, Client);
+
+        // One address may have 32 other connections.
+        for (int i = 0; i < 40; i++)
+        {
+            PeerStream stream = await Connector(tls).OpenAsync(_endpoint, Server, Patience, default);
+            _owned.Add(stream);
+            await StreamFrame.WriteAsync(stream, new StreamFrame(StreamKind.Replica, Last: true, new byte[] { 1 }), default);
+            Assert.NotNull(await StreamFrame.ReadAsync(stream, default));
+        }
+
+        Assert.Equal(Server, (await CallAsync(tls, StreamKind.Hello, [1])).Peer);
     }
 
     [Fact]

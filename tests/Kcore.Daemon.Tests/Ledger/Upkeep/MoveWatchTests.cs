@@ -31,6 +31,23 @@ public sealed class MoveWatchTests
     }
 
     [Fact]
+    public void The_NICs_of_a_protected_VM_are_released_soon_after_the_end_of_a_claim()
+    {
+        var watch = new MoveWatch();
+        TimeSpan start = TimeSpan.FromMinutes(10);
+        CatalogView With(bool isClaimed, VmState state = VmState.Running) => CatalogViewBuilder.Build(
+            [Move(70, 5, begun: 10), Vm(A, VmFact(1, "web-01", state, 1)), Row(new ProtectionFact(1, "web-01", A, B, true, isClaimed))]);
+
+        Assert.Empty(watch.Due(With(isClaimed: false, VmState.Moving), TimeSpan.Zero));
+        Assert.Empty(watch.Due(With(isClaimed: false, VmState.Moving), start / 4));
+        Assert.Empty(watch.Due(With(isClaimed: true), start / 3));
+        Assert.Empty(watch.Due(With(isClaimed: true), start / 2));
+        Assert.Empty(watch.Due(With(isClaimed: false), start));
+        Assert.Empty(watch.Due(With(isClaimed: false), start + (MoveWatch.UnclaimedLimit * 0.99)));
+        Assert.Equal(new LedgerCommand.AbortMove(new MoveId(70)), Assert.Single(watch.Due(With(isClaimed: false), start + MoveWatch.UnclaimedLimit)));
+    }
+
+    [Fact]
     public void What_was_handed_over_is_never_given_up_and_a_new_leader_counts_anew()
     {
         var watch = new MoveWatch();

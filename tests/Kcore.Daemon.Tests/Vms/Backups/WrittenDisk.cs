@@ -28,14 +28,19 @@ internal sealed class WrittenDisk(QmpMonitor guest, byte[] content, Random rando
         {
             const int Sector = 512;
             int length = random.Next(1, random.Next(2, 1000)) * Sector, at = random.Next(0, (Content.Length - length) / Sector) * Sector;
-            byte value = (byte)random.Next(0, 4);
-            string write = string.Create(CultureInfo.InvariantCulture, $"write -q {(value == 0 ? "-z -u" : $"-P {value}")} {at} {length}");
-            using Turn turn = await Turn.TakeAsync(_running);
-            string answer = (await guest.ExecuteAsync("human-monitor-command", new JsonObject { ["command-line"] = $"qemu-io -d /machine/peripheral/{node}/virtio-backend \"{write}\"" }, CancellationToken.None)).ToString();
-            Assert.Equal("", answer);
-            Content.AsSpan(at, length).Fill(value);
+            await WriteAsync(at, length, (byte)random.Next(0, 4));
         }
     }
+
+    /// <summary>Fills a range with a value. QEMU answers no other command until the write is complete.</summary>
+    public Task WriteAsync(int at, int length, byte value) => WriteAsync("write", at, length, value);
+
+    /// <summary>Begins a write, during which QEMU answers other commands. <see cref="SettleAsync"/> waits for it.</summary>
+    public Task BeginWriteAsync(int at, int length, byte value) => WriteAsync("aio_write", at, length, value);
+
+    public Task SettleAsync() => RunAsync("aio_flush");
+
+    public Task FlushAsync() => RunAsync("flush");
 
     public async Task GrowAsync(string path, QmpMonitor monitor)
     {
@@ -48,5 +53,17 @@ internal sealed class WrittenDisk(QmpMonitor guest, byte[] content, Random rando
 
         await monitor.ResizeDiskAsync(VmDisk.Boot, longer.Length, CancellationToken.None);
         Content = longer;
+    }
+
+    private Task WriteAsync(string command, int at, int length, byte value) => PausedAsync(async () =>
+    {
+        await RunAsync(string.Create(CultureInfo.InvariantCulture, $"{command} -q {(value == 0 ? "-z -u" : $"-P {value}")} {at} {length}"));
+        Content.AsSpan(at, length).Fill(value);
+    });
+
+    private async Task RunAsync(string command)
+    {
+        var line = new JsonObject { ["command-line"] = $"qemu-io -d /machine/peripheral/{node}/virtio-backend \"{command}\"" };
+        Assert.Equal("", (await guest.ExecuteAsync("human-monitor-command", line, CancellationToken.None)).ToString());
     }
 }

@@ -4,6 +4,7 @@ using System.Runtime.InteropServices;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
@@ -59,10 +60,13 @@ internal sealed class CopyNode : IAsyncDisposable
             new GuestReceiver(_node.Self, VmSample.OwnerOf(Table), Directories, runner, _hypervisors, null!, null!, time),
             new AttachmentTable(_database.Database), null!, _node.Events, time);
         _intake = new CopyIntake(_node.Self, _node.Catalog, Table, Directories, Disks, Disposal, Store, Arrivals);
-        var row = new ProtectionFact(Vm.Id, Vm.Name, TestFacts.B, _node.Self.Id, false, false);
-        _node.Catalog.Current.Replace(
-            TestFacts.Snapshot([TestFacts.Entry(NodeId.Raft, FactKeys.Protection(Vm.Id), FactKind.Protection, FactCodec.Encode(row))]));
+        Confirmations = new ReplicaConfirmations(_node.Self, _node.Catalog, Table, Directories, Store, Arrivals, _hypervisors);
+        Know();
     }
+
+    public NodeId Id => _node.Self.Id;
+
+    public ReplicaConfirmations Confirmations { get; }
 
     public VmDirectories Directories { get; }
 
@@ -91,6 +95,12 @@ internal sealed class CopyNode : IAsyncDisposable
 
     public static string StampOf(string content) => $"file:{content}:{DateTime.UnixEpoch.Ticks}";
 
+    /// <summary>Replaces the catalog with these entries, the row of <see cref="Vm"/>, and this node.</summary>
+    public void Know(params CatalogEntry[] entries) => _node.Catalog.Current.Replace(TestFacts.Snapshot(
+        [RowOf(Vm), TestFacts.Node(Id, "node-a", "192.0.2.10"), .. entries], TestFacts.Member(TestFacts.A) with { Id = Id }));
+
+    public CatalogEntry RowOf(VmRecord vm) => TestFacts.Row(new ProtectionFact(vm.Id, vm.Name, TestFacts.B, Id, false, false));
+
     public string[] PathsOf(VmRecord vm) => [Directories.Of(vm.Name).Disk, .. vm.Disks.Select(d => Files.PathOf(vm.Name, d))];
 
     public string[] ContentOf(VmRecord vm) => [.. PathsOf(vm).Select(File.ReadAllText)];
@@ -115,30 +125,75 @@ internal sealed class CopyNode : IAsyncDisposable
         Report(CopyNews.Complete, content);
     }
 
+    /// <summary>Makes a complete copy of <see cref="Vm"/> while it runs, and then ends the connections.</summary>
+    /// <param name="hasFlushes">False if node B has an older version.</param>
+    public async Task MirrorAsync(bool hasFlushes)
+    {
+        await AnnounceAsync(Vm);
+        List<(Stream Stream, Task Serving)> connections = [];
+        foreach (string name in NamesOf(Vm))
+        {
+            connections.Add(await ConnectAsync(name, isMove: false));
+            CopyClient client = await CopyClient.ConnectAsync(connections[^1].Stream, default);
+            await client.CheckpointAsync(DiskChanges.AfterMove(1), default);
+        }
+
+        Store.Accept(Vm.Id, 1, CopySource.ReportOf(Vm, CopyNews.Complete, History, null) with { HasFlushes = hasFlushes });
+        foreach ((Stream stream, Task serving) in connections)
+        {
+            await stream.DisposeAsync();
+            await serving;
+        }
+    }
+
     /// <summary>Sends one disk as the daemon does.</summary>
     /// <param name="isMove">Whether a move to this node updates the copy.</param>
     public async Task SendAsync(string name, string content, bool isMove = false)
     {
-        string source = Path.Combine(_directory, "source"), path = Path.Combine(_directory, Guid.NewGuid().ToString("n"));
+        string source = Path.Combine(_directory, "source");
         await File.WriteAllTextAsync(source, content);
-        using var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        listener.Bind(new UnixDomainSocketEndPoint(path));
-        listener.Listen();
-        using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        await socket.ConnectAsync(new UnixDomainSocketEndPoint(path));
-        async Task<Stream> AcceptAsync() => new NetworkStream(await listener.AcceptAsync(), ownsSocket: true);
-        Task serving = isMove
-            ? Arrivals.ServeAsync(Vm.Id, PeerConnection.Copy + name, AcceptAsync, default)
-            : Store.ServeAsync(Vm.Id, 1, name, AcceptAsync, default);
-        await using (var stream = new NetworkStream(socket, ownsSocket: true))
+        (Stream stream, Task serving) = await ConnectAsync(name, isMove);
+        await using (stream)
         {
-            await (serving.IsCompleted ? serving : Task.CompletedTask);
-            await StoppedDisk.CopyAsync(
-                VmSample.DiskAt(name, source), StampOf(content), stream, null, _ => { }, TimeProvider.System, default);
+            await StoppedDisk.CopyAsync(VmSample.DiskAt(name, source), StampOf(content), stream, null, _ => { }, TimeProvider.System, default);
         }
 
         await serving;
     }
+
+    /// <summary>Opens a connection to the copy of a disk.</summary>
+    /// <returns>The side of node B, and a task that ends with the side of this node.</returns>
+    public async Task<(Stream Stream, Task Serving)> ConnectAsync(string name, bool isMove = false)
+    {
+        (Socket near, Socket far) = await SocketPair.OpenAsync(_directory, default);
+        Stream client = new NetworkStream(near, ownsSocket: true), server = new UnixStream(far);
+        Task serving = isMove
+            ? Arrivals.ServeAsync(Vm.Id, PeerConnection.Copy + name, () => Task.FromResult(server), default)
+            : Store.ServeAsync(new ReplicaRequest(Vm.Id, 1, name), () => Task.FromResult(server), default);
+        if (serving.IsFaulted)
+        {
+            await client.DisposeAsync();
+            await server.DisposeAsync();
+            await serving;
+        }
+
+        return (client, serving);
+    }
+
+    /// <summary>Changes the file of a disk as another program would.</summary>
+    public void Damage(int disk, string content)
+    {
+        File.WriteAllText(PathsOf(Vm)[disk], content);
+
+        // The clock of the file system is coarse, so the time might stay the same.
+        File.SetLastWriteTimeUtc(PathsOf(Vm)[disk], DateTime.UtcNow.AddMinutes(1));
+    }
+
+    /// <summary>Makes the record look as after a restart of the host.</summary>
+    public void Reboot() => Table.Change(Record, vm => vm with
+    {
+        Protection = vm.Protection! with { FlushedSinceBoot = (FlushMark.Parse(vm.Protection.FlushedSinceBoot)! with { Boot = "earlier" }).ToString() },
+    });
 
     /// <param name="content">That of all disks on node B. Empty if the VM runs.</param>
     public void Report(CopyNews news, params string[] content)

@@ -1,6 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Vms.Copies;
-using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -112,6 +112,37 @@ public sealed class CopyServerTests : IAsyncLifetime
         });
         await _copy.EndAsync();
         Assert.Equal((Size, null), (new FileInfo(_copy.Path).Length, _copy.Failure));
+    }
+
+    [Theory]
+    [InlineData(null, 0)]
+    [InlineData(0, null)]
+    [InlineData(Size - 1, null)]
+    public async Task One_changed_byte_makes_the_replica_of_a_stopped_VM_damaged(int? changedAt, int? repaired)
+    {
+        byte[] content = new byte[Size];
+        new Random(1).NextBytes(content);
+        string path = Path.Combine(_directory, "source");
+        await File.WriteAllBytesAsync(path, content);
+        content[changedAt ?? 0] ^= (byte)(changedAt is null ? 0 : 1);
+        await File.WriteAllBytesAsync(_copy.Path, content);
+        await using ServedCopy sums = _copy.ForChecksums();
+        await using PeerConnection line = await sums.ConnectAsync(default);
+        CopyClient replica = await CopyClient.ConnectAsync(line.Stream, default);
+
+        Assert.Equal(repaired, await new ReplicaComparison(VmSample.DiskAt(VmDisk.Boot, path), replica, null, null, TimeProvider.System).RunAsync(default));
+    }
+
+    [Fact]
+    public async Task A_connection_for_checksums_cannot_write()
+    {
+        await using ServedCopy sums = _copy.ForChecksums();
+        await using PeerConnection line = await sums.ConnectAsync(default);
+        CopyClient client = await CopyClient.ConnectAsync(line.Stream, default);
+        await client.WriteAsync(0, new byte[] { 1 }, default);
+
+        await Assert.ThrowsAnyAsync<IOException>(() => client.SettleAsync(default));
+        Assert.Equal(0, (await File.ReadAllBytesAsync(_copy.Path))[0]);
     }
 
     [Fact]

@@ -1,7 +1,10 @@
+using System.Net;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
@@ -166,7 +169,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
     {
         await _node.CopyAsync(Content);
         string disk = _node.PathsOf(Vm)[0];
-        var row = new Daemon.Catalog.Facts.ProtectionFact(Vm.Id, Vm.Name, TestFacts.B, TestFacts.A, true, true);
+        var row = new ProtectionFact(Vm.Id, Vm.Name, TestFacts.B, TestFacts.A, true, true);
 
         // The kernel refuses to flush a character device.
         File.Move(disk, disk + ".good");
@@ -223,26 +226,128 @@ public sealed class CopyStoreTests : IAsyncLifetime
         Assert.DoesNotContain(_node.Files.FoldersOf(Vm.Name + ".copy"), Directory.Exists);
     }
 
-    [Fact]
-    public async Task The_copies_of_one_node_leave_connections_for_its_other_requests()
+    [Theory]
+    [InlineData(VmProtection.FlushesLevel - 1, 20)]
+    [InlineData(VmProtection.FlushesLevel, 512)]
+    public async Task One_node_has_no_more_replicas_than_connections_for_them(int level, int limit)
     {
-        VmRecord other = Vm with
+        var owner = new NodeFact("node-b", IPAddress.Loopback, false, "", 1500, "", Votes: true) { Level = level };
+        _node.Know(TestFacts.Entry(TestFacts.B, FactKeys.Node, FactKind.Node, FactCodec.Encode(owner)));
+
+        HaveOtherDisks(limit);
+        await RefusedAsync(Vm with { Disks = [] });
+        HaveOtherDisks(limit - 3);
+        await RefusedAsync(Vm with { Disks = Vm.Disks.Add(new VmDisk("more", 2, 2)) });
+        await _node.CopyAsync(Content);
+
+        // A present replica can still be updated.
+        HaveOtherDisks(limit);
+        Assert.Equal(["data", "disk0", "log"], await _node.AnnounceAsync(Vm));
+
+        void HaveOtherDisks(int count) => _node.Table.Change(_ => Vm with
         {
             Id = 8,
             Name = "db-01",
             Phase = VmPhase.Standby,
             Protection = new VmProtection(TestFacts.B, 1),
-            Disks = [.. Enumerable.Range(0, 16).Select(i => new VmDisk($"disk{i + 1}", 1, i))],
-        };
-        _node.Table.Change(_ => other);
-        RefusedException refusal =
-            await Assert.ThrowsAsync<RefusedException>(() => _node.AnnounceAsync(Vm with { Disks = Vm.Disks.Add(new VmDisk("more", 2, 2)) }));
-        Assert.Equal(ErrorCode.ResourceExhausted, refusal.Problem.Code);
+            Disks = [.. Enumerable.Range(1, count - 1).Select(i => new VmDisk($"disk{i}", 1, i))],
+        });
+
+        async Task RefusedAsync(VmRecord vm) =>
+            Assert.Equal(ErrorCode.ResourceExhausted, (await Assert.ThrowsAsync<RefusedException>(() => _node.AnnounceAsync(vm))).Problem.Code);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task After_a_reboot_the_replica_of_a_running_guest_counts_only_if_it_got_the_flushes(bool hasFlushes)
+    {
+        await _node.MirrorAsync(hasFlushes);
+        Assert.True(_node.IsSound);
+        Assert.True(await CanContinueAsync());
+
+        _node.Reboot();
+
+        Assert.Equal(hasFlushes, _node.IsSound);
+        Assert.NotNull(_node.Store.AgeOf(_node.Record));
+
+        // It may lack unflushed writes, so an owner that is alive must synchronize it again.
+        Assert.False(await CanContinueAsync());
+        Assert.Equal(ErrorCode.NotFound, Refusal(() => _node.Report(CopyNews.Unchanged)));
+    }
+
+    [Fact]
+    public async Task After_a_reboot_the_replica_of_a_stopped_VM_counts_and_is_confirmed()
+    {
         await _node.CopyAsync(Content);
 
-        // VMs with one disk are not limited, and a present copy can still be updated.
-        _node.Table.Change(_ => other with { Id = 9, Name = "db-02", Disks = [] });
-        Assert.Equal(["data", "disk0", "log"], await _node.AnnounceAsync(Vm));
+        _node.Reboot();
+
+        _node.Report(CopyNews.Unchanged, Content);
+        Assert.True(_node.IsSound);
+    }
+
+    [Theory]
+    [InlineData(0, "bo")]
+    [InlineData(0, "BOOT")]
+    [InlineData(1, "DATA1")]
+    public async Task A_replica_that_another_program_has_changed_neither_counts_nor_can_be_chosen_until_it_is_repaired(int disk, string content)
+    {
+        await _node.CopyAsync(Content);
+        string name = Vm.AllDisks[disk].Name;
+
+        _node.Damage(disk, content);
+
+        AssertUnusable();
+        Assert.False(_node.Store.IsIntact(_node.Record));
+        Assert.Equal(Vm.AllDisks.Select(d => d.Name).Where(n => n != name).Order(StringComparer.Ordinal), await _node.AnnounceAsync(Vm));
+        AssertUnusable();
+
+        await _node.SendAsync(name, Content[disk]);
+        _node.Report(CopyNews.Complete, Content);
+        Assert.True(_node.IsSound);
+        Assert.Equal(Content, _node.ContentOf(Vm));
+    }
+
+    [Fact]
+    public async Task A_replica_that_is_cut_short_after_a_crash_does_not_count_although_it_has_no_stamps()
+    {
+        await _node.MirrorAsync(hasFlushes: true);
+        var labels = new DiskLabels(_node.Directories);
+        labels.Write(Vm, labels.Of(Vm)! with { Files = null });
+        Assert.True(_node.IsSound);
+
+        _node.Damage(0, "bo");
+
+        AssertUnusable();
+    }
+
+    [Fact]
+    public async Task A_replica_that_a_comparison_has_found_damaged_loses_all_bases()
+    {
+        await _node.CopyAsync(Content);
+
+        _node.Report(CopyNews.Damaged);
+
+        AssertUnusable();
+        Assert.Empty(await _node.AnnounceAsync(Vm));
+    }
+
+    private void AssertUnusable()
+    {
+        Assert.False(_node.IsSound);
+        Assert.Null(_node.Store.AgeOf(_node.Record));
+        Assert.All([CopyNews.Unchanged, CopyNews.Chosen, CopyNews.Complete], news => Assert.Throws<RefusedException>(() => _node.Report(news, Content)));
+    }
+
+    /// <summary>Returns whether the node lets a mirror go on after an interruption.</summary>
+    private async Task<bool> CanContinueAsync()
+    {
+        (Stream stream, Task serving) = await _node.ConnectAsync(VmDisk.Boot);
+        Exception? refusal = await Record.ExceptionAsync(() => CopyProtocol.ChooseAsync(stream, CopyProtocol.Continued, default));
+        await stream.DisposeAsync();
+        await serving;
+        return refusal is null;
     }
 
     private static ErrorCode Refusal(Action request) => Assert.Throws<RefusedException>(request).Problem.Code;

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Tests.Vms.Backups;
 using Kcore.Daemon.Tests.Vms.Monitors;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -34,6 +35,8 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     /// <summary>What the labels of the copies would say.</summary>
     private Dictionary<string, string> Bases => new[] { (Name: VmDisk.Boot, _copy.Base), (_data.Name, _second?.Base) }
         .Where(b => b.Base is not null).ToDictionary(b => b.Name, b => b.Base!, StringComparer.Ordinal);
+
+    private Disk Boot => VmSample.DiskAt(VmDisk.Boot, _files.Disk);
 
     private string DataPath => Path.Combine(_directory, "attached-data.raw");
 
@@ -97,7 +100,10 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
                         await _copy.EndAsync();
                         break;
                     case 2:
+                        // The write waits for the next daemon.
+                        await writing;
                         await _mirror.DisposeAsync();
+                        await disk.BeginWriteAsync(0, 4096, (byte)(round + 4));
                         _mirror = New();
                         break;
                     case 3:
@@ -112,6 +118,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
                 // A new object connects the mirror again.
                 Assert.Equal(MirrorState.Whole, await _mirror.LookAsync(CancellationToken.None));
                 await writing;
+                await disk.SettleAsync();
                 AssertEqual(disk, $"round {round}, after {what}");
             }
 
@@ -174,7 +181,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [SkippableFact]
-    public async Task A_QEMU_that_waits_for_the_relay_of_an_earlier_daemon_answers_again_when_its_mirror_is_refused()
+    public async Task A_QEMU_that_waits_for_the_relay_of_an_earlier_daemon_answers_again_when_a_relay_discards_its_writes()
     {
         WrittenDisk disk = await DiskAsync(1);
         await SynchronizeAsync(disk);
@@ -184,8 +191,7 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         await Assert.ThrowsAnyAsync<IOException>(() => _monitor.ExecuteAsync("stop", null, CancellationToken.None));
         await _monitor.DisposeAsync();
 
-        TaskCompletionSource answered = new();
-        Task refusing = MirrorRelay.RefuseUntilAsync(_files.MirrorOf(VmDisk.ForBoot(DiskBytes)), DiskBytes, answered.Task, TimeProvider.System);
+        var discarding = MirrorRelay.StartReleased(_files.MirrorOf(Boot.Spec), DiskBytes, new TaskCompletionSource().Task, TimeProvider.System);
         await Until.SeenAsync(TimeSpan.FromMinutes(2), "QEMU answers", async () =>
         {
             try
@@ -198,9 +204,8 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
                 return e.Message;
             }
         });
-        answered.SetResult();
-        await refusing;
         await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await discarding.DisposeAsync();
 
         _mirror = New();
         await _mirror.ReleaseAsync(CancellationToken.None);
@@ -414,11 +419,151 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         AssertEqual(disk, "after the firmware files");
     }
 
+    [SkippableFact]
+    public async Task A_flush_of_the_guest_completes_only_after_the_flush_of_the_replica()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        using var allowed = new ManualResetEventSlim();
+        TaskCompletionSource arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        _copy.BeforeFlush = () =>
+        {
+            arrived.TrySetResult();
+            allowed.Wait(Until.Patience);
+        };
+
+        await disk.WriteAsync(5);
+        Assert.False(arrived.Task.IsCompleted);
+        Task flushing = disk.FlushAsync();
+        await arrived.Task.WaitAsync(Until.Patience);
+        await Task.Delay(TimeSpan.FromMilliseconds(300));
+
+        Assert.False(flushing.IsCompleted);
+        _copy.BeforeFlush = null;
+        allowed.Set();
+        await flushing;
+        AssertEqual(disk, "flushed");
+    }
+
+    [SkippableFact]
+    public async Task The_mirror_job_of_an_older_daemon_is_replaced_while_the_guest_runs()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        await _mirror.ReleaseAsync(default);
+        string socket = _files.MirrorOf(Boot.Spec);
+        await using (MirrorRelay.Start(socket, DiskBytes, new RelayTarget(null, _copy.ConnectAsync), _monitor.Ended, TimeProvider.System))
+        {
+            await _monitor.Mirrors.ConnectAsync("mirror", socket, CopyProtocol.Continued, reconnectSeconds: 4_000_000, default);
+            await _monitor.Mirrors.BeginAsync(DiskChanges.NameOf(7), Boot, "mirror", copiesAll: false, bytesPerSecond: 0, default);
+            await _monitor.Mirrors.UntilAsync(jobs => jobs is [{ IsReady: true }], default);
+            await disk.WriteAsync(10);
+            AssertEqual(disk, "with the job");
+        }
+
+        // This write waits for the daemon that has ended.
+        await disk.BeginWriteAsync(0, 4096, 9);
+        _mirror = New();
+        Assert.Equal((MirrorState.None, true), (await _mirror.LookAsync(default), _mirror.HasRemains));
+        await SynchronizeAsync(disk);
+
+        Assert.Empty(await _monitor.Mirrors.ListAsync(default));
+        Assert.DoesNotContain(await _monitor.Blocks.NodesAsync(default), node => node.Name == "mirror");
+        Assert.Equal((MirrorState.Whole, GuestState.Running), (await _mirror.LookAsync(default), (await _monitor.ReportAsync(default)).State));
+        await disk.WriteAsync(10);
+        AssertEqual(disk, "with the quorum");
+        Assert.Equal(0, await _mirror.FailedRequestsAsync(default));
+    }
+
+    [SkippableTheory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task What_a_busy_guest_has_written_is_sent_beside_its_next_writes_and_not_while_it_is_paused(int seed)
+    {
+        WrittenDisk disk = await DiskAsync(seed);
+        Task writing = Task.CompletedTask;
+        long atPause = 0, atContinuation = 0;
+
+        await _mirror.SynchronizeAsync(
+            Bases,
+            async step =>
+            {
+                await disk.WriteAsync(0, (int)DiskBytes, 7);
+                atPause = _copy.Received;
+                await disk.PausedAsync(step);
+                atContinuation = _copy.Received;
+                writing = disk.WriteAsync(60);
+            },
+            _ => { },
+            default);
+        await writing;
+
+        Assert.InRange(atContinuation - atPause, 0, 511);
+        AssertEqual(disk, "filled");
+    }
+
+    [SkippableTheory]
+    [InlineData(0, 0)]
+    [InlineData(1, 1)]
+    [InlineData(ReplicaComparison.RepairsMax, ReplicaComparison.RepairsMax)]
+    [InlineData(ReplicaComparison.RepairsMax + 1, null)]
+    public async Task A_comparison_repairs_a_few_changed_blocks_and_gives_up_at_more(int changed, int? repaired)
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await disk.WriteAsync(30);
+        await SynchronizeAsync(disk);
+        await using (var replica = new FileStream(_copy.Path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            for (int i = 0; i < changed; i++)
+            {
+                replica.Position = (3 * i * BlockSum.BlockBytes) + 1000;
+                replica.WriteByte(0xEE);
+            }
+        }
+
+        Assert.Equal(repaired, await CompareAsync());
+
+        if (repaired is not null)
+        {
+            AssertEqual(disk, "repaired");
+        }
+    }
+
+    [SkippableTheory]
+    [InlineData(0)]
+    [InlineData(300)]
+    public async Task A_comparison_does_not_take_writes_on_their_way_to_the_replica_for_damage(int delayMilliseconds)
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        _sendFirmware = token => Task.Delay(delayMilliseconds, token);
+
+        Task writing = disk.WriteAsync(0, 4096, 255);
+        Task<int?> comparing = CompareAsync();
+        await writing;
+        for (int i = 0; !comparing.IsCompleted; i++)
+        {
+            await disk.WriteAsync(0, 4096, (byte)(1 + (i % 200)));
+        }
+
+        Assert.Equal(0, await comparing);
+        AssertEqual(disk, "compared");
+    }
+
+    private async Task<int?> CompareAsync()
+    {
+        await using ServedCopy sums = _copy.ForChecksums();
+        await using PeerConnection connection = await sums.ConnectAsync(default);
+        CopyClient replica = await CopyClient.ConnectAsync(connection.Stream, default);
+        return await new ReplicaComparison(Boot, replica, (_monitor.Graph, _mirror.RelayOf(VmDisk.Boot)!), null, TimeProvider.System).RunAsync(default);
+    }
+
     /// <param name="second">The copy of the second disk. Null if the VM has only one.</param>
     private DiskMirror New(ServedCopy? second = null)
     {
         _second = second;
-        return new DiskMirror(_monitor, 7, [Mirrored(VmSample.DiskAt(VmDisk.Boot, _files.Disk), _copy), .. second is null ? [] : new[] { Mirrored(VmSample.DiskAt(_data.Name, DataPath), second) }], TimeProvider.System);
+        MirroredDisk[] data = second is null ? [] : [Mirrored(VmSample.DiskAt(_data.Name, DataPath), second)];
+        return new DiskMirror(_monitor, 7, [Mirrored(Boot, _copy), .. data], TimeProvider.System);
 
         MirroredDisk Mirrored(Disk disk, ServedCopy copy) => new(_monitor, _files, 7, disk, copy.ConnectAsync, t => _sendFirmware(t), TimeProvider.System);
     }

@@ -22,7 +22,7 @@ public sealed class FailoverTextTests
     public void No_start_is_promised_that_cannot_happen()
     {
         Assert.Equal("node node-a does not answer", Reason(Claimed with { Ending = CopyEnding.Unprotected }, B, C));
-        Assert.EndsWith("does not start there", Reason(Claimed with { IsComplete = false }, B, C), StringComparison.Ordinal);
+        Assert.EndsWith("only kctl failover vm db can start the VM there", Reason(Claimed with { IsComplete = false }, B, C), StringComparison.Ordinal);
         Assert.EndsWith("does not answer either", Reason(Claimed, C), StringComparison.Ordinal);
         Assert.EndsWith("when most voters are up", Reason(Claimed, B), StringComparison.Ordinal);
     }
@@ -35,7 +35,7 @@ public sealed class FailoverTextTests
             [
                 .. nodes.Select(n => Entry(n, FactKeys.Node, FactKind.Node, voter)),
                 Vm(A, VmFact(1, "db")),
-                Entry(NodeId.Raft, FactKeys.Protection(1), FactKind.Protection, FactCodec.Encode(row)),
+                Row(row),
             ],
             [.. nodes.Select(n => Member(n, alive.Contains(n) ? MemberStatus.Alive : MemberStatus.Dead))]);
         return FailoverText.Of(now.View.Vms[0], now);

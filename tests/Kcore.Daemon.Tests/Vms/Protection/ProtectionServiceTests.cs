@@ -12,7 +12,7 @@ public sealed class ProtectionServiceTests : IDisposable
     private static readonly VmRecord Vm = VmSample.Record with { Protection = new VmProtection(null, 1) { IsAlone = true } };
 
     private readonly TestDatabase _database = new();
-    private readonly ProtectedVms _vms = new();
+    private readonly ProtectedVms _vms;
     private readonly VmJobs _jobs = new(TimeProvider.System);
     private readonly ProtectionService _service;
 
@@ -20,6 +20,7 @@ public sealed class ProtectionServiceTests : IDisposable
     {
         var table = new VmTable(_database.Database);
         table.Change(_ => Vm);
+        _vms = new ProtectedVms(table);
         _service = new ProtectionService(null!, table, VmSample.OwnerOf(table), _jobs, _vms, null!, null!, TimeProvider.System);
     }
 

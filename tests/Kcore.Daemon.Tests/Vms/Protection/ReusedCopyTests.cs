@@ -61,6 +61,20 @@ public sealed class ReusedCopyTests : IAsyncLifetime
         await Assert.ThrowsAsync<RefusedException>(() => _node.Arrivals.TakeOverAsync(Vm.Id, 1, default));
     }
 
+    [Theory]
+    [InlineData("da")]
+    [InlineData("DATA1")]
+    public async Task A_move_does_not_trust_a_file_that_another_program_has_changed(string content)
+    {
+        _node.Damage(1, content);
+
+        CopyBases? offer = await OfferAsync(_node.History.NextEpoch());
+
+        Assert.DoesNotContain("data", offer?.Bases.Keys.ToArray() ?? []);
+        await Assert.ThrowsAsync<RefusedException>(() => _node.Arrivals.TakeOverAsync(Vm.Id, 1, default));
+        Assert.True(offer is null || await Record.ExceptionAsync(() => ReceiveAsync(Before)) is RefusedException);
+    }
+
     [Fact]
     public async Task A_copy_from_which_the_disks_do_not_descend_is_not_overwritten()
     {

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
-using Kcore.Daemon.Vms.Moves;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -9,6 +8,7 @@ namespace Kcore.Daemon.Tests.Vms.Protection;
 /// <summary>The node with the copy of a disk. The test interrupts its connections.</summary>
 internal sealed class ServedCopy : IAsyncDisposable
 {
+    private readonly bool _isReadOnly;
     private CancellationTokenSource _end = new();
     private Task _serving = Task.CompletedTask;
     private Connection? _connection;
@@ -21,7 +21,12 @@ internal sealed class ServedCopy : IAsyncDisposable
         file.SetLength(bytes);
     }
 
+    private ServedCopy(string path) => (Path, _isReadOnly) = (path, true);
+
     public string Path { get; }
+
+    /// <summary>Called before each flush of the file. The flush waits for it.</summary>
+    public Action? BeforeFlush { get; set; }
 
     public bool IsReachable { get; set; } = true;
 
@@ -39,6 +44,9 @@ internal sealed class ServedCopy : IAsyncDisposable
 
     public long Received => Interlocked.Read(ref _received) + (_connection?.Received ?? 0);
 
+    /// <summary>Returns a second server of the same file, as for a comparison.</summary>
+    public ServedCopy ForChecksums() => new(Path);
+
     public async Task<PeerConnection> ConnectAsync(CancellationToken token)
     {
         if (!IsReachable)
@@ -47,14 +55,8 @@ internal sealed class ServedCopy : IAsyncDisposable
         }
 
         await EndAsync();
-        using var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        string place = $"{Path}.{Guid.NewGuid():n}";
-        listener.Bind(new UnixDomainSocketEndPoint(place));
-        listener.Listen();
-        var client = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        await client.ConnectAsync(new UnixDomainSocketEndPoint(place), token);
-        _connection = new Connection(await listener.AcceptAsync(token));
-        File.Delete(place);
+        (Socket client, Socket server) = await SocketPair.OpenAsync(System.IO.Path.GetDirectoryName(Path)!, token);
+        _connection = new Connection(server);
         _end = new CancellationTokenSource();
         _serving = ServeAsync(_connection, _end.Token);
         var stream = new NetworkStream(client, ownsSocket: true);
@@ -100,7 +102,8 @@ internal sealed class ServedCopy : IAsyncDisposable
             using SafeFileHandle disk = File.OpenHandle(Path, FileMode.Open, IsBroken ? FileAccess.Read : FileAccess.ReadWrite, FileShare.ReadWrite);
             try
             {
-                var server = new CopyServer(new LinuxFile(disk), RandomAccess.GetLength(disk), IsSound) { AfterFlush = state => Base = state };
+                var file = new WatchedFile(new LinuxFile(disk), () => BeforeFlush?.Invoke());
+                var server = new CopyServer(file, file.Length, IsSound) { AfterFlush = state => Base = state, IsReadOnly = _isReadOnly };
                 await server.ServeAsync(connection, token);
             }
             catch (Exception e) when (e is IOException or OperationCanceledException)
@@ -108,6 +111,35 @@ internal sealed class ServedCopy : IAsyncDisposable
                 Failure = e;
             }
         }
+    }
+
+    private sealed class WatchedFile(HostFile file, Action beforeFlush) : HostFile
+    {
+        public override long Length => file.Length;
+
+        public override void Sync(bool isDataOnly = false)
+        {
+            beforeFlush();
+            file.Sync(isDataOnly);
+        }
+
+        public override void SetLength(long value) => file.SetLength(value);
+
+        public override int ReadAt(Span<byte> buffer, long at) => file.ReadAt(buffer, at);
+
+        public override ValueTask<int> ReadAtAsync(Memory<byte> buffer, long at, CancellationToken token) => file.ReadAtAsync(buffer, at, token);
+
+        public override void WriteAt(ReadOnlySpan<byte> buffer, long at) => file.WriteAt(buffer, at);
+
+        public override bool TryClear(long at, long bytes) => file.TryClear(at, bytes);
+
+        public override bool TryShare(HostFile source) => file.TryShare(source);
+
+        public override List<(long From, long To)> DataRanges() => file.DataRanges();
+
+        public override void SetLastWrite(DateTime utc) => file.SetLastWrite(utc);
+
+        public override void Uncache() => file.Uncache();
     }
 
     private sealed class Connection(Socket socket) : NetworkStream(socket, ownsSocket: true)

@@ -1,0 +1,94 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Tests.Catalog;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Tests.Vms.Protection;
+
+/// <summary>Each confirmation of a replica is a dry run of its failover.</summary>
+public sealed class ReplicaConfirmationsTests : IAsyncLifetime
+{
+    private readonly CopyNode _node = new();
+
+    private ReplicaReport Report => new(CopyNode.Vm.Id, 1, CopySource.ReportOf(CopyNode.Vm, CopyNews.Unchanged, _node.History, null));
+
+    public async Task InitializeAsync()
+    {
+        await _node.CopyAsync("boot", "data1", "log");
+        Change(vm => vm with { Nics = [], MemoryBytes = 1 << 20 });
+    }
+
+    public async Task DisposeAsync() => await _node.DisposeAsync();
+
+    [Fact]
+    public async Task A_refused_replica_does_not_affect_the_others_of_its_request()
+    {
+        ReplicaAnswer[] answers = await _node.Confirmations.ConfirmAsync([Report with { Copy = 2 }, Report], default);
+
+        Assert.Equal([(false, ErrorCode.NotFound), (true, null)], answers.Select(a => (a.Answer is { Obstacle: null }, a.Refusal?.Code)));
+    }
+
+    [Fact]
+    public void VMs_that_fit_one_by_one_can_lack_memory_together()
+    {
+        VmRecord large = CopyNode.Vm with { MemoryBytes = 13L << 30 };
+
+        Assert.Null(ReplicaConfirmations.LackOfMemory([large], "n2", 22L << 30));
+        Assert.Equal(
+            "2 VMs of its node need 26 GiB of memory, and node n2 with their replicas has 22 GiB free",
+            ReplicaConfirmations.LackOfMemory([large, large], "n2", 22L << 30));
+    }
+
+    [Theory]
+    [InlineData("would start too", true)]
+    [InlineData("is off", false)]
+    [InlineData("has another owner", false)]
+    [InlineData("has no row", false)]
+    public async Task The_memory_of_another_VM_counts_if_the_same_failure_would_start_it_here(string other, bool counts)
+    {
+        VmRecord huge = _node.Record with
+        {
+            Id = 8,
+            Name = "db-01",
+            MemoryBytes = 1L << 50,
+            IsWanted = other != "is off",
+            Protection = new VmProtection(other == "has another owner" ? TestFacts.C : TestFacts.B, 1),
+        };
+        _node.Table.Change(_ => huge);
+        _node.Know(other == "has no row" ? [] : [_node.RowOf(huge)]);
+
+        Assert.Equal(counts ? "2 VMs of its node need" : null, (await ObstacleAsync())?[..22]);
+    }
+
+    [Fact]
+    public async Task A_network_that_this_node_lacks_is_an_obstacle()
+    {
+        Change(vm => vm with { Nics = [new VmNic("lan", null, null)] });
+        CatalogEntry[] owner = [Lan(TestFacts.B, 5), TestFacts.Nic(TestFacts.B, TestFacts.NicFact(1, 5, CopyNode.Vm.Name, 1))];
+        _node.Know([.. owner, Lan(_node.Id, 6)]);
+        Assert.Null(await ObstacleAsync());
+
+        _node.Know(owner);
+
+        Assert.Equal("it could not start on node node-a: network 'lan' is not on node node-a", await ObstacleAsync());
+
+        static CatalogEntry Lan(NodeId home, UInt128 uid) =>
+            TestFacts.Claim(TestFacts.Local(home, "lan", home, 1, uid, TestFacts.Overlay("10.99.0.1") with { Type = NetworkType.Bridge }));
+    }
+
+    [Fact]
+    public async Task A_machine_type_that_this_node_lacks_is_an_obstacle()
+    {
+        Assert.Null(await ObstacleAsync());
+
+        Change(vm => vm with { Machine = "pc-q35-99.0" });
+
+        Assert.Contains("has the machine type pc-q35-99.0, which QEMU", await ObstacleAsync(), StringComparison.Ordinal);
+    }
+
+    private void Change(Func<VmRecord, VmRecord> change) => _node.Table.Change(_node.Record, change);
+
+    private async Task<string?> ObstacleAsync() => (await _node.Confirmations.AcceptAsync(Report, default)).Obstacle;
+}
