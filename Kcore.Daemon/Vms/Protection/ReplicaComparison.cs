@@ -68,7 +68,11 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
             running.Relay.Expect(new RangeSet(suspects));
             await running.Graph.DrainAsync(disk, token);
             file.Uncache();
-            int wrong = (await DifferencesAsync(range)).Count(running.Relay.Lacks);
+            DiskRange[] differing = await DifferencesAsync(range);
+
+            // A write that began after the first drain can be on the disk before it reaches the relay.
+            await running.Graph.DrainAsync(disk, token);
+            int wrong = differing.Count(running.Relay.Lacks);
             await running.Relay.FillAsync(file, _ => { }, token);
             return wrong;
         }

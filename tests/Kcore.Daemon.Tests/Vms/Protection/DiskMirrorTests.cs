@@ -550,9 +550,47 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
         AssertEqual(disk, "compared");
     }
 
-    private async Task<int?> CompareAsync()
+    [SkippableFact]
+    public async Task A_write_that_begins_during_the_last_look_at_a_block_is_not_taken_for_damage()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        using var allowed = new ManualResetEventSlim();
+        TaskCompletionSource lastLook = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        int looks = 0;
+
+        // For two looks, the replica differs as if a write were on the link.
+        await SetFirstByteAsync((byte)~disk.Content[0]);
+        Task<int?> comparing = CompareAsync(at =>
+        {
+            if (at == 0 && ++looks == 3)
+            {
+                lastLook.SetResult();
+                allowed.Wait(Until.Patience);
+            }
+        });
+        await lastLook.Task.WaitAsync(Until.Patience);
+        await SetFirstByteAsync(disk.Content[0]);
+        _sendFirmware = token => Task.Delay(TimeSpan.FromSeconds(1), token);
+        await disk.BeginWriteAsync(0, 4096, 9);
+        await Until.SeenAsync("the disk has the write", async () => (await File.ReadAllBytesAsync(_files.Disk))[0] == 9 ? null : "not yet");
+        allowed.Set();
+
+        Assert.Equal(0, await comparing);
+        await disk.SettleAsync();
+        AssertEqual(disk, "compared");
+
+        async Task SetFirstByteAsync(byte value)
+        {
+            await using var replica = new FileStream(_copy.Path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+            replica.WriteByte(value);
+        }
+    }
+
+    private async Task<int?> CompareAsync(Action<long>? beforeRead = null)
     {
         await using ServedCopy sums = _copy.ForChecksums();
+        sums.BeforeRead = beforeRead;
         await using PeerConnection connection = await sums.ConnectAsync(default);
         CopyClient replica = await CopyClient.ConnectAsync(connection.Stream, default);
         return await new ReplicaComparison(Boot, replica, (_monitor.Graph, _mirror.RelayOf(VmDisk.Boot)!), null, TimeProvider.System).RunAsync(default);

@@ -28,6 +28,9 @@ internal sealed class ServedCopy : IAsyncDisposable
     /// <summary>Called before each flush of the file. The flush waits for it.</summary>
     public Action? BeforeFlush { get; set; }
 
+    /// <summary>Called before each read of the file, with its position.</summary>
+    public Action<long>? BeforeRead { get; set; }
+
     public bool IsReachable { get; set; } = true;
 
     /// <summary>Whether all writes to the copy fail.</summary>
@@ -102,7 +105,7 @@ internal sealed class ServedCopy : IAsyncDisposable
             using SafeFileHandle disk = File.OpenHandle(Path, FileMode.Open, IsBroken ? FileAccess.Read : FileAccess.ReadWrite, FileShare.ReadWrite);
             try
             {
-                var file = new WatchedFile(new LinuxFile(disk), () => BeforeFlush?.Invoke());
+                var file = new WatchedFile(new LinuxFile(disk), this);
                 var server = new CopyServer(file, file.Length, IsSound) { AfterFlush = state => Base = state, IsReadOnly = _isReadOnly };
                 await server.ServeAsync(connection, token);
             }
@@ -113,19 +116,23 @@ internal sealed class ServedCopy : IAsyncDisposable
         }
     }
 
-    private sealed class WatchedFile(HostFile file, Action beforeFlush) : HostFile
+    private sealed class WatchedFile(HostFile file, ServedCopy owner) : HostFile
     {
         public override long Length => file.Length;
 
         public override void Sync(bool isDataOnly = false)
         {
-            beforeFlush();
+            owner.BeforeFlush?.Invoke();
             file.Sync(isDataOnly);
         }
 
         public override void SetLength(long value) => file.SetLength(value);
 
-        public override int ReadAt(Span<byte> buffer, long at) => file.ReadAt(buffer, at);
+        public override int ReadAt(Span<byte> buffer, long at)
+        {
+            owner.BeforeRead?.Invoke(at);
+            return file.ReadAt(buffer, at);
+        }
 
         public override ValueTask<int> ReadAtAsync(Memory<byte> buffer, long at, CancellationToken token) => file.ReadAtAsync(buffer, at, token);
 
