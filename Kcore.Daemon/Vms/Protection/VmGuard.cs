@@ -16,7 +16,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, EventLog events)
 {
-    /// <summary>The guard process sleeps until its deadline, but not longer than this, because the clock of the sleep stops while the host is suspended.</summary>
+    /// <summary>The guard process sleeps at most this long, because the clock of the sleep stops while the host is suspended.</summary>
     private static readonly TimeSpan Look = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<string, RunningProcess> _processes = new(StringComparer.Ordinal);
@@ -33,20 +33,15 @@ internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, Ev
         {
             try
             {
-                bool isNew = _armed.GetValueOrDefault(vm) is var armed && (armed.Hypervisor != hypervisor || Host.Uptime >= armed.Deadline);
-                if (isNew)
+                if (_armed.GetValueOrDefault(vm) is var armed && (armed.Hypervisor != hypervisor || Host.Uptime >= armed.Deadline))
                 {
                     Review(vm);
                 }
 
                 _armed[vm] = (hypervisor, Host.Uptime + limit);
 
-                // With systemd, the file only tells the next daemon that a guard was armed.
-                if (isNew || !runner.Restarts)
-                {
-                    Write(PathOf(units.Directories, vm), hypervisor, _armed[vm].Deadline);
-                }
-
+                // With systemd, the file only tells the next daemon whether the watchdog has ended the hypervisor.
+                Write(PathOf(units.Directories, vm), hypervisor, _armed[vm].Deadline);
                 if (runner.Restarts)
                 {
                     return Host.Current.SetWatchdog(hypervisor, limit);
