@@ -16,7 +16,8 @@ public sealed class FullFileSystemTests : IAsyncLifetime
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-full-").FullName;
     private bool _isMounted;
 
-    public async Task InitializeAsync() => _isMounted = (await Command.RunAsync("mount", ["-t", "tmpfs", "-o", $"size={Size}", "tmpfs", _directory])).ExitCode == 0;
+    public async Task InitializeAsync() =>
+        _isMounted = (await Command.RunAsync("mount", ["-t", "tmpfs", "-o", $"size={Size}", "tmpfs", _directory])).ExitCode == 0;
 
     public async Task DisposeAsync()
     {

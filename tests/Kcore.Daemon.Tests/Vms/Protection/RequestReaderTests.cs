@@ -18,7 +18,8 @@ public sealed class RequestReaderTests
         List<(ulong, CopyCommand)> requests = [], completed = [];
         for (ulong cookie = 1; cookie <= 40; cookie++)
         {
-            int length = random.Next(3) == 0 ? random.Next(4) * RequestReader.PieceBytes : random.Next(random.Next(300_000)), at = random.Next(Size - length + 1);
+            int length = random.Next(3) == 0 ? random.Next(4) * RequestReader.PieceBytes : random.Next(random.Next(300_000));
+            int at = random.Next(Size - length + 1);
             var request = new CopyRequest(random.Next(4) == 0 ? CopyCommand.Trim : CopyCommand.Write, 0, cookie, (ulong)at, (uint)length);
             Span<byte> data = expected.AsSpan(at, (int)request.DataLength);
             random.NextBytes(data);
