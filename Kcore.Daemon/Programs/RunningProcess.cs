@@ -27,7 +27,7 @@ internal record RunningProcess(int Pid, ulong StartTime)
     public virtual bool IsAlive => StartTimeOf(Pid) == StartTime;
 
     /// <summary>The process was stopped by a signal (SIGSTOP) and does nothing until it is continued.</summary>
-    public virtual bool IsStopped => StatOf(Pid) is ["T", ..] fields && StartTimeIn(fields) == StartTime;
+    public virtual bool IsStopped => Stat() is { State: 'T' };
 
     /// <summary>Returns the wall-clock time of the start, or null if the process has ended.</summary>
     public DateTimeOffset? StartedAt()
@@ -44,10 +44,10 @@ internal record RunningProcess(int Pid, ulong StartTime)
     }
 
     /// <summary>Returns the processor time that the process has used, or null if it has ended.</summary>
-    public TimeSpan? CpuTime() => FieldsOf() is { } fields ? TimeSpan.FromMilliseconds(MillisecondsPerTick * (long.Parse(fields[11], CultureInfo.InvariantCulture) + long.Parse(fields[12], CultureInfo.InvariantCulture))) : null;
+    public TimeSpan? CpuTime() => Stat() is { } stat ? TimeSpan.FromMilliseconds(MillisecondsPerTick * stat.CpuTicks) : null;
 
     /// <summary>Returns the memory of the host that the process occupies, or null if it has ended.</summary>
-    public virtual long? MemoryBytes() => FieldsOf() is { } fields ? long.Parse(fields[21], CultureInfo.InvariantCulture) * Environment.SystemPageSize : null;
+    public virtual long? MemoryBytes() => Stat()?.ResidentPages * Environment.SystemPageSize;
 
     /// <summary>Returns all arguments, beginning with the program, or null if the process has ended.</summary>
     public virtual string[]? CommandLine()
@@ -64,7 +64,7 @@ internal record RunningProcess(int Pid, ulong StartTime)
     }
 
     /// <summary>Returns the id of the parent process, or zero if the process has ended.</summary>
-    public int ParentPid() => StatOf(Pid) is { } fields ? int.Parse(fields[1], CultureInfo.InvariantCulture) : 0;
+    public int ParentPid() => ProcessStat.Read(Pid)?.ParentPid ?? 0;
 
     /// <summary>Returns the network namespace of the calling thread, in the form that <see cref="IsIn"/> expects.</summary>
     public static string CurrentNamespace() => NamespaceOf("thread-self") ?? "";
@@ -147,7 +147,7 @@ internal record RunningProcess(int Pid, ulong StartTime)
 
     public virtual void Continue() => Send(Proceed);
 
-    private string[]? FieldsOf() => StatOf(Pid) is { } fields && StartTimeIn(fields) == StartTime ? fields : null;
+    private ProcessStat? Stat() => ProcessStat.Read(Pid) is { } stat && stat.StartTime == StartTime ? stat : null;
 
     private void Send(int signal)
     {
@@ -158,27 +158,7 @@ internal record RunningProcess(int Pid, ulong StartTime)
         }
     }
 
-    /// <summary>Returns null if there is no such process, or if it has ended and its parent has not reaped it yet (state Z).</summary>
-    private static ulong? StartTimeOf(int pid) => StatOf(pid) is { } fields ? StartTimeIn(fields) : null;
-
-    private static ulong StartTimeIn(string[] fields) => ulong.Parse(fields[19], CultureInfo.InvariantCulture);
-
-    /// <summary>Returns the fields of /proc/PID/stat from the third one on, which is the state (proc(5)).</summary>
-    private static string[]? StatOf(int pid)
-    {
-        try
-        {
-            string stat = File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/stat"));
-
-            // The process name can contain spaces and parentheses. The last parenthesis ends it.
-            string[] fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-            return fields is not ["Z" or "X", ..] && fields.Length > 21 ? fields : null;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException)
-        {
-            return null;
-        }
-    }
+    private static ulong? StartTimeOf(int pid) => ProcessStat.Read(pid)?.StartTime;
 
     private static string? NamespaceOf(string process)
     {

@@ -202,7 +202,7 @@ internal sealed class CopySource(
 
     /// <summary>Whether the node with the copy must learn of a change. It must know that the VM is off, for example, or it would start the VM.</summary>
     public static bool NeedsAnnouncement(VmRecord vm, ProtectedVm known) =>
-        vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } } && known.Loss is null && !Configuration(vm).Equals(known.Announced);
+        vm is { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } } && known.Loss is null && !known.IsAnnounced(vm);
 
     /// <summary>Looks at the mirror after an event of the hypervisor, flushes the copy regularly, and tells its node about changes of the VM.</summary>
     public async Task TendAsync(VmRecord vm, CancellationToken token)

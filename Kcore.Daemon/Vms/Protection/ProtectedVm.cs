@@ -20,6 +20,9 @@ internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstac
 /// <summary>What this node has learned about one of its protected VMs since the start of the daemon. Never stored.</summary>
 internal sealed class ProtectedVm
 {
+    /// <summary>The last record whose configuration was found equal to <see cref="Announced"/>. A comparison serializes both.</summary>
+    private Tuple<VmRecord, VmRecord>? _equal;
+
     /// <summary>Until when no other node can start the VM (<see cref="Host.Uptime"/>).</summary>
     public TimeSpan LeaseEnd { get; set; }
 
@@ -85,6 +88,20 @@ internal sealed class ProtectedVm
 
     /// <summary>Why the guest does not have exactly these data disks of the VM, which the copy needs.</summary>
     public (ImmutableArray<VmDisk> Disks, string Text)? DiskProblem { get; set; }
+
+    /// <summary>Whether the node with the copy has the configuration of this record.</summary>
+    public bool IsAnnounced(VmRecord vm)
+    {
+        VmRecord? announced = Announced;
+        if (_equal is var (record, sent) && ReferenceEquals(record, vm) && ReferenceEquals(sent, announced))
+        {
+            return true;
+        }
+
+        bool isEqual = CopySource.Configuration(vm).Equals(announced);
+        _equal = isEqual ? Tuple.Create(vm, announced!) : null;
+        return isEqual;
+    }
 
     /// <summary>Returns why the VM has no copy that counts. Null while it is being made.</summary>
     public string? ProblemOf(VmRecord vm) => DiskProblem is { } problem && problem.Disks == vm.Disks ? problem.Text : Problem;
