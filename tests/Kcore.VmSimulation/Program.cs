@@ -1,3 +1,4 @@
+using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Qemu;
 using Kcore.VmSimulation.Workload;
 
@@ -28,12 +29,14 @@ internal static class Program
     {
         (int seeds, int violations, long steps, long writes) = (0, 0, 0, 0);
         var done = Enum.GetValues<Command>().ToDictionary(command => command, _ => 0);
+        var reached = Enum.GetValues<Situation>().ToDictionary(situation => situation, _ => 0);
         for (; seeds < count && violations < mostViolations; seeds++)
         {
             using var story = new Story(first + seeds, journal);
             await story.RunAsync();
             (steps, writes) = (steps + story.Scheduler.Steps, writes + story.Writes.FlushedWrites);
             story.Users.Done.ForEach(command => done[command]++);
+            Array.ForEach([.. story.Coverage.Reached], situation => reached[situation]++);
             if (story.Scheduler.Violation is { } violation)
             {
                 violations++;
@@ -41,6 +44,7 @@ internal static class Program
             }
         }
 
+        Console.WriteLine("seeds that reach: " + string.Join(", ", reached.Select(situation => $"{situation.Value} {situation.Key}")));
         Console.WriteLine("successful commands: " + string.Join(", ", done.Select(command => $"{command.Value} {command.Key}")));
         Console.WriteLine($"{seeds} seeds, {steps} steps, {writes} flushed writes, {violations} violations");
         return violations == 0 ? 0 : 1;

@@ -33,8 +33,8 @@ public sealed class VmSimulationTests : IDisposable
         string[] output = await RunAsync("run", first ?? "1", seeds ?? "110");
         if (first is null && seeds is null)
         {
-            // The default seeds would prove nothing about a command that is always refused.
-            Assert.DoesNotContain(" 0 ", output[^2], StringComparison.Ordinal);
+            // The default seeds would prove nothing about a command that is always refused, or about a dangerous situation that never arises.
+            Assert.All(output[^3..^1], counts => Assert.DoesNotContain(" 0 ", counts, StringComparison.Ordinal));
         }
     }
 

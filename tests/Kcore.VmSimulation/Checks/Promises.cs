@@ -1,3 +1,4 @@
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -6,6 +7,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Qemu;
@@ -41,6 +43,16 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
 
     private readonly Dictionary<SimulatedNode, TimeSpan> _workedAt = [];
     private readonly Dictionary<SimulatedNode, TimeSpan> _harmedAt = [];
+    private readonly Dictionary<SimulatedNode, TimeSpan> _damagedAt = [];
+
+    /// <summary>When the status of each VM last said "protected", and the node of its replica at that time.</summary>
+    private readonly Dictionary<UInt128, (TimeSpan At, NodeId Peer)> _protectedAt = [];
+
+    /// <summary>The replicas that a fault has changed, until they are right again.</summary>
+    private readonly HashSet<(SimulatedNode Node, UInt128 Vm)> _damaged = [];
+
+    /// <summary>The replicas that a user lets take over although they may be outdated.</summary>
+    private readonly HashSet<(SimulatedNode Node, UInt128 Vm)> _forced = [];
 
     private readonly Dictionary<(Machine Machine, VmFiles Vm), (Inode? Before, (string Node, FileContent Content)[] Disks)> _rollBacks = [];
 
@@ -62,7 +74,40 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     private Scheduler Scheduler => cluster.Scheduler;
 
     /// <summary>Notes a fault after which a copy on this node may lack writes, before the owner can know.</summary>
-    public void NoteHarm(SimulatedNode node) => _harmedAt[node] = Scheduler.Now;
+    /// <param name="isDamage">Whether the replicas may be useless afterwards. A power cut is no such fault.</param>
+    public void NoteHarm(SimulatedNode node, bool isDamage = false)
+    {
+        _harmedAt[node] = Scheduler.Now;
+        if (isDamage)
+        {
+            _damagedAt[node] = Scheduler.Now;
+        }
+    }
+
+    /// <summary>Notes that a fault has changed the file of a replica.</summary>
+    public void NoteDamage(SimulatedNode node, VmRecord replica)
+    {
+        NoteHarm(node, isDamage: true);
+        _damaged.Add((node, replica.Id));
+        TakeLost();
+    }
+
+    /// <summary>Accepts that a VM continues with whatever this replica has.</summary>
+    public void NoteConsent(SimulatedNode node, UInt128 vm)
+    {
+        _forced.Add((node, vm));
+        FollowConsents();
+    }
+
+    /// <summary>Whether a VM has been protected by a replica on this node, and no fault has damaged the replica since then.</summary>
+    public bool HasIntactReplica(SimulatedNode node, UInt128 vm) =>
+        !IsRewound && _protectedAt.TryGetValue(vm, out var last) && last.Peer == node.Id && !node.Machine.Volumes.Any(v => v.IsFailing || v.IsFull)
+        && (!_damagedAt.TryGetValue(node, out TimeSpan damaged) || last.At - damaged > StatusLag)
+        && node.Records.Any(record => record.Id == vm && record.Phase == VmPhase.Standby);
+
+    /// <summary>Whether a node has a VM with all its flushed writes.</summary>
+    public bool HasAllWrites(NodeId? node, UInt128 vm) =>
+        node is { } id && cluster[id].Records.FirstOrDefault(v => v.Id == vm) is { Phase: VmPhase.Ready } record && FaultOfFiles(cluster[id], record) is null;
 
     /// <summary>Accepts what a fault has just destroyed.</summary>
     public void NoteLoss()
@@ -84,6 +129,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     public void Check()
     {
         FollowRollBacks();
+        FollowConsents();
         long changes = writes.FlushedWrites + cluster.Nodes.Sum(node => node.Machine.Volumes.Sum(volume => volume.Changes));
         if (changes != _changes && TakeLost() is [var lost, ..])
         {
@@ -111,7 +157,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
                 Demand(writes.FaultOfVariables(node.Machine, guest.Vm), guest.Vm, node);
                 foreach (GraphNode disk in guest.Blocks.Disks)
                 {
-                    Demand(writes.FaultOf(guest.Vm, disk.Name, disk.File.Content), guest.Vm, node);
+                    Demand(writes.FaultOf(guest.Vm, disk.Name, disk.File), guest.Vm, node);
                 }
             }
 
@@ -120,7 +166,17 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
                 Demand(node.IsWitness ? "a witness has the VM or its copy" : null, vm.Name, node);
                 Demand(MayStartTwice(node, vm) ? "the host could start the guest while the target of its move does" : null, vm.Name, node);
                 Demand(FaultAfterTakeover(node, vm) is { } lack ? $"a takeover would use the copy, but {lack}" : null, vm.Name, node);
-                Demand(IsProtected(node, vm) && FaultOfCopy(node, vm) is { } fault ? $"the status says protected, but {fault}" : null, vm.Name, node);
+                if (IsProtected(node, vm))
+                {
+                    Demand(FaultOfCopy(node, vm) is { } fault ? $"the status says protected, but {fault}" : null, vm.Name, node);
+                    _protectedAt[vm.Id] = (Scheduler.Now, vm.Protection!.Peer!.Value);
+                }
+
+                if (_damaged.Contains((node, vm.Id)) && cluster.Log.Protections.GetValueOrDefault(vm.Id) is { IsComplete: true }
+                    && FaultOfFiles(node, vm) is null && node.Daemon!.Process.Run(() => node.Daemon.Get<CopyStore>().IsSound(vm)))
+                {
+                    cluster.Coverage.Note(Situation.ShortReplicaIsRepaired, _damaged.Remove((node, vm.Id)));
+                }
             }
         }
     }
@@ -142,7 +198,14 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
 
         if (HoldersOf(wish.Vm).ToArray() is not [(var node, var vm)])
         {
-            return HoldersOf(wish.Vm).Any() ? "several nodes have the VM" : wish.MayBeDeleted || HasLosses ? null : "no node has the VM";
+            return HoldersOf(wish.Vm).Any() ? "several nodes have the VM" : wish.MayBeDeleted || HasLosses ? null : Abandoned(wish);
+        }
+
+        // Only the removal of a dead host decides a move that it may have completed. A full disk stops a VM without protection too.
+        if ((vm.Move is { Stage: MoveStage.HandedOver } move && cluster[move.Peer].DiedAt is not null)
+            || (node.IsFull && node.Machine.Hypervisors.Exists(qemu => qemu.Vm == vm.Name && qemu.State == "io-error")))
+        {
+            return null;
         }
 
         VmStatus status = node.Daemon!.Get<LocalVms>().Of(vm).Status.Current;
@@ -150,13 +213,27 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         return vm.Phase != VmPhase.Ready ? $"the VM stays {vm.Phase} {vm.Move?.Stage} on {node.Name}: {status.Reason}"
             : !vm.IsWanted && !wish.MayBeOff ? "nobody has stopped the VM, but it is not wanted"
             : runs != vm.IsWanted ? $"the VM is not as wanted, but {status.State} on {node.Name}: {status.Reason}"
-            : vm.Protection is not null && !IsProtected(node, vm) && CanHaveCopy(node, vm.Protection)
+            : vm.Protection is not null && !IsProtected(node, vm) && CanBeProtected(node, vm.Protection)
                 ? $"the protection does not return on {node.Name}: {findings.FirstOrDefault()?.Text}"
             : null;
     }
 
-    private bool CanHaveCopy(SimulatedNode owner, VmProtection protection) =>
-        cluster.Members.Any(other => other != owner && !other.IsDrained && !other.IsWitness && (!protection.IsChosen || protection.Peer == other.Id));
+    /// <summary>Returns what is wrong if no living node has a VM.</summary>
+    private string? Abandoned(Wish wish)
+    {
+        VmRecord? vm = cluster.Nodes.Where(node => node.DiedAt is not null).SelectMany(node => node.Records)
+            .FirstOrDefault(record => record.Phase != VmPhase.Standby && Wish.FirstNameOf(record.Name) == wish.Vm);
+        return vm is null ? "no node has the VM"
+            : cluster.Log.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && cluster[row.Copy] is { DiedAt: null } peer
+                && HasIntactReplica(peer, vm.Id) && vm.Phase == VmPhase.Ready && peer.Find(vm.Name)?.Disks.SequenceEqual(vm.Disks) == true
+                ? $"its host stays dead, and nothing that the survivors suggest starts the VM with its replica on {peer.Name}"
+            : null;
+    }
+
+    private bool CanBeProtected(SimulatedNode owner, VmProtection protection) =>
+        !owner.IsFull && cluster.Log.Voters.Count(voter => voter != owner && voter.DiedAt is null) > cluster.Log.Voters.Length / 2
+        && cluster.Members.Any(other => other != owner && other is { IsDrained: false, IsWitness: false, IsFull: false, DiedAt: null }
+            && (!protection.IsChosen || protection.Peer == other.Id));
 
     private static bool MayStartTwice(SimulatedNode node, VmRecord vm) =>
         vm is { Phase: VmPhase.Leaving, Move.Stage: MoveStage.Sending or MoveStage.Asking or MoveStage.HandedOver }
@@ -169,7 +246,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         && node.Daemon!.Process.Run(() => node.Daemon.Get<CopyStore>().IsSound(vm)) ? fault : null;
 
     private string? FaultOfFiles(SimulatedNode node, VmRecord vm) => Store.Of(vm)
-        .Select(disk => node.Machine.Find(disk.Path) is { } copy ? writes.FaultOf(vm.Name, disk.Node, copy.Content) : $"{node.Name} lacks {disk.Path}")
+        .Select(disk => node.Machine.Find(disk.Path) is { } copy ? writes.FaultOf(vm.Name, disk.Node, copy) : $"{node.Name} lacks {disk.Path}")
         .FirstOrDefault(fault => fault is not null) ?? writes.FaultOfVariables(node.Machine, vm.Name);
 
     private string? FaultOfCopy(SimulatedNode owner, VmRecord vm)
@@ -191,6 +268,27 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
         bool mayBeStale = peer.Machine.Volumes.Any(volume => volume.IsFailing)
             || (_harmedAt.TryGetValue(peer, out TimeSpan harmed) && Scheduler.Now - harmed < unconfirmed + TimeSpan.FromMilliseconds(1));
         return mayBeStale || peer.Daemon?.Table.Current.Current.Find(vm.Name) is { IsHere: true } ? null : FaultOfFiles(peer, vm);
+    }
+
+    private void FollowConsents()
+    {
+        foreach ((SimulatedNode node, UInt128 id) in _forced)
+        {
+            VmRecord? vm = node.Records.FirstOrDefault(record => record.Id == id);
+            if (vm is not { Phase: VmPhase.Standby })
+            {
+                _forced.Remove((node, id));
+                continue;
+            }
+
+            foreach (Disk disk in Store.Of(vm))
+            {
+                if (node.Machine.Find(disk.Path) is { } replica && replica.Content.Length == disk.Spec.Bytes)
+                {
+                    writes.Permit(vm.Name, disk.Node, replica);
+                }
+            }
+        }
     }
 
     private void FollowRollBacks()

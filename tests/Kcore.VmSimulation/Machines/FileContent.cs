@@ -71,6 +71,9 @@ internal sealed class Inode(Volume volume, bool isDirectory = false)
 
     public FileContent Flushed { get; private set; } = FileContent.Empty;
 
+    /// <summary>How often a failed flush has dropped pages.</summary>
+    public int Failures { get; private set; }
+
     /// <exception cref="IOException">The volume is full.</exception>
     public void Change(FileContent content)
     {
@@ -83,7 +86,8 @@ internal sealed class Inode(Volume volume, bool isDirectory = false)
     {
         if (Content.Pages != Flushed.Pages && volume.IsFailing && volume.Scheduler.OneIn(2))
         {
-            Content = Content with { Pages = Flushed.Pages };
+            (Content, volume.HasFailed) = (Content with { Pages = Flushed.Pages }, true);
+            Failures++;
             throw new IOException("The file cannot be flushed: Input/output error", Volume.InputOutputError);
         }
 
@@ -101,4 +105,7 @@ internal sealed class Inode(Volume volume, bool isDirectory = false)
 
         Content = Flushed = kept;
     }
+
+    /// <summary>Changes the file on its device, as a fault from outside does.</summary>
+    public void Damage(Func<FileContent, FileContent> damage) => (Content, Flushed) = (damage(Content), damage(Flushed));
 }

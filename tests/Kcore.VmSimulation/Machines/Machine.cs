@@ -64,6 +64,9 @@ internal sealed class Machine
 
     public string[] Devices { get; set; } = [];
 
+    /// <summary>Called when a guard or the watchdog of systemd kills a hypervisor.</summary>
+    public Action? GuardKills { get; set; }
+
     public void Note(string what) => Scheduler.Note($"{Name} {what}");
 
     public Volume VolumeOf(string path) => Mounts.Find(v => path.StartsWith(v.Root, StringComparison.Ordinal)) ?? Mounts[^1];

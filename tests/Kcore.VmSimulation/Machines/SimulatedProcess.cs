@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Protection;
@@ -81,6 +82,15 @@ internal sealed class SimulatedProcess : Actor, IPlatform
         }
     }
 
+    public void KillAsGuard()
+    {
+        if (IsAlive)
+        {
+            Machine.GuardKills?.Invoke();
+            Exit();
+        }
+    }
+
     /// <summary>Keeps the code of a crashed process from changing anything on its way to the next await.</summary>
     public void BeforeChange()
     {
@@ -128,6 +138,8 @@ internal sealed class SimulatedProcess : Actor, IPlatform
             ? Task.FromResult<Stream>(listener.Connect(this))
             : Task.FromException<Stream>(new IOException($"{path}: Connection refused", new SocketException((int)SocketError.ConnectionRefused)));
 
+    public Task PumpAsync(StreamPump pump, CancellationToken token) => pump.RunAsync(token);
+
     public bool HasDevice(HomeNamespace home, string name) => Machine.Devices.Contains(name);
 
     public SystemUser? FindUser(string name) => null;
@@ -168,7 +180,7 @@ internal sealed class SimulatedProcess : Actor, IPlatform
             await Caller.PauseAsync();
         }
 
-        public override void EndAtOnce() => Caller.Deliver(() => Process.Exit());
+        public override void EndAtOnce() => Caller.Deliver(Caller._command is [_, UnitCommandLine.Guard, ..] ? Process.KillAsGuard : () => Process.Exit());
 
         public override void Freeze() => Caller.Deliver(Process.Freeze);
 

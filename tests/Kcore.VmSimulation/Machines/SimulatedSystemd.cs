@@ -48,7 +48,7 @@ internal sealed class SimulatedSystemd(Machine machine) : IProgramSupervisor
         if (_units.Values.FirstOrDefault(u => u.Hypervisor?.Process.Handle == process && u.Setting("NotifyAccess") == "main") is { Hypervisor: { } qemu } unit)
         {
             unit.Watchdog?.Dispose();
-            unit.Watchdog = _init.CreateTimer(_ => qemu.Process.Exit(), null, limit ?? Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            unit.Watchdog = _init.CreateTimer(_ => qemu.Process.KillAsGuard(), null, limit ?? Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         }
 
         return true;

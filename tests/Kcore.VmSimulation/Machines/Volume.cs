@@ -27,6 +27,9 @@ internal sealed class Volume
     /// <summary>Whether flushes may fail.</summary>
     public bool IsFailing { get; set; }
 
+    /// <summary>Whether it has ever returned an error.</summary>
+    public bool HasFailed { get; set; }
+
     public long Changes { get; set; }
 
     /// <summary>All files and directories, by their full paths.</summary>
@@ -44,6 +47,7 @@ internal sealed class Volume
     {
         if (isNeeded && IsFull)
         {
+            HasFailed = true;
             throw new IOException("No space left on device", DiskSpace.NoSpace);
         }
     }

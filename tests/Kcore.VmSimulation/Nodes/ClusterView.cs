@@ -130,8 +130,11 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
         return new ConfirmedView(Current.Current, confirmed is null ? "no quorum of the voters confirmed it" : null);
     }
 
-    public async Task<LedgerResult> ProposeAsync(LedgerCommand command, TimeSpan patience, CancellationToken token) =>
-        await AskAsync(() => Log.Apply(command), patience, token) ?? throw NoQuorum("the log does not answer", "");
+    public async Task<LedgerResult> ProposeAsync(LedgerCommand command, TimeSpan patience, CancellationToken token)
+    {
+        daemon.Deliver(() => node.Cluster.Coverage.Proposed(node, command));
+        return await AskAsync(() => Log.Apply(command), patience, token) ?? throw NoQuorum("the log does not answer", "");
+    }
 
     public RefusedException NoQuorum(string what, string last, string? give = null) =>
         new(ErrorCode.Unavailable, $"no quorum: {what}", next: "kctl cluster status");

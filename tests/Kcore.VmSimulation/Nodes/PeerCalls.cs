@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -45,11 +46,18 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
     public Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token) =>
         CallAsync(node, call => call.Get<CopyIntake>().ReceiveAsync(self.Id, VmJson.Read(announcement.Record)!, announcement, call.Aborted), token);
 
-    public Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, CancellationToken token) =>
-        OpenAsync(node, call => call.Get<CopyStore>().ServeAsync(vm.Id, vm.Protection!.Copy, disk, call.AcceptAsync, call.Aborted), null, token);
+    public Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token) => OpenAsync(
+        node, call => call.Get<CopyStore>().ServeAsync(new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), call.AcceptAsync, call.Aborted),
+        null, token);
 
     public Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token) =>
-        CallAsync(node, call => Task.FromResult(call.Get<CopyStore>().Accept(vm.Id, vm.Protection!.Copy, report)), token);
+        CallAsync(node, call => call.Get<ReplicaConfirmations>().AcceptAsync(new ReplicaReport(vm.Id, vm.Protection!.Copy, report), call.Aborted), token);
+
+    public Task<ReplicaAnswer[]> ConfirmAsync(NodeId node, ReplicaReport[] reports, CancellationToken token) =>
+        CallAsync(node, call => call.Get<ReplicaConfirmations>().ConfirmAsync(reports, call.Aborted), token);
+
+    public Task NoteStopAsync(NodeId node, CancellationToken token) =>
+        SendAsync(node, call => call.Get<ProtectionEnd>().NoteStopAsync(self.Id, call.Aborted), null, token);
 
     public Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token) => SendAsync(
         node,
@@ -66,33 +74,42 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
 
     private static RefusedException Silent(SimulatedNode node) => new(ErrorCode.Unavailable, $"node {node.Name} does not answer", next: "kctl get nodes");
 
-    private async Task<T> CallAsync<T>(NodeId node, Func<Call, Task<T>> serve, CancellationToken token)
+    private async Task<T> CallAsync<T>(NodeId node, Func<Call, Task<T>> serve, CancellationToken token, [CallerMemberName] string request = "")
     {
         T result = default!;
-        await SendAsync(node, async call => result = await serve(call), null, token);
+        await SendAsync(node, async call => result = await serve(call), null, token, request);
         return result;
     }
 
-    private async Task SendAsync(NodeId node, Func<Call, Task> serve, Func<Stream, CancellationToken, Task>? write, CancellationToken token) =>
-        await (await OpenAsync(node, serve, write, token)).DisposeAsync();
+    private async Task SendAsync(
+        NodeId node, Func<Call, Task> serve, Func<Stream, CancellationToken, Task>? write, CancellationToken token, [CallerMemberName] string request = "") =>
+        await (await OpenAsync(node, serve, write, token, request)).DisposeAsync();
 
     /// <summary>Returns when the other node has answered, or has accepted the connection.</summary>
-    private async Task<PeerConnection> OpenAsync(NodeId node, Func<Call, Task> serve, Func<Stream, CancellationToken, Task>? write, CancellationToken token)
+    private async Task<PeerConnection> OpenAsync(
+        NodeId node, Func<Call, Task> serve, Func<Stream, CancellationToken, Task>? write, CancellationToken token, [CallerMemberName] string request = "")
     {
         await caller.PauseAsync(token);
         SimulatedNode other = self.Cluster[node];
         SimulatedDaemon server = other.Daemon is { } running && view.StatusOf(other) != MemberStatus.Dead ? running : throw Silent(other);
-        bool IsLinked() => self.Side == other.Side && self.Machine.IsOn && other.Machine.IsOn;
-        var (head, body) = (PipeEnd.Pair(caller, server.Process, IsLinked), PipeEnd.Pair(caller, server.Process, IsLinked));
+        var link = new Link(() => self.Side == other.Side && self.Machine.IsOn && other.Machine.IsOn, () => self.BytesPerSecond ?? other.BytesPerSecond);
+        var (head, body) = (PipeEnd.Pair(caller, server.Process, link), PipeEnd.Pair(caller, server.Process, link));
         var call = new Call(server, head.Server, body.Server);
         var connection = new PeerConnection(body.Client, new Both(head.Client, body.Client));
         server.Process.Spawn(() => call.ServeAsync(serve));
+        self.Cluster.Coverage.Requested(request, other);
         try
         {
             await head.Client.WriteAsync(new byte[1], token);
             await (write?.Invoke(body.Client, token) ?? Task.CompletedTask);
             RefusedException? refusal = await head.Client.ReadAsync(new byte[1], token) == 0 ? Silent(other) : call.Refusal;
-            return refusal is null ? connection : throw refusal;
+            if (refusal is not null)
+            {
+                self.Cluster.Coverage.Refused(request, self, other, refusal);
+                throw refusal;
+            }
+
+            return connection;
         }
         catch
         {

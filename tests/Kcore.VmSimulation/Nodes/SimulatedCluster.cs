@@ -1,4 +1,5 @@
 using Kcore.Gossip;
+using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Qemu;
 using Kcore.VmSimulation.Runtime;
@@ -9,9 +10,9 @@ namespace Kcore.VmSimulation.Nodes;
 internal sealed class SimulatedCluster : IDisposable
 {
     /// <param name="hasWitness">Whether the third node, which is one of the first voters, is a witness.</param>
-    public SimulatedCluster(Scheduler scheduler, IGuestObserver observer, bool hasWitness)
+    public SimulatedCluster(Scheduler scheduler, IGuestObserver observer, bool hasWitness, bool comparesOften)
     {
-        Scheduler = scheduler;
+        (Scheduler, Coverage, ComparesOften) = (scheduler, new Coverage(this), comparesOften);
         Version qemu = scheduler.Pick<Version>([new(7, 2, 0), new(10, 0, 0)]);
         Nodes =
         [
@@ -32,6 +33,14 @@ internal sealed class SimulatedCluster : IDisposable
     public List<SimulatedNode> Nodes { get; }
 
     public SimulatedLog Log { get; }
+
+    public Coverage Coverage { get; }
+
+    /// <summary>Whether replicas are compared with their disks twice a minute.</summary>
+    public bool ComparesOften { get; }
+
+    /// <summary>When all hosts last lost their power.</summary>
+    public TimeSpan LostPowerAt { get; set; }
 
     /// <summary>The nodes that were not removed.</summary>
     public IEnumerable<SimulatedNode> Members => Nodes.Where(node => !Log.State.WasRemoved(node.Id));

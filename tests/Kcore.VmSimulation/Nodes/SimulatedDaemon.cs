@@ -53,6 +53,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton<IOwnFacts>(View).AddSingleton<IVmDestination>(peers).AddSingleton<ICopyHost>(peers)
             .AddSingleton<IDiskPrograms>(programs).AddSingleton<ICapabilityProbe>(programs)
             .AddSingleton((IProgramSupervisor?)node.Machine.Systemd ?? new SimulatedChildren(Process))
+            .AddSingleton(node.Cluster.ComparesOften ? ComparisonRules.Usual with { Interval = TimeSpan.FromSeconds(30) } : ComparisonRules.Usual)
             .AddSingleton<AttachmentTable>().AddSingleton<DataplaneReports>().AddSingleton<NicLoop>().AddSingleton<MoveService>().AddSingleton<NicRenames>()
             .AddSingleton<SimulatedNics>().AddSingleton<INics>(services => services.GetRequiredService<SimulatedNics>())
             .BuildServiceProvider();
@@ -66,8 +67,10 @@ internal sealed class SimulatedDaemon : ILogger
     public VmTable Table { get; }
 
     public Finding[] Findings => Process.Run(() =>
-        new IFindingSource[] { Get<VmHealth>(), Get<ProtectionService>(), Get<DiskDisposal>(), new LostVms(Table, Machine.Directories) }
-            .SelectMany(source => source.Findings).ToArray());
+        new IFindingSource[]
+        {
+            Get<VmHealth>(), Get<ProtectionService>(), Get<ReplicaFailover>(), Get<DiskDisposal>(), new LostVms(Table, Machine.Directories),
+        }.SelectMany(source => source.Findings).ToArray());
 
     /// <summary>VMs begin with empty disks, because the cache of images uses real files. Its directory cannot exist.</summary>
     private static DaemonOptions Options { get; } = DaemonOptions.Load(null, new() { ["vms:dataDir"] = "/dev/null/vms" });
@@ -83,9 +86,9 @@ internal sealed class SimulatedDaemon : ILogger
     {
         View.Show();
 
-        // The endpoints need these two, which remove unfinished files when they are created.
-        _ = (Get<VmSnapshots>(), Get<DiskWriter>());
-        IUpkeep[] upkeeps = [Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<VmFacts>()];
+        // The endpoints need these. They remove unfinished files or note the time when they are created.
+        _ = (Get<VmSnapshots>(), Get<DiskWriter>(), Get<VmFailover>());
+        IUpkeep[] upkeeps = [Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(), Get<VmFacts>()];
         Task[] loops = [NoteRecordsAsync(), .. upkeeps.Select(upkeep => upkeep.RunAsync(_stopping.Token))];
         _loops = Task.WhenAll(loops);
         await await Task.WhenAny(loops);
@@ -96,7 +99,7 @@ internal sealed class SimulatedDaemon : ILogger
     {
         Process.Deliver(() => Process.Spawn(async () =>
         {
-            await Get<ProtectionLoop>().ReleaseAllAsync();
+            await Get<ProtectionEnd>().StoppingAsync(CancellationToken.None);
             await _stopping.CancelAsync();
             await _loops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Process.Exit(0);
@@ -120,13 +123,18 @@ internal sealed class SimulatedDaemon : ILogger
 
     private async Task NoteRecordsAsync()
     {
-        string[] before = [];
+        VmSet before = Table.Current.Current;
+        Array.ForEach([.. before.Records.Values.Select(Describe)], _node.Machine.Note);
         await Table.Current.WhenAsync(
             set =>
             {
-                string[] now = [.. set.Records.Values.Select(Describe)];
-                Array.ForEach([.. now.Except(before)], _node.Machine.Note);
-                before = now;
+                Array.ForEach([.. set.Records.Values.Select(Describe).Except(before.Records.Values.Select(Describe))], _node.Machine.Note);
+                foreach (VmRecord vm in Process.IsAlive ? before.Records.Values : [])
+                {
+                    _node.Cluster.Coverage.Stored(_node, vm, set.Find(vm.Id));
+                }
+
+                before = set;
                 return false;
             },
             _stopping.Token);

@@ -30,6 +30,9 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
 
     public ImmutableArray<SimulatedNode> Voters { get; private set; } = [];
 
+    /// <summary>Whether the log has no leader, although the nodes reach each other.</summary>
+    public bool IsElecting { get; set; }
+
     public Publication Facts => _facts ??= new Publication(
         new LogMark(State.Epoch, State.AppliedIndex),
         [.. State.EnumerateAll().OfType<LedgerChange.Put>().Select(put => Publication.Entry(NodeId.Raft, FactCodec.Publish(put.Fact)))]);
@@ -47,7 +50,7 @@ internal sealed class SimulatedLog(SimulatedCluster cluster)
         Configure(Configuration.Of([.. cluster.Nodes.Take(3).Select(node => node.MemberId)]));
     }
 
-    public bool HasQuorum(SimulatedNode node) => Voters.Count(node.Hears) > Voters.Length / 2;
+    public bool HasQuorum(SimulatedNode node) => !IsElecting && Voters.Count(node.Hears) > Voters.Length / 2;
 
     public LedgerResult Apply(LedgerCommand command)
     {

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
 using Kcore.Raft;
 using Kcore.VmSimulation.Machines;
@@ -10,6 +11,7 @@ namespace Kcore.VmSimulation.Nodes;
 internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine machine) : IDisposable
 {
     private readonly List<StateDatabase> _databases = [];
+    private VmSet? _lastRecords;
 
     public SimulatedCluster Cluster => cluster;
 
@@ -30,6 +32,26 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
     /// <summary>Only nodes on the same side of a split reach each other.</summary>
     public int Side { get; set; }
 
+    /// <summary>Null if its link has no limit.</summary>
+    public double? BytesPerSecond { get; set; }
+
+    /// <summary>When it went off for good. Null if it did not.</summary>
+    public TimeSpan? DiedAt { get; set; }
+
+    /// <summary>When the last daemon started.</summary>
+    public TimeSpan StartedAt { get; private set; }
+
+    /// <summary>When a daemon last ended in order. Null if none did.</summary>
+    public TimeSpan? StoppedAt { get; private set; }
+
+    /// <summary>Whether the daemon hangs, or has ended without notice.</summary>
+    public bool HasFailed => Daemon is null ? !(StoppedAt >= StartedAt) : Daemon.Process.IsFrozen;
+
+    public bool IsFull => machine.Volumes.Any(volume => volume.IsFull);
+
+    /// <summary>The stored records, also while no daemon runs.</summary>
+    public IEnumerable<VmRecord> Records => (Daemon?.Table.Current.Current ?? _lastRecords)?.Records.Values ?? [];
+
     public bool IsWitness { get; init; }
 
     public bool IsDrained { get; set; }
@@ -40,11 +62,18 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
     /// <summary>The stored catalog, by origin.</summary>
     public ImmutableSortedDictionary<NodeId, Publication> Known { get; set; } = ImmutableSortedDictionary<NodeId, Publication>.Empty;
 
+    public VmRecord? Find(string vm) => (Daemon?.Table.Current.Current ?? _lastRecords)?.Find(vm);
+
     public bool Hears(SimulatedNode other) => other.Side == Side && other.Daemon is { Process.IsWorking: true };
 
-    /// <summary>Boots the machine and starts a daemon, as far as they do not run.</summary>
+    /// <summary>Boots the machine and starts a daemon, as far as they do not run. A dead host stays off.</summary>
     public void Start()
     {
+        if (DiedAt is not null)
+        {
+            return;
+        }
+
         if (!machine.IsOn)
         {
             machine.Boot();
@@ -52,13 +81,17 @@ internal sealed class SimulatedNode(SimulatedCluster cluster, NodeId id, Machine
 
         if (Daemon is null)
         {
-            Epoch++;
+            (Epoch, StartedAt) = (Epoch + 1, cluster.Scheduler.Now);
             machine.Note($"starts its daemon{(machine.Systemd is null ? " without systemd" : "")}");
             StateDatabase database = CopyOf(Stored);
             Daemon = new SimulatedDaemon(this, database);
 
             // The code of a crashed daemon can still write to its database, but not to this copy.
-            Daemon.Process.Exited += _ => (Daemon, Stored) = (null, CopyOf(database));
+            Daemon.Process.Exited += status =>
+            {
+                StoppedAt = status == 0 ? cluster.Scheduler.Now : StoppedAt;
+                (_lastRecords, Daemon, Stored) = (Daemon.Table.Current.Current, null, CopyOf(database));
+            };
             Daemon.Start();
         }
     }

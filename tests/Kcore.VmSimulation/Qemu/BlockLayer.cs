@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Vms.Copies;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;
@@ -19,22 +18,30 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     /// <summary>The disks that the guest can write.</summary>
     public IEnumerable<GraphNode> Disks => _nodes.Where(n => n.Name.StartsWith("disk", StringComparison.Ordinal) && hasDevice(n.Name));
 
-    /// <summary>Waits for the request in progress, and keeps further ones back.</summary>
+    /// <summary>Waits for the requests in progress, and keeps further ones back.</summary>
     public Task<Turn> DrainAsync() => Turn.TakeAsync(_requests);
 
-    /// <summary>Writes and flushes a page. The caller has drained the disks.</summary>
-    public async Task WriteAsync(GraphNode disk, long at, byte[] page)
+    /// <summary>Performs a request of the guest. A mirror gets no flushes. The caller has drained the disks.</summary>
+    public async Task PerformAsync(GraphNode disk, BlockRequest request)
     {
-        disk.File.Change(disk.File.Content.Written(page, at));
-        disk.Bitmaps.ForEach(bitmap => bitmap.NoteWrite(at));
-        if (_mirrors.Find(m => m.Disk == disk && m.IsActive) is { } mirror)
+        await disk.PerformAsync(request, qemu);
+        if (request != BlockRequest.Flush && _mirrors.Find(m => m.Disk == disk && m.IsActive) is { } mirror)
         {
-            await SendAsync(mirror, CopyCommand.Write, at, page);
+            await SendAsync(mirror, request);
+        }
+    }
+
+    /// <summary>Flushes all disks and NBD clients, as QEMU does when its guest stops. The caller has drained the disks.</summary>
+    /// <returns>False if the flush of a disk has failed.</returns>
+    public async Task<bool> TryFlushAsync()
+    {
+        bool areFlushed = true;
+        foreach (GraphNode node in Disks.Concat(_nodes.Where(n => n.Target is not null)).ToArray())
+        {
+            areFlushed &= await TryAsync(node, BlockRequest.Flush) || node.Target is not null;
         }
 
-        // QEMU does not pass the flushes of the guest on to a mirror.
-        disk.File.Change(disk.File.Content.Written(page, at));
-        disk.File.Sync(isDataOnly: true);
+        return areFlushed;
     }
 
     public GraphNode Add(JsonNode options, NbdTarget? target = null)
@@ -46,15 +53,22 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
             Path = path,
             Target = target,
             OwnFile = path.Length == 0 ? null : qemu.Files.Get(path),
-            Child = (options["file"] ?? options["image"]) switch { null => null, JsonObject file => Add(file), var child => Find(child) },
+            Child = (options["file"] ?? options["image"] ?? options["children"]?[0]) switch
+            {
+                null => null,
+                JsonObject file => Add(file),
+                var child => Find(child),
+            },
+            Second = options["children"]?[1] is { } second ? Find(second) : null,
         };
-        node.Bytes = target?.Bytes ?? node.File.Content.Length;
+        node.Bytes = target?.Bytes ?? (long?)options["size"] ?? node.Chain.Last().OwnFile?.Content.Length ?? node.Child!.Bytes;
+        Refuse(node.Second is not null && node.Second.Bytes != node.Child!.Bytes, "Could not refresh total sector count: Input/output error");
         _nodes.Add(node);
         return node;
     }
 
     /// <returns>Null if the command is no query of this layer.</returns>
-    public object? Query(string command) => command switch
+    public object? Query(string command, JsonNode? arguments) => command switch
     {
         "query-named-block-nodes" => _nodes.Select(n => new
         {
@@ -64,7 +78,12 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
             Image = new { VirtualSize = n.Bytes },
             DirtyBitmaps = n.Bitmaps.Select(b => new { b.Name, Count = b.DirtyBytes, Busy = IsBusy(b) }),
         }),
-        "query-blockstats" => Disks.Select(d => new { NodeName = d.Name, Stats = new { rd_bytes = 0, failed_wr_operations = d.FailedWrites } }),
+        "query-blockstats" => ((bool?)arguments?["query-nodes"] == true ? _nodes : Disks).Select(n => new
+        {
+            NodeName = n.Name,
+            Parent = n is { Second: null, Child: { } child } ? new { NodeName = child.Name } : null,
+            Stats = new { rd_bytes = 0, failed_wr_operations = n.FailedWrites },
+        }),
         "query-block-exports" => _exports.Select(e => new { e.Id }),
         "query-jobs" => _mirrors.Select(m => new { m.Id, m.Status, m.Error, CurrentProgress = 0, TotalProgress = m.Disk.Bytes }),
         "query-yank" => _nodes.Where(n => n.Target is not null).Select(n => new { Type = "block-node", NodeName = n.Name }),
@@ -74,7 +93,7 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     public async Task ExecuteAsync(string command, JsonNode arguments)
     {
         string Text(string name) => (string)arguments[name]!;
-        if (command is "blockdev-reopen" or "blockdev-mirror" or "block_resize")
+        if (command is "blockdev-mirror" or "block_resize")
         {
             (await DrainAsync()).Dispose();
         }
@@ -83,19 +102,15 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
         {
             case "blockdev-add":
                 NbdTarget? target = arguments["server"]?["path"] is not { } socket ? null
-                    : new NbdTarget(qemu, (string)socket!, Text("export"), (int?)arguments["reconnect-delay"] > 0);
+                    : new NbdTarget(qemu, (string)socket!, Text("export"), (int?)arguments["reconnect-delay"] ?? 0);
                 await (target?.ConnectAsync() ?? Task.CompletedTask);
                 Add(arguments, target);
                 break;
             case "blockdev-del":
-                Remove(Find(arguments["node-name"]));
+                await RemoveAsync(Find(arguments["node-name"]));
                 break;
             case "blockdev-reopen":
-                foreach ((GraphNode disk, GraphNode file) in arguments["options"]!.AsArray().Select(o => (Find(o!["node-name"]), Find(o["file"]))).ToArray())
-                {
-                    (disk.Child, file.Before) = (file, disk.Read());
-                }
-
+                await ReopenAsync([.. arguments["options"]!.AsArray().Select(o => (Find(o!["node-name"]), Find(o["file"])))]);
                 break;
             case "block_resize":
                 Resize(Find(arguments["node-name"]), (long)arguments["size"]!);
@@ -165,19 +180,52 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
 
     private bool HasJob(GraphNode node) => _mirrors.Exists(m => m.IsActive && (m.Disk == node || m.Copy == node));
 
-    private void Remove(GraphNode node)
+    private bool HasParent(GraphNode node) => _nodes.Exists(n => n.Child == node || n.Second == node);
+
+    private async Task<bool> TryAsync(GraphNode node, BlockRequest request)
     {
-        Refuse(hasDevice(node.Name) || HasJob(node) || _nodes.Exists(n => n.Child == node) || _exports.Exists(e => e.Node == node), $"{node.Name} is in use");
+        try
+        {
+            await node.PerformAsync(request, qemu);
+            return true;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>QEMU flushes a node before it closes it, so this waits for an NBD server.</summary>
+    private async Task RemoveAsync(GraphNode node)
+    {
+        Refuse(hasDevice(node.Name) || HasJob(node) || HasParent(node) || _exports.Exists(e => e.Node == node), $"{node.Name} is in use");
+        await (node.Target is not null || node.HasQuorum ? TryAsync(node, BlockRequest.Flush) : Task.CompletedTask);
         node.Target?.Dispose();
         _nodes.Remove(node);
-        if (node.Child is { Name: ['#', ..] } file && !_nodes.Exists(n => n.Child == file))
+        _nodes.RemoveAll(n => n.Name[0] == '#' && !HasParent(n));
+    }
+
+    /// <summary>Gives nodes other children at one moment, after a flush of each (bdrv_reopen_multiple in block.c).</summary>
+    private async Task ReopenAsync((GraphNode Node, GraphNode Child)[] changes)
+    {
+        using Turn turn = await DrainAsync();
+        foreach ((GraphNode node, _) in changes)
         {
-            _nodes.Remove(file);
+            Refuse(!await TryAsync(node, BlockRequest.Flush), "Error flushing drive: Input/output error");
         }
+
+        foreach ((GraphNode node, GraphNode child) in changes)
+        {
+            node.Child = child;
+            child.Before ??= child.Driver == "copy-before-write" ? child.Read() : null;
+        }
+
+        _nodes.RemoveAll(n => n.Name[0] == '#' && !HasParent(n));
     }
 
     private void Resize(GraphNode disk, long bytes)
     {
+        Refuse(disk.HasQuorum, "Image format driver does not support resize");
         Refuse(HasJob(disk), $"{disk.Name} is in use by a job");
         disk.Bytes = disk.Bitmaps.Exists(IsBusy) ? throw new InvalidOperationException("QEMU aborts: a disk with a busy dirty bitmap is resized") : bytes;
     }
@@ -200,7 +248,7 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
             foreach (long at in copiesAll ? mirror.Disk.File.Content.Pages.Keys : [])
             {
                 using Turn turn = await DrainAsync();
-                await SendAsync(mirror, CopyCommand.Write, at, mirror.Disk.File.Content.Pages.GetValueOrDefault(at, []));
+                await SendAsync(mirror, mirror.Disk.File.Content.Pages.TryGetValue(at, out byte[]? page) ? BlockRequest.Write(at, page) : BlockRequest.Zero(at));
             }
 
             Advance(mirror, mirror is { IsActive: true, Error: null } ? "ready" : "concluded");
@@ -211,13 +259,13 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     {
         mirror.Copy.Target!.IsCancelled = isForced;
         using Turn turn = await DrainAsync();
-        await (isForced ? Task.CompletedTask : SendAsync(mirror, CopyCommand.Flush, 0, []));
+        await (isForced ? Task.CompletedTask : SendAsync(mirror, BlockRequest.Flush));
         Advance(mirror, "concluded");
     });
 
-    private async Task SendAsync(Mirror mirror, CopyCommand command, long at, byte[] data)
+    private async Task SendAsync(Mirror mirror, BlockRequest request)
     {
-        if (mirror.IsActive && !await mirror.Copy.Target!.TrySendAsync(command, at, data))
+        if (mirror.IsActive && !await TryAsync(mirror.Copy, request))
         {
             mirror.Error = "Input/output error";
             Advance(mirror, "concluded");

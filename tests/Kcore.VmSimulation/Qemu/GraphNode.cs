@@ -1,8 +1,9 @@
+using Kcore.Daemon.Vms.Copies;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;
 
-/// <summary>A block node of QEMU: a file, a disk, a filter, or the target of a mirror.</summary>
+/// <summary>A block node of QEMU: a file, a disk, a filter, a quorum, or an NBD client.</summary>
 internal sealed class GraphNode(string name, string driver)
 {
     public string Name => name;
@@ -12,6 +13,9 @@ internal sealed class GraphNode(string name, string driver)
     public string Path { get; init; } = "";
 
     public GraphNode? Child { get; set; }
+
+    /// <summary>The second child of a quorum.</summary>
+    public GraphNode? Second { get; init; }
 
     public NbdTarget? Target { get; init; }
 
@@ -27,7 +31,42 @@ internal sealed class GraphNode(string name, string driver)
 
     public long FailedWrites { get; set; }
 
+    /// <summary>This node, its child, and so on.</summary>
+    public IEnumerable<GraphNode> Chain => Child is null ? [this] : Child.Chain.Prepend(this);
+
+    public bool HasQuorum => Chain.Any(node => node.Second is not null);
+
     public Inode File => OwnFile ?? Child!.File;
+
+    /// <summary>Passes a request on to the files and servers below this node.</summary>
+    /// <exception cref="IOException">One of them has failed.</exception>
+    public async Task PerformAsync(BlockRequest request, SimulatedProcess qemu)
+    {
+        try
+        {
+            if (Second is not null)
+            {
+                await PerformOnBothAsync(request, qemu);
+            }
+            else if (OwnFile is null)
+            {
+                await (Target?.SendAsync(request) ?? Child?.PerformAsync(request, qemu) ?? Task.CompletedTask);
+            }
+            else if (request.Command == CopyCommand.Flush)
+            {
+                OwnFile.Sync(isDataOnly: true);
+            }
+            else
+            {
+                OwnFile.Change(request.Data is [] ? OwnFile.Content.Cleared(request.At, request.Length) : OwnFile.Content.Written(request.Data, request.At));
+            }
+        }
+        finally
+        {
+            // QEMU marks a block when the request has ended, also after an error (bdrv_co_write_req_finish in block/io.c).
+            Bitmaps.ForEach(bitmap => bitmap.NoteWrite(request));
+        }
+    }
 
     public FileContent Read() => driver switch
     {
@@ -35,6 +74,20 @@ internal sealed class GraphNode(string name, string driver)
         "blkdebug" => Child!.Read(),
         _ => File.Content with { Length = Bytes },
     };
+
+    /// <summary>A quorum writes to its children at the same time, and flushes one after the other (block/quorum.c).</summary>
+    private async Task PerformOnBothAsync(BlockRequest request, SimulatedProcess qemu)
+    {
+        Task first = FirstAsync();
+        await (request.Command == CopyCommand.Flush ? Task.WhenAny(first) : Task.CompletedTask);
+        await Task.WhenAll(first, Second!.PerformAsync(request, qemu));
+
+        async Task FirstAsync()
+        {
+            await (qemu.Scheduler.OneIn(4) ? qemu.PauseAsync() : Task.CompletedTask);
+            await Child!.PerformAsync(request, qemu);
+        }
+    }
 }
 
 /// <summary>A dirty bitmap.</summary>
@@ -48,5 +101,5 @@ internal sealed class Bitmap(string name, int granularity, bool isEnabled)
 
     public bool Has(long at) => Blocks.Contains(at / granularity);
 
-    public void NoteWrite(long at) => Blocks.UnionWith(isEnabled ? [at / granularity] : []);
+    public void NoteWrite(BlockRequest request) => Blocks.UnionWith(isEnabled && request.Length > 0 ? [request.At / granularity] : []);
 }

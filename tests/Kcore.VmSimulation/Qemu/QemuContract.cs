@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -17,14 +18,14 @@ using Kcore.VmSimulation.Runtime;
 namespace Kcore.VmSimulation.Qemu;
 
 /// <summary>
-/// Uses two hypervisors as backups, mirrors and moves do, and prints what it sees. A test runs this with the real and with the simulated QEMU, and
+/// Uses two hypervisors as backups, replicas and moves do, and prints what it sees. A test runs this with the real and with the simulated QEMU, and
 /// compares the output.
 /// </summary>
 /// <param name="start">Starts a hypervisor with these arguments.</param>
 internal sealed class QemuContract(VmDirectories directories, HostCapabilities host, TimeProvider time, Action<ImmutableArray<string>> start)
 {
     private const int Block = 64 << 10;
-    private const string First = "0000000a.00000001", Second = "0000000a.00000002";
+    private const string First = "0000000a.00000001", Second = "0000000a.00000002", Third = "0000000a.00000003";
 
     private readonly VmFiles _source = directories.Of("source"), _target = directories.Of("target");
 
@@ -60,9 +61,10 @@ internal sealed class QemuContract(VmDirectories directories, HostCapabilities h
     private static DiskSet DisksOf(VmFiles files) => new(new Disk(VmDisk.ForBoot(16 * Block), files.Disk));
 
     /// <summary>Writes through the device of the guest, so that filters and mirrors see it.</summary>
-    private static Task WriteAsync(QmpMonitor qemu, int block, byte value) => qemu.ExecuteAsync(
-        "human-monitor-command", new JsonObject { ["command-line"] = $"qemu-io -d disk0/virtio-backend \"write -q -P {value} {block * Block} 4096 \"" },
-        default);
+    private static Task RequestAsync(QmpMonitor qemu, string request) =>
+        qemu.ExecuteAsync("human-monitor-command", new JsonObject { ["command-line"] = $"qemu-io -d disk0/virtio-backend \"{request}\"" }, default);
+
+    private static Task WriteAsync(QmpMonitor qemu, int block, byte value) => RequestAsync(qemu, $"write -q -P {value} {block * Block} 4096");
 
     private static string Summary(byte[] disk) => string.Concat(disk.Chunk(Block).Select(block => block[0]));
 
@@ -91,6 +93,7 @@ internal sealed class QemuContract(VmDirectories directories, HostCapabilities h
         await WriteAsync(source, 1, 1);
         await BackUpAsync(source, new PointName(First, null), block: 2);
         await BackUpAsync(source, new PointName(Second, First), block: 3);
+        await ReplicateAsync(source);
 
         await target.Migration.ListenAsync(DisksOf(_target), _target.SocketOf("disk"), _target.SocketOf("memory"), default);
         await MirrorAsync(source, block: 4);
@@ -135,6 +138,41 @@ internal sealed class QemuContract(VmDirectories directories, HostCapabilities h
         await TryAsync("removing a filter in use", qemu.Blocks.RemoveAsync("keeper", default));
         await point.EndAsync(default);
         await ShowAsync("after the backup", qemu);
+    }
+
+    private async Task ReplicateAsync(QmpMonitor qemu)
+    {
+        (Disk disk, string socket) = (DisksOf(_source).Boot, _source.SocketOf("replica"));
+        using IListener listener = Host.Current.Listen(socket);
+        using var end = new CancellationTokenSource();
+        var replica = new RecordingReplica(listener, disk.Spec.Bytes);
+        Task serving = replica.ServeAsync(end.Token);
+        await StepAsync("adding a quorum", qemu.Graph.AddQuorumAsync(disk, disk.Spec.Bytes, socket, CopyProtocol.Continued, reconnectSeconds: 600, default));
+        await StepAsync("using it", qemu.Graph.UseQuorumsAsync([disk], default));
+        await StepAsync("a write", WriteAsync(qemu, 7, 7));
+        await StepAsync("a flush", RequestAsync(qemu, "flush"));
+        await StepAsync("a zeroing", RequestAsync(qemu, $"write -q -z {Block} 4096"));
+        replica.DropsNext = true;
+        await StepAsync("a write that loses its connection", WriteAsync(qemu, 8, 8));
+        await StepAsync("a backup", BackUpAsync(qemu, new PointName(Third, Second), block: 9));
+        await StepAsync("a drain", qemu.Graph.DrainAsync(disk, default));
+        await StepAsync("a resize", qemu.ResizeDiskAsync(disk.Node, 2 * disk.Spec.Bytes, default));
+        await StepAsync("removing the replica in use", qemu.Blocks.RemoveAsync("replica", default));
+        await StepAsync("a pause", qemu.PauseAsync(default));
+        await qemu.ContinueAsync(default);
+        replica.IsFailing = true;
+        await StepAsync("removing the quorum while the replica fails", qemu.Graph.RemoveQuorumsAsync([disk], default));
+        replica.IsFailing = false;
+        await StepAsync("removing the quorum", qemu.Graph.RemoveQuorumsAsync([disk], default));
+        await ShowAsync("without the quorum", qemu);
+        await end.CancelAsync();
+        await serving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        async Task StepAsync(string what, Task step)
+        {
+            await TryAsync(what, step);
+            Console.WriteLine($"  the replica got {replica.TakeRequests()}; quorum in use: {await qemu.Graph.HaveQuorumsAsync([disk], default)}");
+        }
     }
 
     private async Task MirrorAsync(QmpMonitor qemu, byte block)

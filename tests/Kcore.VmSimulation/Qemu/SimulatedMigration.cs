@@ -4,7 +4,7 @@ using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Qemu;
 
-/// <summary>The transfer of a guest between two <see cref="SimulatedQemu"/>. The UEFI variables are sent twice: for the passes and the last part.</summary>
+/// <summary>The transfer of a guest between two <see cref="SimulatedQemu"/>. Its id and its UEFI variables are sent twice: as passes and last part.</summary>
 internal sealed class SimulatedMigration(SimulatedQemu qemu)
 {
     private string? _status;
@@ -43,20 +43,24 @@ internal sealed class SimulatedMigration(SimulatedQemu qemu)
         if (_target == target)
         {
             (_stateBefore, qemu.State) = (qemu.State, "finish-migrate");
-            Advance(TrySend() ? "pre-switchover" : "failed");
+            bool isFlushed = await qemu.Blocks.TryFlushAsync();
+            if (_target == target)
+            {
+                Advance(isFlushed && TrySend() ? "pre-switchover" : "failed");
+            }
         }
     }
 
     private async Task ReceiveAsync(Stream source)
     {
-        byte[] both = new byte[2 * sizeof(long)];
-        if (await source.ReadAtLeastAsync(both, both.Length, throwOnEndOfStream: false) < both.Length || !TryStore(BitConverter.ToInt64(both, sizeof(long))))
+        byte[] both = new byte[4 * sizeof(long)];
+        if (await source.ReadAtLeastAsync(both, both.Length, throwOnEndOfStream: false) < both.Length || !TryStore(BitConverter.ToInt64(both.AsSpan(^8))))
         {
             qemu.Process.Exit(1);
             return;
         }
 
-        qemu.State = "paused";
+        (qemu.Guest.Id, qemu.State) = (BitConverter.ToInt64(both), "paused");
         Advance("completed");
     }
 
@@ -79,7 +83,7 @@ internal sealed class SimulatedMigration(SimulatedQemu qemu)
 
     private bool TrySend()
     {
-        _target!.Write(_target.IsClosed ? [] : BitConverter.GetBytes(qemu.Variables));
+        _target!.Write(_target.IsClosed ? [] : [.. BitConverter.GetBytes(qemu.Guest.Id), .. BitConverter.GetBytes(qemu.Variables)]);
         return !_target.IsClosed;
     }
 

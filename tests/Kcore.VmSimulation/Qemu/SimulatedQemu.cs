@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
 using Kcore.VmSimulation.Machines;
@@ -9,17 +10,7 @@ using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Qemu;
 
-/// <summary>Chooses what guests write, and learns what they have flushed.</summary>
-internal interface IGuestObserver
-{
-    /// <summary>Whether guests store the content of each write in their UEFI variables, before they write it to a disk.</summary>
-    bool HasVariables { get; }
-
-    /// <returns>The offset and the content of the next write, and what to call when it is flushed.</returns>
-    (long At, byte[] Page, Action Flushed) BeginWrite(string vm, GraphNode disk);
-}
-
-/// <summary>A QEMU that reads the real command line and speaks QMP and NBD on its sockets. Its guest writes and flushes from time to time.</summary>
+/// <summary>A QEMU that reads the real command line and speaks QMP and NBD on its sockets.</summary>
 internal sealed class SimulatedQemu
 {
     public const string MachineType = "pc-q35-7.2";
@@ -30,12 +21,13 @@ internal sealed class SimulatedQemu
     private readonly List<Stream> _monitors = [];
     private readonly HashSet<string> _devices = [];
     private readonly SimulatedMigration _migration;
+    private bool _hasThreshold;
 
     private SimulatedQemu(SimulatedProcess process, string vm)
     {
         (Process, Vm) = (process, vm);
         Blocks = new BlockLayer(process, _devices.Contains, name => Notify(name));
-        _migration = new SimulatedMigration(this);
+        (_migration, Guest) = (new SimulatedMigration(this), new SimulatedGuest(this));
     }
 
     public SimulatedProcess Process { get; }
@@ -44,11 +36,21 @@ internal sealed class SimulatedQemu
 
     public BlockLayer Blocks { get; }
 
+    public SimulatedGuest Guest { get; }
+
     /// <summary>A RunState of qapi/run-state.json.</summary>
     public string State
     {
         get;
-        set => Process.Machine.Note($"qemu {Vm} is {field = value}");
+        set
+        {
+            bool ran = field == "running";
+            Process.Machine.Note($"qemu {Vm} is {field = value}");
+            if (ran != (value == "running"))
+            {
+                Notify(ran ? "STOP" : "RESUME");
+            }
+        }
     } = "";
 
     public bool Runs => State == "running" && Process.IsWorking;
@@ -57,7 +59,17 @@ internal sealed class SimulatedQemu
     public long Variables
     {
         get => VariablesOf(Process.Machine, Vm);
-        set => Process.Files.WriteDurably(Machine.Directories.Of(Vm).FirmwareVariables, BitConverter.GetBytes(value));
+        set
+        {
+            using HostFile file = Process.Files.TryOpen(Machine.Directories.Of(Vm).FirmwareVariables, OpenMode.Write)!;
+            file.WriteAt(BitConverter.GetBytes(value), 0);
+            file.Sync();
+            if (_hasThreshold)
+            {
+                _hasThreshold = false;
+                Notify("BLOCK_WRITE_THRESHOLD", new { NodeName = "variables" });
+            }
+        }
     }
 
     /// <inheritdoc cref="Variables"/>
@@ -77,6 +89,16 @@ internal sealed class SimulatedQemu
             throw new IOException("Failed to get the write lock");
         }
 
+        VmFiles files = Machine.Directories.Of(qemu.Vm);
+        if (machine.Observer is { HasVariables: true } && machine.Find(files.FirmwareVariables) is null)
+        {
+            // With UEFI, the daemon would have created this file.
+            using HostFile variables = qemu.Process.Files.TryOpen(files.FirmwareVariables, OpenMode.New)!;
+            variables.SetLength(sizeof(long));
+            variables.Sync();
+            qemu.Process.Files.FlushDirectory(files.Directory);
+        }
+
         foreach (string socket in options["-chardev"])
         {
             var oneClient = new SemaphoreSlim(1);
@@ -94,7 +116,7 @@ internal sealed class SimulatedQemu
             qemu.State = $"gone with status {status}";
             machine.Hypervisors.Remove(qemu);
         };
-        qemu.Process.Spawn(qemu.RunGuestAsync);
+        qemu.Process.Spawn(qemu.Guest.RunAsync);
         return qemu;
     }
 
@@ -106,6 +128,8 @@ internal sealed class SimulatedQemu
         if (isNoticed && Runs)
         {
             Notify("SHUTDOWN", new { Reason = "guest-shutdown" });
+            State = "shutdown";
+            await Blocks.TryFlushAsync();
             Process.Exit(0);
         }
     });
@@ -117,38 +141,6 @@ internal sealed class SimulatedQemu
         if (monitor is PipeEnd { IsClosed: false })
         {
             monitor.Write([.. JsonSerializer.SerializeToUtf8Bytes(message, Qmp), (byte)'\n']);
-        }
-    }
-
-    private async Task RunGuestAsync()
-    {
-        while (Process.Machine.Observer is { } observer)
-        {
-            await Task.Delay(Process.Scheduler.Between(0.02, 6), Process);
-            using Turn turn = await Blocks.DrainAsync();
-            if (Runs)
-            {
-                GraphNode disk = Process.Scheduler.Pick([.. Blocks.Disks]);
-                (long at, byte[] page, Action flushed) = observer.BeginWrite(Vm, disk);
-                try
-                {
-                    if (observer.HasVariables)
-                    {
-                        Variables = BitConverter.ToInt64(page);
-                    }
-
-                    await Blocks.WriteAsync(disk, at, page);
-                    Process.Deliver(flushed);
-                }
-                catch (IOException e) when (DiskSpace.IsFull(e))
-                {
-                    State = "io-error";
-                }
-                catch (IOException)
-                {
-                    disk.FailedWrites++;
-                }
-            }
         }
     }
 
@@ -177,7 +169,7 @@ internal sealed class SimulatedQemu
         string command = (string)(request["execute"] ?? request["exec-oob"])!;
         try
         {
-            object? answer = Query(command);
+            object? answer = Query(command, request["arguments"]);
             await (answer is null ? ExecuteAsync(command, request["arguments"]!) : Task.CompletedTask);
             Send(monitor, new { Return = answer ?? new object(), Id = request["id"] });
         }
@@ -187,7 +179,7 @@ internal sealed class SimulatedQemu
         }
     }
 
-    private object? Query(string command) => command switch
+    private object? Query(string command, JsonNode? arguments) => command switch
     {
         "query-status" => new { Status = State },
         "query-block" => new[] { new { IoStatus = State == "io-error" ? "nospace" : "ok" } },
@@ -196,7 +188,7 @@ internal sealed class SimulatedQemu
         "query-cpu-model-expansion" => new { Model = new { Props = new { Sse = true } } },
         "qom-get" => MachineType + "-machine",
         "qom-list" => _devices.Select(device => new { Name = device }),
-        _ => Blocks.Query(command),
+        _ => Blocks.Query(command, arguments),
     };
 
     private async Task ExecuteAsync(string command, JsonNode arguments)
@@ -210,15 +202,32 @@ internal sealed class SimulatedQemu
             case "system_powerdown":
                 PressPowerButton();
                 break;
+            case "stop" when State == "running":
+                State = "paused";
+                using (await Blocks.DrainAsync())
+                {
+                    await Blocks.TryFlushAsync();
+                }
+
+                break;
             case "stop":
-                State = State == "running" ? "paused" : State;
-                (await Blocks.DrainAsync()).Dispose();
+                break;
+            case "block-set-write-threshold":
+                // The command line has this node only with UEFI, which the simulated hosts lack.
+                _hasThreshold = (string?)arguments["node-name"] == "variables" && Process.Machine.Observer is { HasVariables: true }
+                    ? (long)arguments["write-threshold"]! > 0
+                    : throw new IOException($"Device '{arguments["node-name"]}' not found");
                 break;
             case "cont":
                 State = State switch { "finish-migrate" => throw new IOException("Migration is not finalized yet"), "inmigrate" => State, _ => "running" };
                 break;
-            case "human-monitor-command" when ((string)arguments["command-line"]!).Split(' ') is ["qemu-io", .., "-P", var value, var at, _, _]:
-                await Blocks.WriteAsync(Blocks.Disks.First(), long.Parse(at), [byte.Parse(value)]);
+            case "human-monitor-command":
+                await Blocks.PerformAsync(Blocks.Disks.First(), ((string)arguments["command-line"]!).Split('"')[1].Split(' ') switch
+                {
+                    [.., "-P", var value, var at, _] => BlockRequest.Write(long.Parse(at), [byte.Parse(value)]),
+                    [.., "-z", var at, _] => BlockRequest.Zero(long.Parse(at)),
+                    _ => BlockRequest.Flush,
+                });
                 break;
             case "device_add":
                 _devices.Add((string)arguments["id"]!);

@@ -1,10 +1,15 @@
 namespace Kcore.VmSimulation.Runtime;
 
+/// <summary>The network between two hosts.</summary>
+/// <param name="IsUp">Whether it carries data at present.</param>
+/// <param name="BytesPerSecond">The present rate of each connection. Null if it has no limit.</param>
+internal sealed record Link(Func<bool> IsUp, Func<double?> BytesPerSecond);
+
 /// <summary>One end of a socket. On one host, the reader runs inside the write, so that a client with blocking reads finds its answer.</summary>
 internal sealed class PipeEnd : Stream
 {
     private readonly Actor _owner;
-    private readonly Func<bool>? _isLinked;
+    private readonly Link? _link;
     private readonly Queue<byte[]> _received = new();
 
     /// <summary>The data on its way. An empty piece closes the connection.</summary>
@@ -14,9 +19,9 @@ internal sealed class PipeEnd : Stream
     private TaskCompletionSource? _reader;
     private int _consumed;
 
-    private PipeEnd(Actor owner, Func<bool>? isLinked)
+    private PipeEnd(Actor owner, Link? link)
     {
-        (_owner, _isLinked) = (owner, isLinked);
+        (_owner, _link) = (owner, link);
         owner.Resources.Add(this);
     }
 
@@ -38,10 +43,10 @@ internal sealed class PipeEnd : Stream
 
     public override int WriteTimeout { get; set; }
 
-    /// <param name="isLinked">Whether the network carries data at present. Null for a socket on one host.</param>
-    public static (PipeEnd Client, PipeEnd Server) Pair(Actor client, Actor server, Func<bool>? isLinked = null)
+    /// <param name="link">Null for a socket on one host.</param>
+    public static (PipeEnd Client, PipeEnd Server) Pair(Actor client, Actor server, Link? link = null)
     {
-        PipeEnd one = new(client, isLinked), other = new(server, isLinked);
+        PipeEnd one = new(client, link), other = new(server, link);
         (one._peer, other._peer) = (other, one);
         return (one, other);
     }
@@ -128,19 +133,21 @@ internal sealed class PipeEnd : Stream
     private void Send(byte[] piece)
     {
         _sent.Enqueue(piece);
-        if (_isLinked is null)
+        if (_link is null)
         {
             Transmit();
         }
         else if (_sent.Count == 1)
         {
-            _owner.Scheduler.After(_owner.Scheduler.Latency(), Transmit);
+            _owner.Scheduler.After(_owner.Scheduler.Latency() + TimeOf(piece), Transmit);
         }
     }
 
+    private TimeSpan TimeOf(byte[] piece) => TimeSpan.FromSeconds(piece.Length / _link?.BytesPerSecond() ?? 0);
+
     private void Transmit()
     {
-        if (!_peer.IsClosed && _isLinked?.Invoke() == false)
+        if (!_peer.IsClosed && _link?.IsUp() == false)
         {
             _owner.Scheduler.After(TimeSpan.FromSeconds(1), Transmit);
             return;
@@ -152,6 +159,12 @@ internal sealed class PipeEnd : Stream
             if (!_peer.IsClosed)
             {
                 _peer._received.Enqueue(piece);
+            }
+
+            if (_sent.TryPeek(out byte[]? next) && TimeOf(next) is { TotalMilliseconds: > 1 } time)
+            {
+                _owner.Scheduler.After(time, Transmit);
+                break;
             }
         }
 

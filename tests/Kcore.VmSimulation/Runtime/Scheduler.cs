@@ -10,6 +10,7 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
     private const int MostTurns = 100_000;
 
     private readonly PriorityQueue<Action, (TimeSpan At, long Number)> _events = new();
+    private readonly List<(Func<bool> Condition, TaskCompletionSource<bool> Met)> _watches = [];
     private long _scheduled;
     private (int Notes, TaskCompletionSource? Written) _awaited;
 
@@ -57,6 +58,15 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
         return true;
     }
 
+    /// <summary>As <see cref="UntilAsync"/>, but returns before the next event after the condition has become true.</summary>
+    public Task<bool> AtOnceWhenAsync(Func<bool> condition, double seconds)
+    {
+        var met = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _watches.Add((condition, met));
+        After(TimeSpan.FromSeconds(seconds), () => met.TrySetResult(false));
+        return met.Task;
+    }
+
     /// <summary>Waits until some notes were written. A fault then hits a step of a protocol, however short the step is.</summary>
     public Task AfterNotesAsync(int notes, TimeSpan limit)
     {
@@ -102,6 +112,11 @@ internal sealed class Scheduler(int seed, TextWriter? journal)
             }
 
             check();
+            if (_watches.RemoveAll(watch => watch.Met.Task.IsCompleted || (watch.Condition() && watch.Met.TrySetResult(true))) > 0)
+            {
+                continue;
+            }
+
             if (story.IsCompleted || Violation is not null || !_events.TryDequeue(out Action? action, out (TimeSpan At, long) key))
             {
                 return;

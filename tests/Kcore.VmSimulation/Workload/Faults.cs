@@ -1,5 +1,6 @@
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Vms.Records;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Nodes;
@@ -26,23 +27,36 @@ internal enum Fault
     RestoredState,
     RemovedHost,
     Recovery,
+    Election,
+    SlowLink,
+    DiskStaysFull,
+    ShortReplica,
+    Repair,
+    DeadHost,
+    ShutDownForGood,
+    SitePowerCut,
+    SiteLosesHost,
+    DaemonsStop,
+    HostsShutDown,
 }
 
-/// <summary>Lets things go wrong on a node, and repairs them after a while. A node has one fault at a time.</summary>
-internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mostAtOnce)
+/// <summary>Lets things go wrong on a node, and repairs most of them after a while. A node has one fault at a time.</summary>
+internal sealed partial class Faults(SimulatedCluster cluster, Promises promises, Availability availability, Operator operators, int mostAtOnce)
 {
     private readonly HashSet<SimulatedNode> _affected = [];
+    private bool _isLosingHost;
 
     public bool AreOver => _affected.Count == 0;
 
     private Scheduler Scheduler => cluster.Scheduler;
 
-    public async Task CauseAsync(Fault fault, SimulatedNode node)
+    /// <param name="during">Lets the fault begin at once, and last until this has ended. Null leaves both to chance.</param>
+    public async Task CauseAsync(Fault fault, SimulatedNode node, Func<Task>? during = null)
     {
         if (node.Daemon is { } daemon && _affected.Count < mostAtOnce && _affected.Add(node))
         {
             node.Machine.Note($"! {fault}");
-            await LastAsync(fault, node, daemon);
+            await LastAsync(fault, node, daemon, during);
             node.Machine.Note($"! {fault} is over");
             if (cluster.Members.Contains(node))
             {
@@ -56,16 +70,17 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
     /// <summary>Most faults are either over before the others react, or last long enough for a takeover and further commands.</summary>
     private Task WhileAsync() => Scheduler.DelayAsync(Scheduler.OneIn(2) ? Scheduler.Between(0.3, 20) : Scheduler.Between(20, Scheduler.OneIn(20) ? 600 : 60));
 
-    private async Task LastAsync(Fault fault, SimulatedNode node, SimulatedDaemon daemon)
+    private async Task LastAsync(Fault fault, SimulatedNode node, SimulatedDaemon daemon, Func<Task>? during)
     {
         Machine machine = node.Machine;
+        Func<Task> last = during ?? WhileAsync;
         SimulatedQemu? guest = machine.Hypervisors is [] ? null : Scheduler.Pick(machine.Hypervisors);
         Volume volume = Scheduler.OneIn(5) ? machine.Volumes[1] : machine.Data;
         switch (fault)
         {
             case Fault.Crash:
-                await StrikeAsync(daemon, () => daemon.Process.Exit());
-                await WhileAsync();
+                await StrikeAsync(daemon, () => daemon.Process.Exit(), during is not null);
+                await last();
                 break;
             case Fault.RestartDaemon:
                 await daemon.StopAsync();
@@ -77,11 +92,11 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
                 daemon.Process.Thaw();
                 break;
             case Fault.Split:
-                await SplitAsync(node, WhileAsync());
+                await SplitAsync(node, last());
                 break;
             case Fault.PowerCut or Fault.LongOutage:
-                await StrikeAsync(daemon, () => CutPower(node));
-                await (fault == Fault.PowerCut ? WhileAsync() : Scheduler.DelayAsync(Scheduler.Between(30, 60)));
+                await StrikeAsync(daemon, () => CutPower(node), during is not null);
+                await (fault == Fault.PowerCut ? last() : Scheduler.DelayAsync(Scheduler.Between(30, 60)));
 
                 // The link may come up after the daemon.
                 await SplitAsync(node, Scheduler.DelayAsync(Scheduler.Between(0.01, 12)));
@@ -98,11 +113,17 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
                 promises.Wishes.Find(wish => wish.Vm == Wish.FirstNameOf(guest.Vm))!.MayBeOff = true;
                 guest.PressPowerButton();
                 break;
-            case Fault.FullDisk or Fault.FailingDisk:
+            case Fault.DiskStaysFull when cluster.Nodes.TrueForAll(other => !other.IsFull):
+                volume.IsFull = true;
+
+                // A restart needs the most writes.
+                await (Scheduler.OneIn(2) ? daemon.StopAsync() : Task.CompletedTask);
+                break;
+            case Fault.FullDisk or Fault.FailingDisk when !volume.IsFull:
                 (volume.IsFull, volume.IsFailing) = (fault == Fault.FullDisk, fault == Fault.FailingDisk);
                 await WhileAsync();
                 (volume.IsFull, volume.IsFailing) = (false, false);
-                promises.NoteHarm(node);
+                promises.NoteHarm(node, isDamage: fault == Fault.FailingDisk);
                 break;
             case Fault.LateMount:
                 await ShutDownAsync(node, daemon);
@@ -110,16 +131,15 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
                 node.Start();
                 await WhileAsync();
                 await ShutDownAsync(node, node.Daemon!);
+                promises.NoteHarm(node, isDamage: true);
                 promises.NoteLoss();
                 break;
             case Fault.LostDisk when daemon.Table.Current.Current.Records.Values.FirstOrDefault(vm => Promises.IsProtected(node, vm)) is { } vm:
                 machine.Hypervisors.Find(qemu => qemu.Vm == vm.Name)?.Process.Exit();
                 machine.Data.Names = machine.Data.Names.Remove(Machine.Directories.Of(vm.Name).Disk);
                 machine.Data.FlushNames();
-
-                // The copy is the last file now. Without this flush, a second fault could destroy it.
-                Array.ForEach(cluster[vm.Protection!.Peer!.Value].Machine.Volumes, other => other.FlushAll());
                 promises.NoteLoss();
+                operators.Watch();
                 break;
             case Fault.RestoredState:
                 var backup = (node.CopyOf(daemon.Get<StateDatabase>()), node.Known);
@@ -128,10 +148,12 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
                 (node.Stored, node.Known) = backup;
                 promises.IsRewound = true;
                 break;
-            case Fault.RemovedHost when cluster.Members.Count() > 3:
+            case Fault.RemovedHost when cluster.Members.Count() > 3 && cluster.Nodes.TrueForAll(other => other.DiedAt is null) && !_isLosingHost:
+                _isLosingHost = true;
                 CutPower(node);
                 await WhileAsync();
-                if (cluster.Members.Count() > 3 && cluster.Nodes.Exists(cluster.Log.HasQuorum))
+                _isLosingHost = false;
+                if (cluster.Nodes.Exists(cluster.Log.HasQuorum))
                 {
                     cluster.Log.Apply(new LedgerCommand.NodeRemove(node.Id, ReleaseLeases: true, NextHolder.SameName));
                     promises.NoteLoss();
@@ -141,34 +163,83 @@ internal sealed class Faults(SimulatedCluster cluster, Promises promises, int mo
             case Fault.Recovery when cluster.Log.State.Epoch == 1 && cluster.Log.Voters.Contains(node):
                 // Long enough for a takeover, which the log of this node then lacks.
                 CutPower(node);
-                await Scheduler.DelayAsync(Scheduler.Between(20, 60));
+                await (during?.Invoke() ?? Scheduler.DelayAsync(Scheduler.Between(20, 60)));
                 await Scheduler.UntilAsync(() => _affected.Count == 1, 120);
-                await RecoverAsync(node);
+                await (MayLoseHost ? ExclusivelyAsync(() => RecoverAsync(node)) : Task.CompletedTask);
+                break;
+            case Fault.Election when !cluster.Log.IsElecting:
+                cluster.Log.IsElecting = true;
+                await (during?.Invoke() ?? Scheduler.DelayAsync(Scheduler.Between(6, 25)));
+                cluster.Log.IsElecting = false;
+                break;
+            case Fault.SlowLink:
+                await SlowDownAsync(node, daemon);
+                break;
+            case Fault.ShortReplica:
+                await CutReplicaAsync(node, daemon);
+                break;
+            case Fault.Repair:
+                await ExclusivelyAsync(() => RepairAsync(node, last));
+                break;
+            case Fault.DeadHost or Fault.ShutDownForGood when MayLoseHost:
+                _isLosingHost = true;
+                await (fault == Fault.DeadHost ? StrikeAsync(daemon, () => CutPower(node), during is not null) : ShutDownAsync(node, daemon));
+                LeaveDead(node);
+                await (during?.Invoke() ?? Task.CompletedTask);
+                break;
+            case Fault.SitePowerCut or Fault.SiteLosesHost:
+                await ExclusivelyAsync(() => CutSitePowerAsync(node, staysDead: fault == Fault.SiteLosesHost));
+                break;
+            case Fault.DaemonsStop or Fault.HostsShutDown:
+                await ExclusivelyAsync(() => StopAllAsync(withHosts: fault == Fault.HostsShutDown));
                 break;
         }
     }
 
-    /// <summary>All other hosts fail, an operator continues with the old log of this one, and the others return after all.</summary>
-    private async Task RecoverAsync(SimulatedNode survivor)
+    /// <summary>Lets all guests write faster than the link of a node. The restart of its daemon makes the replicas begin again.</summary>
+    private async Task SlowDownAsync(SimulatedNode node, SimulatedDaemon daemon)
     {
-        if (_affected.Count == 1 && cluster.Members.Count() == cluster.Nodes.Count)
+        SimulatedGuest[] guests = [.. cluster.Nodes.SelectMany(other => other.Machine.Hypervisors).Select(qemu => qemu.Guest)];
+        Array.ForEach(guests, guest => guest.IsBusy = true);
+        await daemon.StopAsync();
+        await Scheduler.DelayAsync(Scheduler.Between(2, 8));
+        node.BytesPerSecond = Scheduler.Pick([200_000, 1_000_000]);
+        node.Start();
+        await Scheduler.DelayAsync(Scheduler.Between(10, 25));
+        node.BytesPerSecond = null;
+        Array.ForEach(guests, guest => guest.IsBusy = false);
+    }
+
+    /// <summary>Cuts a replica short while its daemon is down, as an interrupted copy to a new drive does.</summary>
+    private async Task CutReplicaAsync(SimulatedNode node, SimulatedDaemon daemon)
+    {
+        await (Scheduler.OneIn(2) ? daemon.StopAsync() : StrikeAsync(daemon, () => daemon.Process.Exit(), isAtOnce: true));
+        if (node.Records.FirstOrDefault(vm => vm.Phase == VmPhase.Standby && promises.HasAllWrites(vm.Protection?.Peer, vm.Id)) is { } replica
+            && node.Machine.Find(Scheduler.Pick([.. Promises.Store.Of(replica)]).Path) is { } file)
         {
-            _affected.UnionWith(cluster.Nodes);
-            cluster.Nodes.ForEach(CutPower);
-            promises.IsRewound = true;
-            cluster.Log.Recover(survivor);
-            survivor.Start();
-            await WhileAsync();
-            cluster.Nodes.ForEach(node => node.Start());
-            _affected.Clear();
+            node.Machine.Note($"has a short replica of {replica.Name}");
+            long length = Math.Min(file.Content.Length, Scheduler.Pick([0, 128 << 10, 512 << 10]));
+            file.Damage(content => content.Resized(length) with { LastWrite = Scheduler.UtcNow.UtcDateTime });
+            promises.NoteDamage(node, replica);
         }
+
+        await Scheduler.DelayAsync(Scheduler.Between(0.3, 10));
+    }
+
+    /// <summary>A host is off for a repair. The operator knows this, and switches it on only while it can reach the log.</summary>
+    private async Task RepairAsync(SimulatedNode node, Func<Task> last)
+    {
+        CutPower(node);
+        await operators.WhileOffAsync(node, last);
+        node.Start();
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(15));
     }
 
     /// <summary>Lets a fault happen at once, or between two changes of files.</summary>
-    private async Task StrikeAsync(SimulatedDaemon daemon, Action fault)
+    private async Task StrikeAsync(SimulatedDaemon daemon, Action fault, bool isAtOnce)
     {
         daemon.Process.Fuse = (Scheduler.Random.Next(Scheduler.Pick([10, 60])), fault);
-        if (!await Scheduler.UntilAsync(() => !daemon.Process.IsAlive, Scheduler.Pick([0, 5])))
+        if (!await Scheduler.UntilAsync(() => !daemon.Process.IsAlive, isAtOnce ? 0 : Scheduler.Pick([0, 5])))
         {
             fault();
         }

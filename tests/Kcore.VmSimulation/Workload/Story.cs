@@ -1,20 +1,22 @@
 using Kcore.Daemon.Vms.Running;
 using Kcore.VmSimulation.Checks;
+using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Nodes;
 using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Workload;
 
 /// <summary>
-/// One run: VMs are created, commands and faults follow each other, and then everything is repaired. Each seed uses only some kinds of commands and
+/// One run: VMs are created, commands and faults follow each other, and then most faults are repaired. Each seed uses only some kinds of commands and
 /// faults, because rare sequences are then more likely than with all of them.
 /// </summary>
 internal sealed class Story : IDisposable
 {
     private const int Rounds = 14;
+    private const int RoundsAfterScene = 5;
     private const int SecondsToSettle = 420;
 
-    /// <summary>Mixes that have lost disks. Odd seeds use them in turn, and even seeds a random mix.</summary>
+    /// <summary>Mixes that have lost disks or stopped guests. Odd seeds use them in turn, and even seeds a random mix.</summary>
     private static readonly (Command[] Commands, Fault[] Faults)[] Mixes =
     [
         ([Command.Unprotect, Command.Unprotect, Command.Move, Command.Delete], [Fault.LongOutage, Fault.Split]),
@@ -27,21 +29,33 @@ internal sealed class Story : IDisposable
         ([Command.Drain], [Fault.Reboot, Fault.RestartDaemon]),
         ([Command.Snapshot, Command.RollBack, Command.AttachDisk, Command.DetachDisk, Command.DeleteSnapshot, Command.Move], [Fault.PowerCut, Fault.FullDisk]),
         ([Command.Rename, Command.Rename, Command.AttachDisk, Command.Move], [Fault.PowerCut, Fault.Crash, Fault.Split]),
+        ([Command.Start, Command.Backup, Command.Stop], [Fault.SitePowerCut, Fault.SitePowerCut, Fault.SiteLosesHost, Fault.Election]),
+        ([Command.Start, Command.Protect], [Fault.DaemonsStop, Fault.DaemonsStop, Fault.HostsShutDown, Fault.Election]),
+        ([Command.Restart, Command.Move, Command.Start], [Fault.DiskStaysFull, Fault.RestartDaemon, Fault.Crash]),
+        ([Command.Stop, Command.Start, Command.Move, Command.Failover], [Fault.ShortReplica, Fault.ShortReplica, Fault.Repair]),
+        ([Command.Move, Command.Backup, Command.Start], [Fault.SlowLink]),
     ];
 
     private readonly SimulatedCluster _cluster;
     private readonly Promises _promises;
+    private readonly Availability _availability;
     private readonly (Command[] Commands, Fault[] Faults) _mix;
+
+    /// <summary>Every fourth seed begins with a scene.</summary>
+    private readonly Scene? _scene;
 
     public Story(int seed, TextWriter? journal)
     {
         Scheduler = new Scheduler(seed, journal);
         Writes = new WriteHistory(Scheduler) { HasVariables = (seed - 1) % 200 >= 100 };
-        _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness: (seed - 1) % 100 >= 80);
+        _cluster = new SimulatedCluster(Scheduler, Writes, hasWitness: (seed - 1) % 100 >= 80, comparesOften: seed % 7 == 3);
         _promises = new Promises(_cluster, Writes);
+        _availability = new Availability(_cluster, _promises);
+        _cluster.Nodes.ForEach(node => node.Machine.GuardKills = () => _availability.NoteKillByGuard(node));
+        _scene = seed % 4 == 2 ? (Scene)(seed / 4 % Enum.GetValues<Scene>().Length) : null;
         Users = new Users(_cluster, _promises, Writes);
         _mix = seed % 2 == 1 ? Mixes[seed / 2 % Mixes.Length] : (Some<Command>(12), Some<Fault>(5));
-        Writes.IsSequential = _mix.Faults.Contains(Fault.LateMount);
+        Writes.IsSequential = _mix.Faults.Contains(Fault.LateMount) || _mix.Faults is [Fault.SlowLink];
     }
 
     public Scheduler Scheduler { get; }
@@ -49,6 +63,8 @@ internal sealed class Story : IDisposable
     public WriteHistory Writes { get; }
 
     public Users Users { get; }
+
+    public Coverage Coverage => _cluster.Coverage;
 
     public Task RunAsync() => Scheduler.RunAsync(TellAsync(), _promises.Check);
 
@@ -59,11 +75,13 @@ internal sealed class Story : IDisposable
 
     private async Task TellAsync()
     {
-        var faults = new Faults(_cluster, _promises, mostAtOnce: Scheduler.Pick([1, 1, 2, 5]));
+        var faults = new Faults(_cluster, _promises, _availability, new Operator(_cluster, _promises), mostAtOnce: Scheduler.Pick([1, 1, 2, 5]));
+        Look();
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(1.5));
-        Users.Create(isProtected: !Scheduler.OneIn(5));
+        Users.Create(isProtected: _scene is not null || !Scheduler.OneIn(5));
         await Scheduler.DelayAsync(TimeSpan.FromSeconds(6));
-        for (int round = 0; round < Rounds; round++)
+        await (_scene is { } scene ? PlayAsync(scene, faults) : Task.CompletedTask);
+        for (int round = 0; round < (_scene is null ? Rounds : RoundsAfterScene); round++)
         {
             if (_promises.Wishes.TrueForAll(w => w.MayBeDeleted))
             {
@@ -106,6 +124,43 @@ internal sealed class Story : IDisposable
         // The disks of stopped VMs are compared when they run.
         _promises.Wishes.ForEach(wish => Users.Give(Command.Start, wish));
         await SettleAsync();
+        await (_cluster.ComparesOften ? SpoilReplicaAsync() : Task.CompletedTask);
+    }
+
+    /// <summary>Changes a block of a replica that no guest writes, without a trace in its size or its time. Only a comparison can find this.</summary>
+    private async Task SpoilReplicaAsync()
+    {
+        const long At = 1000 << 10;
+        if (_promises.Wishes.SelectMany(wish => _promises.HoldersOf(wish.Vm)).FirstOrDefault(h => Promises.IsProtected(h.Node, h.Vm)) is (not null, var vm)
+            && _cluster[vm.Protection!.Peer!.Value] is { IsFull: false } peer && peer.Machine.Find(Machine.Directories.Of(vm.Name).Disk) is { } file)
+        {
+            peer.Machine.Note($"has a spoiled replica of {vm.Name}");
+            file.Damage(content => content.Written([1], At));
+            if (!await Scheduler.UntilAsync(() => file.Content.Pages.GetValueOrDefault(At) is not [1, ..], SecondsToSettle))
+            {
+                Scheduler.Fail($"no comparison repairs the replica ({vm.Name} on {peer.Name})");
+            }
+
+            Coverage.Note(Situation.SpoiledReplicaIsRepaired);
+        }
+    }
+
+    private void Look()
+    {
+        _availability.Check();
+        Coverage.LookAtGuests();
+        Scheduler.After(TimeSpan.FromSeconds(0.5), Look);
+    }
+
+    private async Task PlayAsync(Scene scene, Faults faults)
+    {
+        if (_promises.Wishes is [var wish] && _promises.HoldersOf(wish.Vm).ToArray() is [(var owner, _)]
+            && await Scheduler.UntilAsync(() => owner.Find(wish.Vm) is { } vm && Promises.IsProtected(owner, vm), 30))
+        {
+            Scheduler.Note($"scene {scene}");
+            await new Scenes(_cluster, Users, faults, wish, owner, _cluster[owner.Find(wish.Vm)!.Protection!.Peer!.Value]).PlayAsync(scene);
+            await Scheduler.DelayAsync(Scheduler.Between(5, 30));
+        }
     }
 
     /// <summary>Causes a fault, mostly on a node that has the VM or its copy.</summary>

@@ -54,21 +54,32 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
 
     private Scheduler Scheduler => cluster.Scheduler;
 
-    public void Create(bool isProtected) => Send(
-        Scheduler.Pick(cluster.Nodes.FindAll(node => !node.IsWitness)), Command.Create, "",
+    public void Create(bool isProtected) => _ = SendAsync(
+        Scheduler.Pick(cluster.Nodes.FindAll(node => !node.IsWitness && node.DiedAt is null)), Command.Create, "",
         (daemon, token) => CreateAsync(daemon, NewWish(), isProtected, DiskBytes, token));
 
     public void Give(Command command, Wish wish)
     {
         if (promises.HoldersOf(wish.Vm).ToArray() is [_, ..] holders)
         {
-            (SimulatedNode node, VmRecord vm) = Scheduler.Pick(holders);
-            bool hasSnapshot = !node.Daemon!.Process.Run(() => SnapshotFiles.Of(Machine.Directories.Of(vm.Name))).IsEmpty;
-            command = command is Command.RollBack or Command.DeleteSnapshot && !hasSnapshot ? Command.Snapshot : command;
-            wish.MayBeDeleted |= command == Command.Delete;
-            wish.MayBeOff |= command is Command.Stop or Command.Delete or Command.Rename;
-            Send(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, token));
+            _ = GiveAsync(command, wish, Scheduler.Pick(holders).Node);
         }
+    }
+
+    /// <summary>Returns when the command has ended, or after a minute.</summary>
+    /// <param name="other">The target of a move, or the node for the replica. Null leaves this and all options to chance.</param>
+    public Task GiveAsync(Command command, Wish wish, SimulatedNode node, SimulatedNode? other = null)
+    {
+        if (promises.HoldersOf(wish.Vm).FirstOrDefault(holder => holder.Node == node).Vm is not { } vm)
+        {
+            return Task.CompletedTask;
+        }
+
+        bool hasSnapshot = !node.Daemon!.Process.Run(() => SnapshotFiles.Of(Machine.Directories.Of(vm.Name))).IsEmpty;
+        command = command is Command.RollBack or Command.DeleteSnapshot && !hasSnapshot ? Command.Snapshot : command;
+        wish.MayBeDeleted |= command == Command.Delete;
+        wish.MayBeOff |= command is Command.Stop or Command.Delete or Command.Rename;
+        return SendAsync(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, other?.Name, token));
     }
 
     private static Task Ignore(VmProgress progress) => Task.CompletedTask;
@@ -82,14 +93,15 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         return promises.Wishes[^1];
     }
 
-    private void Send(SimulatedNode node, Command command, string vm, Func<SimulatedDaemon, CancellationToken, Task> perform)
+    private Task SendAsync(SimulatedNode node, Command command, string vm, Func<SimulatedDaemon, CancellationToken, Task> perform)
     {
         if (node.Daemon is not { Process.IsWorking: true } daemon)
         {
-            return;
+            return Task.CompletedTask;
         }
 
         node.Machine.Note($"> {command} {vm}");
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         daemon.Process.Spawn(async () =>
         {
             // Sometimes the user disconnects.
@@ -104,16 +116,20 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             {
                 node.Machine.Note($"< {command} {vm} is refused: {e.Message} {(e as RefusedException)?.Problem.Details.FirstOrDefault()}");
             }
+
+            ended.SetResult();
         });
+        return Task.WhenAny(ended.Task, Scheduler.DelayAsync(TimeSpan.FromMinutes(1)));
     }
 
-    private Task PerformAsync(Command command, SimulatedNode node, SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
+    private Task PerformAsync(Command command, SimulatedNode node, SimulatedDaemon daemon, VmRecord vm, string? chosen, CancellationToken token)
     {
         (VmChanges vms, VmPower power, DiskService disks, string name) = (daemon.Get<VmChanges>(), daemon.Get<VmPower>(), daemon.Get<DiskService>(), vm.Name);
-        string other = Scheduler.Pick([.. cluster.Nodes.Where(n => n != node)]).Name;
+        string other = chosen ?? Scheduler.Pick([.. cluster.Nodes.Where(n => n != node)]).Name;
         VmDisk disk = Scheduler.Pick(vm.AllDisks);
         SnapshotFiles? snapshot = SnapshotFiles.Of(Machine.Directories.Of(name)) is [_, ..] snapshots ? Scheduler.Pick(snapshots) : null;
         var move = new MoveVmRequest { To = other, BytesPerSecond = Scheduler.OneIn(5) ? DiskBytes : null, TimeoutSeconds = Scheduler.OneIn(10) ? 1 : null };
+        move = chosen is null ? move : new MoveVmRequest { To = chosen };
         return command switch
         {
             Command.Create => CreateAsync(daemon, NewWish(), Scheduler.OneIn(2), DiskBytes, token),
@@ -122,9 +138,9 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             Command.Restart => power.RestartAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
             Command.Rename => RenameAsync(daemon, vm, token),
             Command.Delete => daemon.Get<VmService>().DeleteAsync(name, force: true, keepDisk: Scheduler.OneIn(3), token),
-            Command.Protect => vms.SetAsync(name, new SetVmRequest { Protect = true, CopyOn = Scheduler.OneIn(3) ? other : null }, null, token),
+            Command.Protect => vms.SetAsync(name, new SetVmRequest { Protect = true, CopyOn = Scheduler.OneIn(3) ? other : chosen }, null, token),
             Command.Unprotect => vms.SetAsync(name, new SetVmRequest { Protect = false }, null, token),
-            Command.Failover => daemon.Get<VmFailover>().RunAsync(daemon.Get<LocalVms>().FindReady(name), force: false),
+            Command.Failover => daemon.Get<VmFailover>().RunAsync(name, new FailoverConsent(Force: false)),
             Command.Move => MoveAsync(daemon, name, move, token),
             Command.MoveOffline => MoveAsync(daemon, name, move with { Offline = true }, token),
             Command.CancelledMove => CancelMoveAsync(node, daemon, name, move with { Offline = Scheduler.OneIn(3) }, token),
@@ -179,7 +195,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
 
     private async Task CancelMoveAsync(SimulatedNode node, SimulatedDaemon daemon, string vm, MoveVmRequest move, CancellationToken token)
     {
-        Send(node, Command.Move, vm, (_, connection) => MoveAsync(daemon, vm, move, connection));
+        _ = SendAsync(node, Command.Move, vm, (_, connection) => MoveAsync(daemon, vm, move, connection));
         await Task.Delay(Scheduler.Between(0.005, 4), daemon.Process, token);
         await MoveAsync(daemon, vm, new MoveVmRequest { To = node.Name }, token);
     }

@@ -1,0 +1,127 @@
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.VmSimulation.Nodes;
+using Kcore.VmSimulation.Qemu;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Checks;
+
+/// <summary>Checks during the faults that a protected guest runs whenever one without protection would, and that the failover needs no host that is gone.</summary>
+internal sealed class Availability(SimulatedCluster cluster, Promises promises)
+{
+    /// <summary>The longest pause for a synchronization, with the slow steps that the scheduler adds.</summary>
+    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(3);
+
+    /// <summary>The longest wait of a guest after orderly actions, or for a peer that is full or slow.</summary>
+    private static readonly TimeSpan LongestWait = TimeSpan.FromSeconds(12);
+
+    /// <summary>After a failure, the timeout of the replica, the pauses between retries and those of QEMU's NBD client can add up.</summary>
+    private static readonly TimeSpan LongestRecovery = TimeSpan.FromSeconds(40);
+
+    private static readonly TimeSpan LongestFailover = TimeSpan.FromSeconds(60);
+
+    private readonly Dictionary<SimulatedQemu, (TimeSpan RanAt, TimeSpan UnpausedAt, TimeSpan? ExcusedAt)> _guests = [];
+    private readonly Dictionary<SimulatedNode, TimeSpan> _failedAt = [];
+    private readonly Dictionary<UInt128, TimeSpan> _abandonedAt = [];
+    private TimeSpan _troubleAt = -LongestRecovery;
+
+    /// <summary>Whether daemons stop one after the other, without any other fault. A lost quorum is no excuse then, because it was foreseeable.</summary>
+    public bool IsStopOrderly { get; set; }
+
+    /// <summary>Whether no daemon, host or link has failed recently, and all daemons run.</summary>
+    public bool IsCalm => !IsTroubled && cluster.Nodes.TrueForAll(node => node.Hears(node) && Now - node.StartedAt > LongestWait);
+
+    private bool IsTroubled => Now - _troubleAt < LongestRecovery;
+
+    private Scheduler Scheduler => cluster.Scheduler;
+
+    private TimeSpan Now => Scheduler.Now;
+
+    /// <summary>Call this twice a second.</summary>
+    public void Check()
+    {
+        foreach (SimulatedNode node in cluster.Nodes)
+        {
+            if (node.HasFailed)
+            {
+                _failedAt[node] = Now;
+            }
+
+            if (node.HasFailed || node.Side != 0 || cluster.Log.IsElecting || node.Machine.Volumes.Any(volume => volume.IsFailing))
+            {
+                _troubleAt = Now;
+            }
+
+            node.Machine.Hypervisors.ForEach(guest => CheckGuest(node, guest));
+        }
+
+        foreach (ProtectionFact row in cluster.Log.Protections.Values)
+        {
+            CheckFailover(row);
+        }
+    }
+
+    /// <summary>A guard is only for a daemon that has crashed or hangs.</summary>
+    public void NoteKillByGuard(SimulatedNode node)
+    {
+        if (!node.HasFailed && (!_failedAt.TryGetValue(node, out TimeSpan failed) || Now - failed > LongestRecovery))
+        {
+            Scheduler.Fail($"the guard kills a guest although its daemon has not failed (on {node.Name})");
+        }
+    }
+
+    private void CheckGuest(SimulatedNode node, SimulatedQemu guest)
+    {
+        (TimeSpan ran, TimeSpan unpaused, TimeSpan? excused) = _guests.GetValueOrDefault(guest, (Now, Now, null));
+
+        // A daemon that stops leaves the guest as it is.
+        if (MayStandStill(node, guest) || (node.Daemon is null && Now - excused < LongestWait))
+        {
+            (ran, unpaused, excused) = (Now, Now, Now);
+        }
+
+        TimeSpan progress = guest.Runs ? guest.Guest.WaitingSince ?? Now : ran;
+        (ran, unpaused) = (progress > ran ? progress : ran, guest.State == "paused" && !guest.Process.IsFrozen ? unpaused : Now);
+        _guests[guest] = (ran, unpaused, excused);
+        if (Now - ran > (IsTroubled ? LongestRecovery : LongestWait) || (!IsTroubled && Now - unpaused > LongestPause))
+        {
+            string state = guest.Process.IsFrozen ? "frozen" : guest.Runs ? "waiting for its disk" : guest.State;
+            Scheduler.Fail($"a guest is {state} for {(Now - ran).TotalSeconds:0} s, and would run without protection ({guest.Vm} on {node.Name})");
+        }
+    }
+
+    private bool MayStandStill(SimulatedNode node, SimulatedQemu guest)
+    {
+        if (promises.IsRewound || node.HasFailed || node.Find(guest.Vm) is not { Phase: VmPhase.Ready, Protection: { } protection } vm)
+        {
+            return true;
+        }
+
+        bool hasQuorum = cluster.Log.HasQuorum(node), isStarting = guest.State == "prelaunch";
+        return guest.State is "io-error" or "shutdown"
+            || node.Machine.Volumes.Any(volume => volume.IsFailing)
+            || (isStarting && (node.Daemon is null || !hasQuorum))
+            || (!protection.IsAlone && !hasQuorum && !IsStopOrderly)
+            || (cluster.Log.Protections.GetValueOrDefault(vm.Id) is { } row && (row.Owner != node.Id || row.IsDeleted))
+            || node.Daemon?.Get<VmJobs>().Has(vm.Name, Job.Failover) == true;
+    }
+
+    /// <summary>A replica waits for an owner that may have stopped in order: some minutes, or for good if the VM is off.</summary>
+    private void CheckFailover(ProtectionFact row)
+    {
+        (SimulatedNode owner, SimulatedNode peer) = (cluster[row.Owner], cluster[row.Copy]);
+        bool isDue = row is { IsComplete: true, Ending: CopyEnding.None } && !owner.Machine.IsOn && cluster.Members.Contains(owner)
+            && peer.Hears(peer) && cluster.Log.HasQuorum(peer) && promises.HasIntactReplica(peer, row.Vm)
+            && (owner.StoppedAt is not { } stopped || (Now - stopped > StoppingNodes.Grace && peer.Find(row.Name) is { IsWanted: true }));
+        if (!isDue)
+        {
+            _abandonedAt.Remove(row.Vm);
+        }
+        else if (!_abandonedAt.TryAdd(row.Vm, Now) && Now - _abandonedAt[row.Vm] > LongestFailover)
+        {
+            Scheduler.Fail($"{owner.Name} is off, and {peer.Name} does not start the VM with its complete replica ({row.Name})");
+        }
+    }
+}

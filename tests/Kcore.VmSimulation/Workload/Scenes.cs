@@ -1,0 +1,109 @@
+using Kcore.Daemon.Vms.Records;
+using Kcore.VmSimulation.Checks;
+using Kcore.VmSimulation.Nodes;
+using Kcore.VmSimulation.Runtime;
+
+namespace Kcore.VmSimulation.Workload;
+
+internal enum Scene
+{
+    SourceRestartsAtDecision,
+    SourceFailsAtDecision,
+    TargetMissesUndoing,
+    VmMovesOn,
+    OwnerReturnsLate,
+    OwnerDiesAlone,
+    OwnerIsShutDownForGood,
+    SiteLosesOwner,
+    LogLacksMove,
+}
+
+/// <summary>Sequences of commands and faults that chance would hardly ever find. Each waits for the moment that matters, and ends if it does not come.</summary>
+/// <param name="owner">The node of the VM at the beginning.</param>
+/// <param name="peer">The node of its replica.</param>
+internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults faults, Wish wish, SimulatedNode owner, SimulatedNode peer)
+{
+    private Scheduler Scheduler => cluster.Scheduler;
+
+    private SimulatedNode Third => cluster.Nodes.Find(node => node != owner && node != peer && !node.IsWitness) ?? peer;
+
+    public Task PlayAsync(Scene scene) => scene switch
+    {
+        Scene.SourceRestartsAtDecision => InterruptMoveAsync(
+            (source, _) => source is { Move.Stage: MoveStage.Sending },
+            async _ =>
+            {
+                await Scheduler.AfterNotesAsync(1 + Scheduler.Random.Next(8), TimeSpan.FromSeconds(3));
+                await faults.CauseAsync(Fault.Crash, owner, () => Scheduler.DelayAsync(Scheduler.Between(0.3, 10)));
+            }),
+        Scene.SourceFailsAtDecision => InterruptMoveAsync(
+            (_, target) => target is { Move.IsReceived: true },
+            target => faults.CauseAsync(Scheduler.Pick([Fault.Crash, Fault.PowerCut]), owner, () => HasAsync(target, VmPhase.Ready))),
+        Scene.TargetMissesUndoing => InterruptMoveAsync(
+            (_, target) => target is { Phase: VmPhase.Arriving },
+            async target =>
+            {
+                await faults.CauseAsync(Fault.Crash, target, () => HasAsync(owner, VmPhase.Ready));
+                await Scheduler.UntilAsync(() => target.Find(wish.Vm) is not { Phase: VmPhase.Arriving }, 60);
+            }),
+        Scene.VmMovesOn => InterruptMoveAsync(
+            (source, _) => source is { Move.Stage: MoveStage.HandedOver },
+            target => faults.CauseAsync(Fault.Crash, owner, async () =>
+            {
+                await HasAsync(target, VmPhase.Ready);
+                await Scheduler.DelayAsync(TimeSpan.FromSeconds(3));
+                await users.GiveAsync(Command.Unprotect, wish, target);
+                await users.GiveAsync(Command.Move, wish, target, target == peer ? Third : peer);
+                await Scheduler.UntilAsync(() => target.Find(wish.Vm) is null, 20);
+            })),
+        Scene.OwnerReturnsLate => ReturnLateAsync(),
+        Scene.OwnerDiesAlone => DieAloneAsync(),
+        Scene.OwnerIsShutDownForGood => faults.CauseAsync(Fault.ShutDownForGood, owner),
+        Scene.SiteLosesOwner => faults.CauseAsync(Fault.SiteLosesHost, owner),
+        _ => LoseMoveAsync(),
+    };
+
+    private Task<bool> HasAsync(SimulatedNode node, VmPhase phase) => Scheduler.UntilAsync(() => node.Find(wish.Vm)?.Phase == phase, 90);
+
+    /// <param name="isMoment">Receives the records of the source and the target.</param>
+    /// <param name="interrupt">Receives the target.</param>
+    private async Task InterruptMoveAsync(Func<VmRecord?, VmRecord?, bool> isMoment, Func<SimulatedNode, Task> interrupt)
+    {
+        SimulatedNode target = Scheduler.Pick([peer, Third]);
+        Scheduler.Observe(users.GiveAsync(Command.Move, wish, owner, target));
+        if (await Scheduler.AtOnceWhenAsync(() => isMoment(owner.Find(wish.Vm), target.Find(wish.Vm)), 30))
+        {
+            await interrupt(target);
+        }
+    }
+
+    /// <summary>The owner is cut off until the other node has proposed the failover, and the log is slow to decide.</summary>
+    private async Task ReturnLateAsync()
+    {
+        UInt128 id = owner.Find(wish.Vm)!.Id;
+        await faults.CauseAsync(Fault.Split, owner, () => Scheduler.AtOnceWhenAsync(() => cluster.Coverage.IsTakingOver(peer, id), 60));
+        await faults.CauseAsync(Fault.Election, peer, () => Scheduler.DelayAsync(Scheduler.Between(2, 5)));
+    }
+
+    /// <summary>The owner goes on without its replica and fails. Either it stays dead, or it returns after a forced failover.</summary>
+    private async Task DieAloneAsync()
+    {
+        await users.GiveAsync(Command.Protect, wish, owner, peer);
+        await Scheduler.UntilAsync(() => owner.Find(wish.Vm) is { } vm && Promises.IsProtected(owner, vm), 30);
+        await faults.CauseAsync(Fault.Crash, peer, () => Scheduler.DelayAsync(Scheduler.Between(15, 30)));
+        await faults.CauseAsync(Scheduler.Pick([Fault.DeadHost, Fault.Repair, Fault.Repair]), owner, () => HasAsync(peer, VmPhase.Ready));
+    }
+
+    /// <summary>A VM moves while a voter is off, and the cluster continues with the log of this voter.</summary>
+    private async Task LoseMoveAsync()
+    {
+        await users.GiveAsync(Command.Unprotect, wish, owner);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(5));
+        SimulatedNode survivor = cluster.Log.Voters.Last(voter => voter != owner && voter != peer);
+        await faults.CauseAsync(Fault.Recovery, survivor, async () =>
+        {
+            await users.GiveAsync(Command.Move, wish, owner, peer);
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(5));
+        });
+    }
+}
