@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Netlink.Virtualization;
@@ -50,6 +51,8 @@ internal sealed class LinuxPlatform : IPlatform
         }
     }
 
+    public Task PumpAsync(StreamPump pump, CancellationToken token) => pump.RunOnThreadAsync(token);
+
     public bool HasDevice(HomeNamespace home, string name) => home.HasDevice(name);
 
     public SystemUser? FindUser(string name) => SystemUser.Find(name);
@@ -61,13 +64,13 @@ internal sealed class LinuxPlatform : IPlatform
         try
         {
             // With the redirections, the program gets none of the daemon's files.
-            using Process process = Process.Start(new ProcessStartInfo("setsid", command)
+            using Process process = ProgramPath.Start(new ProcessStartInfo("setsid", command)
             {
                 UseShellExecute = false,
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
-            })!;
+            });
             return FindProcess(process.Id) ?? throw new IOException($"{command[0]} has ended at once");
         }
         catch (Win32Exception e)
@@ -84,7 +87,7 @@ internal sealed class LinuxPlatform : IPlatform
 
     private sealed class Listener(Socket socket) : IListener
     {
-        public async Task<Stream> AcceptAsync(CancellationToken token) => new NetworkStream(await socket.AcceptAsync(token), ownsSocket: true);
+        public async Task<Stream> AcceptAsync(CancellationToken token) => new UnixStream(await socket.AcceptAsync(token));
 
         public void Dispose() => socket.Dispose();
     }
