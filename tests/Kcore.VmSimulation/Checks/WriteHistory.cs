@@ -27,7 +27,7 @@ internal sealed class WriteHistory(Scheduler scheduler) : IGuestObserver
     /// <summary>The last zeroing that has begun at each place.</summary>
     private readonly Dictionary<(string Vm, string Node, long At), long> _zeroed = [];
 
-    /// <summary>The contents that <see cref="FaultOf"/> has accepted since the last flush.</summary>
+    /// <summary>The contents that were found right since the last flush.</summary>
     private readonly HashSet<(string Vm, string Node, object Pages)> _accepted = [];
 
     /// <summary>The VMs that a user has failed over to an outdated replica, until their next write.</summary>

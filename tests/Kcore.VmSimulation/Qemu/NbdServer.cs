@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 using Kcore.Daemon.Vms.Copies;
@@ -96,9 +97,9 @@ internal sealed class NbdServer(Stream client, Func<string, NbdExport?> find)
                 Chunk(5, Extents(Allocation, request, at => content.Pages.ContainsKey(at) ? 0 : 3));
                 break;
             default:
-                byte[] reply = new byte[CopyReply.HeaderBytes];
+                var reply = new ArrayBufferWriter<byte>();
                 new CopyReply(Change(export.Writable!, request, data), request.Cookie).Write(reply);
-                Send(reply);
+                client.Write(reply.WrittenSpan);
                 break;
         }
     }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections.Concurrent;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;
@@ -42,8 +43,9 @@ internal sealed class RecordingReplica(IListener listener, long bytes)
                 }
 
                 _requests.Enqueue($"{request.Command} at {request.At}");
-                new CopyReply(IsFailing ? 5u : 0, request.Cookie).Write(header);
-                await client.WriteAsync(header.AsMemory(0, CopyReply.HeaderBytes), token);
+                var reply = new ArrayBufferWriter<byte>();
+                new CopyReply(IsFailing ? 5u : 0, request.Cookie).Write(reply);
+                await client.WriteAsync(reply.WrittenMemory, token);
             }
         }
     }
