@@ -65,7 +65,12 @@ internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
             {
                 throw Changed(vm);
             }
+        }
 
+        // Receiving sets the length and the time of the files, which would look like the write of another program.
+        Relabel(vm, l => l with { Files = null });
+        foreach ((Disk disk, Disk copy) in _store.AttachedOf(vm).Zip(CopiesOf(vm)))
+        {
             fresh.Link(disk, copy.Path);
         }
     }
