@@ -44,7 +44,14 @@ internal sealed class ProtectionEnd(
     public async Task NoteStopAsync(NodeId node, CancellationToken token)
     {
         stopping.Note(node);
-        await TimeLimit.TryAsync(t => ReleasedAsync(vm => !vm.Protection!.IsAlone && stopping.Endanger(vm.Protection.Peer), t), Timeout, time, token);
+
+        // A guest that is paused for the end of a synchronization would wait for that node.
+        Task cancelled = Task.WhenAll(Protected.Where(vm => vm.Protection!.Peer == node).Select(vm => jobs.CancelAsync(vm.Name, Job.Copy)));
+        await TimeLimit.TryAsync(
+            t => Task.WhenAll(cancelled.WaitAsync(t), ReleasedAsync(vm => !vm.Protection!.IsAlone && stopping.Endanger(vm.Protection.Peer), t)),
+            Timeout,
+            time,
+            token);
     }
 
     /// <summary>Returns the nodes that have replicas of this node's VMs, or whose VMs need this node for their replica or for the quorum.</summary>
