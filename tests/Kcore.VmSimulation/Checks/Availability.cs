@@ -25,6 +25,10 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     private readonly Dictionary<SimulatedQemu, (TimeSpan RanAt, TimeSpan UnpausedAt, TimeSpan? ExcusedAt)> _guests = [];
     private readonly Dictionary<SimulatedNode, TimeSpan> _failedAt = [];
     private readonly Dictionary<UInt128, TimeSpan> _abandonedAt = [];
+
+    /// <summary>The hypervisors that were asked to stop before their guests ran. A later start waits for the end of the stop.</summary>
+    private readonly HashSet<SimulatedQemu> _unwanted = [];
+
     private TimeSpan _troubleAt = -LongestRecovery;
 
     /// <summary>Whether daemons stop one after the other, without any other fault. A lost quorum is no excuse then, because it was foreseeable.</summary>
@@ -100,7 +104,12 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
         }
 
         bool hasQuorum = cluster.Log.HasQuorum(node), isStarting = guest.State == "prelaunch";
-        return guest.State is "io-error" or "shutdown"
+        if (isStarting && !vm.IsWanted)
+        {
+            _unwanted.Add(guest);
+        }
+
+        return guest.State is "io-error" or "shutdown" || (isStarting && _unwanted.Contains(guest))
             || node.Machine.Volumes.Any(volume => volume.IsFailing)
             || (isStarting && (node.Daemon is null || !hasQuorum))
             || (!protection.IsAlone && !hasQuorum && !IsStopOrderly)

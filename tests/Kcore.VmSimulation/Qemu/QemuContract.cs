@@ -64,7 +64,8 @@ internal sealed class QemuContract(VmDirectories directories, HostCapabilities h
     private static Task RequestAsync(QmpMonitor qemu, string request) =>
         qemu.ExecuteAsync("human-monitor-command", new JsonObject { ["command-line"] = $"qemu-io -d disk0/virtio-backend \"{request}\"" }, default);
 
-    private static Task WriteAsync(QmpMonitor qemu, int block, byte value) => RequestAsync(qemu, $"write -q -P {value} {block * Block} 4096");
+    /// <summary>Asks for a flush too. Otherwise that would depend on whether the BIOS has switched the write cache off yet.</summary>
+    private static Task WriteAsync(QmpMonitor qemu, int block, byte value) => RequestAsync(qemu, $"write -q -f -P {value} {block * Block} 4096");
 
     private static string Summary(byte[] disk) => string.Concat(disk.Chunk(Block).Select(block => block[0]));
 
@@ -148,10 +149,12 @@ internal sealed class QemuContract(VmDirectories directories, HostCapabilities h
         var replica = new RecordingReplica(listener, disk.Spec.Bytes);
         Task serving = replica.ServeAsync(end.Token);
         await StepAsync("adding a quorum", qemu.Graph.AddQuorumAsync(disk, disk.Spec.Bytes, socket, CopyProtocol.Continued, reconnectSeconds: 600, default));
+        await StepAsync("a pause before its use", qemu.PauseAsync(default));
+        await qemu.ContinueAsync(default);
         await StepAsync("using it", qemu.Graph.UseQuorumsAsync([disk], default));
         await StepAsync("a write", WriteAsync(qemu, 7, 7));
         await StepAsync("a flush", RequestAsync(qemu, "flush"));
-        await StepAsync("a zeroing", RequestAsync(qemu, $"write -q -z {Block} 4096"));
+        await StepAsync("a zeroing", RequestAsync(qemu, $"write -q -f -z {Block} 4096"));
         replica.DropsNext = true;
         await StepAsync("a write that loses its connection", WriteAsync(qemu, 8, 8));
         await StepAsync("a backup", BackUpAsync(qemu, new PointName(Third, Second), block: 9));

@@ -228,6 +228,7 @@ internal sealed class SimulatedQemu
                     [.., "-z", var at, _] => BlockRequest.Zero(long.Parse(at)),
                     _ => BlockRequest.Flush,
                 });
+                await Blocks.PerformAsync(Blocks.Disks.First(), BlockRequest.Flush);
                 break;
             case "device_add":
                 _devices.Add((string)arguments["id"]!);

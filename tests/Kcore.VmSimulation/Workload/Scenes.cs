@@ -16,6 +16,8 @@ internal enum Scene
     OwnerIsShutDownForGood,
     SiteLosesOwner,
     LogLacksMove,
+    LeaseRunsOut,
+    MoveToReplica,
 }
 
 /// <summary>Sequences of commands and faults that chance would hardly ever find. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -60,7 +62,9 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.OwnerDiesAlone => DieAloneAsync(),
         Scene.OwnerIsShutDownForGood => faults.CauseAsync(Fault.ShutDownForGood, owner),
         Scene.SiteLosesOwner => faults.CauseAsync(Fault.SiteLosesHost, owner),
-        _ => LoseMoveAsync(),
+        Scene.LogLacksMove => LoseMoveAsync(),
+        Scene.LeaseRunsOut => faults.CauseAsync(Fault.Election, owner, () => Scheduler.DelayAsync(Scheduler.Between(11, 20))),
+        _ => MoveToReplicaAsync(),
     };
 
     private Task<bool> HasAsync(SimulatedNode node, VmPhase phase) => Scheduler.UntilAsync(() => node.Find(wish.Vm)?.Phase == phase, 90);
@@ -74,6 +78,16 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         if (await Scheduler.AtOnceWhenAsync(() => isMoment(owner.Find(wish.Vm), target.Find(wish.Vm)), 30))
         {
             await interrupt(target);
+        }
+    }
+
+    /// <summary>Other commands may be refused. This one has no reason to fail, and uses more code than any other.</summary>
+    private async Task MoveToReplicaAsync()
+    {
+        await users.GiveAsync(Command.Move, wish, owner, peer);
+        if (!await HasAsync(peer, VmPhase.Ready))
+        {
+            Scheduler.Fail($"a live move to the replica fails without any fault ({wish.Vm})");
         }
     }
 

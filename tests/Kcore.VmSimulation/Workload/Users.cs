@@ -62,13 +62,14 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
     {
         if (promises.HoldersOf(wish.Vm).ToArray() is [_, ..] holders)
         {
-            _ = GiveAsync(command, wish, Scheduler.Pick(holders).Node);
+            _ = GiveAsync(command, wish, Scheduler.Pick(holders).Node, isPatient: false);
         }
     }
 
     /// <summary>Returns when the command has ended, or after a minute.</summary>
     /// <param name="other">The target of a move, or the node for the replica. Null leaves this and all options to chance.</param>
-    public Task GiveAsync(Command command, Wish wish, SimulatedNode node, SimulatedNode? other = null)
+    /// <param name="isPatient">Whether the user never disconnects.</param>
+    public Task GiveAsync(Command command, Wish wish, SimulatedNode node, SimulatedNode? other = null, bool isPatient = true)
     {
         if (promises.HoldersOf(wish.Vm).FirstOrDefault(holder => holder.Node == node).Vm is not { } vm)
         {
@@ -79,7 +80,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         command = command is Command.RollBack or Command.DeleteSnapshot && !hasSnapshot ? Command.Snapshot : command;
         wish.MayBeDeleted |= command == Command.Delete;
         wish.MayBeOff |= command is Command.Stop or Command.Delete or Command.Rename;
-        return SendAsync(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, other?.Name, token));
+        return SendAsync(node, command, vm.Name, (daemon, token) => PerformAsync(command, node, daemon, vm, other?.Name, isPatient ? default : token));
     }
 
     private static Task Ignore(VmProgress progress) => Task.CompletedTask;
