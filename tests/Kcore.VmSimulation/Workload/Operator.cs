@@ -77,6 +77,11 @@ internal sealed class Operator(SimulatedCluster cluster, Promises promises)
             reporter.Machine.Note($"> {command}");
             if (consent.Force)
             {
+                if (row.IsComplete && promises.HasIntactReplica(cluster[row.Copy], row.Vm) && !cluster[row.Owner].Machine.IsOn)
+                {
+                    Scheduler.Fail($"a failover needs --force, although the replica is complete and intact ({vm})");
+                }
+
                 promises.NoteConsent(cluster[row.Copy], row.Vm);
             }
 
