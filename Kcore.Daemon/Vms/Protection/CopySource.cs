@@ -263,7 +263,7 @@ internal sealed class CopySource(
     /// <summary>Whether a hypervisor without a control connection may wait for a mirror that has no relay. Its guest and its move would wait too.</summary>
     private static bool IsBlocked(VmRecord vm, LocalVm local, ProtectedVm known) =>
         vm.Protection!.IsAlone && local.Monitor is null or { Ended.IsCompleted: true }
-        && (known.IsMirroring || vm.Phase is VmPhase.Leaving or VmPhase.RollingBack || local.Status.Current is { State: VmState.Running, Reason: not null });
+        && (known.IsMirroring || vm.Phase is VmPhase.Leaving or VmPhase.RollingBack || local.Status.Current.State == VmState.Running);
 
     private void BeginEpoch(VmRecord vm)
     {
