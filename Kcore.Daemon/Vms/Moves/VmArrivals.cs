@@ -353,8 +353,9 @@ internal sealed class VmArrivals(
             : ArrivalRules.JudgeLive(vm, now.View, self.Id, NicOf(vm), await guests.LookAsync(vm, token), IsHeard, silence);
         switch (fate)
         {
-            case ArrivalFate.Claim:
-                await nics.HandOverAsync(PreparedFor(vm), token);
+            // The list is empty if the hand-over has taken effect since the judgement.
+            case ArrivalFate.Claim when PreparedFor(vm) is [_, ..] prepared:
+                await nics.HandOverAsync(prepared, token);
                 return TimeSpan.Zero;
             case ArrivalFate.Forget:
                 await DeleteAsync(vm.Id);
