@@ -26,7 +26,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     private readonly Dictionary<SimulatedNode, TimeSpan> _failedAt = [];
     private readonly Dictionary<UInt128, TimeSpan> _abandonedAt = [];
 
-    /// <summary>The hypervisors that were asked to stop before their guests ran. A later start waits for the end of the stop.</summary>
+    /// <summary>The hypervisors that were asked to stop before their guests ran. Such a stop lasts until its timeout.</summary>
     private readonly HashSet<SimulatedQemu> _unwanted = [];
 
     private TimeSpan _troubleAt = -LongestRecovery;
@@ -104,7 +104,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
         }
 
         bool hasQuorum = cluster.Log.HasQuorum(node), isStarting = guest.State == "prelaunch";
-        if (isStarting && !vm.IsWanted)
+        if (isStarting && (!vm.IsWanted || vm.IsRestarting))
         {
             _unwanted.Add(guest);
         }

@@ -18,6 +18,8 @@ internal enum Scene
     LogLacksMove,
     LeaseRunsOut,
     MoveToReplica,
+    PeerStopsDuringPause,
+    PeerFailsDuringPause,
 }
 
 /// <summary>Sequences of commands and faults that chance would hardly ever find. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -64,7 +66,8 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.SiteLosesOwner => faults.CauseAsync(Fault.SiteLosesHost, owner),
         Scene.LogLacksMove => LoseMoveAsync(),
         Scene.LeaseRunsOut => faults.CauseAsync(Fault.Election, owner, () => Scheduler.DelayAsync(Scheduler.Between(11, 20))),
-        _ => MoveToReplicaAsync(),
+        Scene.MoveToReplica => MoveToReplicaAsync(),
+        _ => InterruptPauseAsync(scene == Scene.PeerStopsDuringPause ? Fault.RestartDaemon : Fault.PowerCut),
     };
 
     private Task<bool> HasAsync(SimulatedNode node, VmPhase phase) => Scheduler.UntilAsync(() => node.Find(wish.Vm)?.Phase == phase, 90);
@@ -78,6 +81,16 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         if (await Scheduler.AtOnceWhenAsync(() => isMoment(owner.Find(wish.Vm), target.Find(wish.Vm)), 30))
         {
             await interrupt(target);
+        }
+    }
+
+    /// <summary>The node of the replica disappears while the guest is paused for the end of a synchronization. QEMU flushes the replica then.</summary>
+    private async Task InterruptPauseAsync(Fault fault)
+    {
+        Scheduler.Observe(users.GiveAsync(Command.GrowDisk, wish, owner));
+        if (await Scheduler.AtOnceWhenAsync(() => owner.Machine.Hypervisors is [{ State: "paused" }], 30))
+        {
+            await faults.CauseAsync(fault, peer, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(50)));
         }
     }
 
