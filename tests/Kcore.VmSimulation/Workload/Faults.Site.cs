@@ -8,6 +8,9 @@ internal sealed partial class Faults
     /// <summary>A second loss could leave the log without a quorum for good.</summary>
     private bool MayLoseHost => cluster.Members.Count(node => node.DiedAt is null) == cluster.Nodes.Count && !_isLosingHost;
 
+    /// <summary>Stops the daemons of these nodes one after the other, and starts them again later. No other fault may be in progress.</summary>
+    public Task StopDaemonsAsync(SimulatedNode[] order) => StopAllAsync(order, withHosts: false, areTogether: false);
+
     /// <summary>Runs a fault while no other one does.</summary>
     private async Task ExclusivelyAsync(Func<Task> fault)
     {
@@ -40,12 +43,11 @@ internal sealed partial class Faults
     }
 
     /// <summary>Stops all daemons or all hosts in order, as an upgrade or an uninterruptible power supply does.</summary>
-    private async Task StopAllAsync(bool withHosts)
+    private async Task StopAllAsync(SimulatedNode[] order, bool withHosts, bool areTogether)
     {
         List<Task> stops = [];
-        bool areTogether = Scheduler.OneIn(3);
         availability.IsStopOrderly = !areTogether && !withHosts && availability.IsCalm;
-        foreach (SimulatedNode node in Shuffled().Where(node => node.Daemon is not null))
+        foreach (SimulatedNode node in order.Where(node => node.Daemon is not null))
         {
             stops.Add(withHosts ? ShutDownAsync(node, node.Daemon!) : node.Daemon!.StopAsync());
             await (areTogether ? Task.CompletedTask : Task.WhenAll(stops[^1], Scheduler.DelayAsync(Scheduler.Between(0.1, 8))));

@@ -191,7 +191,7 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
                 await ExclusivelyAsync(() => CutSitePowerAsync(node, staysDead: fault == Fault.SiteLosesHost));
                 break;
             case Fault.DaemonsStop or Fault.HostsShutDown:
-                await ExclusivelyAsync(() => StopAllAsync(withHosts: fault == Fault.HostsShutDown));
+                await ExclusivelyAsync(() => StopAllAsync(Shuffled(), withHosts: fault == Fault.HostsShutDown, areTogether: Scheduler.OneIn(3)));
                 break;
         }
     }

@@ -20,6 +20,9 @@ internal enum Scene
     MoveToReplica,
     PeerStopsDuringPause,
     PeerFailsDuringPause,
+    OwnerStopsLast,
+    OwnerStopsWithoutQuorum,
+    ReplicaOfStoppedVmIsCut,
 }
 
 /// <summary>Sequences of commands and faults that chance would hardly ever find. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -67,7 +70,12 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.LogLacksMove => LoseMoveAsync(),
         Scene.LeaseRunsOut => faults.CauseAsync(Fault.Election, owner, () => Scheduler.DelayAsync(Scheduler.Between(11, 20))),
         Scene.MoveToReplica => MoveToReplicaAsync(),
-        _ => InterruptPauseAsync(scene == Scene.PeerStopsDuringPause ? Fault.RestartDaemon : Fault.PowerCut),
+        Scene.PeerStopsDuringPause => InterruptPauseAsync(Fault.RestartDaemon),
+        Scene.PeerFailsDuringPause => InterruptPauseAsync(Fault.PowerCut),
+        Scene.OwnerStopsLast => StopOwnerLastAsync(),
+        Scene.OwnerStopsWithoutQuorum => faults.CauseAsync(
+            Fault.Election, owner, () => Task.WhenAll(owner.Daemon!.StopAsync(), Scheduler.DelayAsync(TimeSpan.FromSeconds(25)))),
+        _ => CutReplicaAsync(),
     };
 
     private Task<bool> HasAsync(SimulatedNode node, VmPhase phase) => Scheduler.UntilAsync(() => node.Find(wish.Vm)?.Phase == phase, 90);
@@ -92,6 +100,24 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         {
             await faults.CauseAsync(fault, peer, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(50)));
         }
+    }
+
+    /// <summary>The quorum ends while the replica still works.</summary>
+    private async Task StopOwnerLastAsync()
+    {
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(6));
+        await faults.StopDaemonsAsync([.. cluster.Nodes.Except([owner, peer]), peer, owner]);
+    }
+
+    /// <summary>Nothing but its size shows the damage of this replica. A move then wants to make it the disk.</summary>
+    private async Task CutReplicaAsync()
+    {
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+        await users.GiveAsync(Command.Stop, wish, owner);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(3));
+        await faults.CauseAsync(Fault.ShortReplica, peer);
+        await Scheduler.DelayAsync(Scheduler.Between(1, 4));
+        await users.GiveAsync(Command.Move, wish, owner, peer);
     }
 
     /// <summary>Other commands may be refused. This one has no reason to fail, and uses more code than any other.</summary>
