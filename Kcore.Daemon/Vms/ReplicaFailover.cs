@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -18,7 +19,7 @@ namespace Kcore.Daemon.Vms;
 /// </summary>
 internal sealed class ReplicaFailover(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, CopyStore store, StoppingNodes stopping, VmOwnership ownership, VmReports reports,
-    TimeProvider time) : IFindingSource
+    Published<HostObservations> hosts, TimeProvider time) : IFindingSource
 {
     /// <summary>A daemon that has just started has not heard the other nodes yet.</summary>
     private static readonly TimeSpan Listening = TimeSpan.FromSeconds(15);
@@ -80,7 +81,7 @@ internal sealed class ReplicaFailover(
         if (!row.IsComplete || !store.IsSound(vm))
         {
             ReplicaAge age = store.AgeOf(vm) ?? throw VmFailover.NeverComplete(vm, self.Name);
-            consent.Check(vm.Name, self.Name, age, owner, mayRunAlone: !row.IsComplete);
+            consent.Check(vm.Name, self.Name, age, owner, mayRunAlone: !row.IsComplete, RevivalOf(row.Owner));
             store.Accept(vm.Id, vm.Protection!.Copy, CopySource.ReportOf(vm, CopyNews.Chosen, history: null, stamps: null));
             warnings = [age.Text(vm.Name, self.Name), $"if node {owner} returns, it gives the VM up, and keeps its own disk (kctl get disks)"];
         }
@@ -118,6 +119,11 @@ internal sealed class ReplicaFailover(
         now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && row.Copy == self.Id && row.Name == vm.Name
         && !now.View.Removals.ContainsKey(row.Owner) ? row : null;
 
+    /// <summary>Returns the command that starts the daemon of a node whose host answers pings. Otherwise null.</summary>
+    private string? RevivalOf(NodeId node) => hosts.Current.Of(node) == HostState.Answers && catalog.Current.Current.MemberOf(node) is { } member
+        ? $"ssh root@{member.Endpoint.Address} systemctl start kcored"
+        : null;
+
     private Finding? FindingOf(VmRecord vm, ProtectionFact row, string owner)
     {
         try
@@ -130,6 +136,11 @@ internal sealed class ReplicaFailover(
                 return !stopping.Awaits(row.Owner, vm) ? null : new Finding(
                     "vms", vm.IsWanted ? Severity.Failure : Severity.Warning,
                     $"VM {vm.Name} is off, because node {owner} has stopped; it {when} on request", next);
+            }
+
+            if (!row.IsComplete && RevivalOf(row.Owner) is { } revival)
+            {
+                return new Finding("vms", Severity.Warning, $"VM {vm.Name} is not protected: the host {owner} answers, but its kcored does not", revival);
             }
 
             // A daemon that stops in order leaves its guests running.

@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
@@ -18,7 +19,7 @@ namespace Kcore.Daemon.Vms;
 /// </summary>
 internal sealed class VmFailover(
     LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, VmOwnership ownership, VmReports reports,
-    ReplicaFailover replicas, ICopyHost copies, TimeProvider time)
+    VmDisks disks, ReplicaFailover replicas, ICopyHost copies, TimeProvider time)
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
@@ -59,9 +60,16 @@ internal sealed class VmFailover(
 
     private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
     {
+        if (consent.OwnerIsOff)
+        {
+            // The user may repeat a failover that has succeeded, which would switch the guest off again.
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is on node {self.Name}, which is not off", next: $"kctl describe vm {vm.Name}");
+        }
+
         if (vm.Protection?.Peer is not { } peer)
         {
-            throw WithoutCopy(vm.Name);
+            throw Unusable(vm, WithoutCopy(vm.Name));
         }
 
         using RunningJob job = jobs.Begin(vm.Name, Job.Failover, CancellationToken.None);
@@ -97,7 +105,7 @@ internal sealed class VmFailover(
         if (!(row.IsComplete && await TryReportAsync(vm, peer, CopyNews.Unchanged, token)))
         {
             VmHolding there = await copies.AskAsync(peer, vm.Id, token);
-            var age = new ReplicaAge(there.FlushedAt ?? throw NeverComplete(vm, now.NameOf(peer)), there.IsMixed);
+            var age = new ReplicaAge(there.FlushedAt ?? throw Unusable(vm, NeverComplete(vm, now.NameOf(peer))), there.IsMixed);
             consent.Check(vm.Name, now.NameOf(peer), age, self.Name, mayRunAlone: false);
             warnings = [age.Text(vm.Name, now.NameOf(peer))];
 
@@ -105,7 +113,7 @@ internal sealed class VmFailover(
             vms.Of(vm).Loss = "its copy is out of date";
             if (!await TryReportAsync(vm, peer, CopyNews.Chosen, token))
             {
-                throw NeverComplete(vm, now.NameOf(peer));
+                throw Unusable(vm, NeverComplete(vm, now.NameOf(peer)));
             }
         }
 
@@ -121,6 +129,10 @@ internal sealed class VmFailover(
         local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its copy, on request");
         return warnings;
     }
+
+    /// <summary>Replaces the advice to restore a backup if the VM still has its disks.</summary>
+    private RefusedException Unusable(VmRecord vm, RefusedException refusal) => disks.FaultOf(vm) is not null ? refusal : new RefusedException(
+        refusal.Problem.Code, refusal.Message, [$"the VM stays on node {self.Name}, which has its disks"], $"kctl describe vm {vm.Name}");
 
     private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, CopyNews news, CancellationToken token)
     {

@@ -196,17 +196,20 @@ internal sealed class MirrorRelay : IAsyncDisposable
     /// <returns>A task that completes with the replies.</returns>
     private async Task<Task> SendMissingAsync(ReplicaLink link, DiskRange range, ReadOnlyMemory<byte> data)
     {
-        using Turn turn = await link.TakeTurnAsync();
         List<Task> replies = [];
-        foreach (DiskRange part in RemoveMissing(range))
+        using (await link.TakeTurnAsync())
         {
-            ReadOnlySpan<byte> content = data.Span.Slice((int)(part.From - range.From), (int)part.Bytes);
-            replies.Add(content.ContainsAnyExcept((byte)0)
-                ? link.AddOwn(CopyCommand.Write, part.From, content.Length, content)
-                : link.AddOwn(CopyCommand.WriteZeroes, part.From, content.Length, []));
+            foreach (DiskRange part in RemoveMissing(range))
+            {
+                ReadOnlySpan<byte> content = data.Span.Slice((int)(part.From - range.From), (int)part.Bytes);
+                replies.Add(content.ContainsAnyExcept((byte)0)
+                    ? link.AddOwn(CopyCommand.Write, part.From, content.Length, content)
+                    : link.AddOwn(CopyCommand.WriteZeroes, part.From, content.Length, []));
+            }
+
+            await link.SendAsync();
         }
 
-        await link.SendAsync();
         return Task.WhenAll(replies);
     }
 

@@ -97,7 +97,14 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
             await pause(async () =>
             {
                 using var standstill = new TimeLimit(PauseTimeout, time, limit.Token);
-                await copying.SwitchAsync(relays, () => guest.Graph.UseQuorumsAsync(disks.Select(d => d.Disk), standstill.Token), standstill.Token);
+
+                // The pause flushes the copies too. If their node is silent, QEMU cannot continue the guest until the relays answer.
+                await using (standstill.Token.Register(() => _ = DiscardWritesAsync()))
+                {
+                    await copying.SwitchAsync(relays, () => guest.Graph.UseQuorumsAsync(disks.Select(d => d.Disk), standstill.Token), standstill.Token);
+                }
+
+                standstill.Token.ThrowIfCancellationRequested();
             });
             await copying.FillAsync(relays, Report, limit.Token);
             await CheckpointAsync(limit.Token);

@@ -20,11 +20,12 @@ internal static class FailoverText
         string outlook = row switch
         {
             _ when row.Owner != vm.Node => $"node {now.NameOf(row.Owner)} has taken the VM over",
-            { IsComplete: false } => $"the copy on node {copy} is not complete, so only kctl failover vm {vm.Fact.Name} can start the VM there",
-            _ when !Answers(row.Copy) => $"node {copy}, which has the copy, does not answer either",
+            { IsComplete: false } => $"the replica on node {copy} is out of date, so only kctl failover vm {vm.Fact.Name} can start the VM there",
+            _ when !Answers(row.Copy) => $"node {copy}, which has the replica, does not answer either",
             _ when now.View.Voters.Count(Answers) * 2 <= now.View.Voters.Length => $"the VM {verb} node {copy} when most voters are up",
             { IsClaimed: true } => $"the VM {verb} node {copy} in a few seconds",
-            _ => $"the VM {verb} node {copy} if the copy there is usable",
+            _ when vm.Fact.State == VmState.Stopped => $"kctl failover vm {vm.Fact.Name} moves the VM to node {copy}",
+            _ => $"the VM starts on node {copy} if the replica there is usable",
         };
         return $"{silent}; {outlook}";
 

@@ -2,7 +2,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Platform;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;

@@ -207,7 +207,7 @@ internal sealed class VmStandby(
         local.Report(s => s with { State = VmState.Starting, Reason = null });
         string what = role == DiskRole.Disk ? "its own" : "the copy of its";
         local.Event("VmTakenOver", $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
-            + (role == DiskRole.Disk ? ", because the cluster's log names this node" : $", because node {confirmed.Snapshot.NameOf(row.Copy)} has failed"));
+            + (role == DiskRole.Disk ? ", because the cluster's log names this node" : $", instead of node {confirmed.Snapshot.NameOf(row.Copy)}"));
         return TimeSpan.Zero;
     }
 

@@ -26,6 +26,17 @@ public sealed class FailoverConsentTests
     }
 
     [Fact]
+    public void A_host_that_answers_gets_its_daemon_back_instead_of_a_failover()
+    {
+        const string Revival = "ssh root@192.0.2.1 systemctl start kcored";
+
+        RefusedException refusal = Assert.Throws<RefusedException>(() =>
+            new FailoverConsent(Force: true).Check("db", "n2", Age, "n1", mayRunAlone: true, Revival));
+
+        Assert.Equal(Revival, refusal.Problem.Next);
+    }
+
+    [Fact]
     public void The_refusal_says_from_when_the_replica_is_and_who_may_still_run_the_VM()
     {
         RefusedException refusal = Assert.Throws<RefusedException>(() => new FailoverConsent(Force: false).Check("db", "n2", Age, "n1", mayRunAlone: true));

@@ -3,6 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Requests;
@@ -44,6 +45,7 @@ internal sealed class SimulatedDaemon : ILogger
         var programs = new SimulatedPrograms(Process);
         _services = new ServiceCollection()
             .AddVms(Options)
+            .AddSingleton(new Published<HostObservations>(HostObservations.None))
             .AddSingleton(node).AddSingleton(View).AddSingleton(database).AddSingleton<TimeProvider>(Process).AddSingleton<ILogger>(this)
             .AddSingleton(new LocalNode(node.Id, node.Name, node.IsWitness, "0.1.0") { IsWitness = node.IsWitness })
             .AddSingleton(NodeIdentity.Load(new MetaStore(database), node.Name, this))

@@ -5,8 +5,10 @@ using Kcore.Ctl;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Rooms;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Dataplane;
@@ -160,6 +162,7 @@ internal sealed class VmBench : IAsyncDisposable
             .AddLoop<DataplaneLoop>((kernel, token) => kernel.RunAsync(token))
             .AddLoop<DataplaneFeed>((feed, token) => feed.RunAsync(token))
             .AddVms(_options)
+            .AddSingleton(new Published<HostObservations>(HostObservations.None))
             .AddApi(_options);
         _daemon = builder.Build();
         _daemon.MapApi();
