@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Vms.Files;
