@@ -1,3 +1,4 @@
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Protection;
@@ -12,9 +13,9 @@ internal sealed record FailoverConsent(bool Force, bool OwnerIsOff = false)
     /// <summary>Refuses a replica that does not count, unless the user accepts all risks.</summary>
     /// <param name="node">The node with the replica.</param>
     /// <param name="mayRunAlone">Whether the owner is silent, and needs no quorum to run the VM.</param>
-    /// <param name="revival">The command that starts the daemon of the owner, if its host answers. The error then suggests no failover.</param>
+    /// <param name="answering">The address of the owner, if its host answers pings. The error then suggests no failover.</param>
     /// <exception cref="RefusedException">The error names all missing options.</exception>
-    public void Check(string vm, string node, ReplicaAge age, string owner, bool mayRunAlone, string? revival = null)
+    public void Check(string vm, string node, ReplicaAge age, string owner, bool mayRunAlone, IPAddress? answering = null)
     {
         if (Force && (OwnerIsOff || !mayRunAlone))
         {
@@ -23,7 +24,7 @@ internal sealed record FailoverConsent(bool Force, bool OwnerIsOff = false)
 
         string?[] details =
         [
-            mayRunAlone && revival is not null ? $"the host {owner} answers pings, so the VM probably runs there; start its kcored, or switch it off" : null,
+            mayRunAlone && answering is not null ? $"the host {owner} answers pings, so the VM probably runs there; start its kcored, or switch it off" : null,
             Force ? null : $"--force uses it nevertheless, and keeps what is left of the disk on node {owner}",
             OwnerIsOff || !mayRunAlone ? null : $"--owner-is-off confirms that the host {owner} is switched off; otherwise the VM would run twice",
         ];
@@ -31,6 +32,11 @@ internal sealed record FailoverConsent(bool Force, bool OwnerIsOff = false)
             ErrorCode.FailedPrecondition,
             age.Text(vm, node) + (mayRunAlone ? $", and node {owner} may still run the VM" : ""),
             [.. details.OfType<string>()],
-            mayRunAlone ? revival ?? $"kctl failover vm {vm} --force --owner-is-off" : $"kctl failover vm {vm} --force");
+            (mayRunAlone, answering) switch
+            {
+                (false, _) => $"kctl failover vm {vm} --force",
+                (_, null) => $"kctl failover vm {vm} --force --owner-is-off",
+                _ => $"ssh root@{answering} systemctl start kcored",
+            });
     }
 }

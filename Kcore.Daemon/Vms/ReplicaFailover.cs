@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -81,7 +82,7 @@ internal sealed class ReplicaFailover(
         if (!row.IsComplete || !store.IsSound(vm))
         {
             ReplicaAge age = store.AgeOf(vm) ?? throw VmFailover.NeverComplete(vm, self.Name);
-            consent.Check(vm.Name, self.Name, age, owner, mayRunAlone: !row.IsComplete, RevivalOf(row.Owner));
+            consent.Check(vm.Name, self.Name, age, owner, mayRunAlone: !row.IsComplete, AnsweringAddress(row.Owner));
             store.Accept(vm.Id, vm.Protection!.Copy, CopySource.ReportOf(vm, CopyNews.Chosen, history: null, stamps: null));
             warnings = [age.Text(vm.Name, self.Name), $"if node {owner} returns, it gives the VM up, and keeps its own disk (kctl get disks)"];
         }
@@ -119,10 +120,9 @@ internal sealed class ReplicaFailover(
         now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && row.Copy == self.Id && row.Name == vm.Name
         && !now.View.Removals.ContainsKey(row.Owner) ? row : null;
 
-    /// <summary>Returns the command that starts the daemon of a node whose host answers pings. Otherwise null.</summary>
-    private string? RevivalOf(NodeId node) => hosts.Current.Of(node) == HostState.Answers && catalog.Current.Current.MemberOf(node) is { } member
-        ? $"ssh root@{member.Endpoint.Address} systemctl start kcored"
-        : null;
+    /// <summary>Returns the address of a node whose host answers pings. Otherwise null.</summary>
+    private IPAddress? AnsweringAddress(NodeId node) =>
+        hosts.Current.Of(node) == HostState.Answers ? catalog.Current.Current.MemberOf(node)?.Endpoint.Address : null;
 
     private Finding? FindingOf(VmRecord vm, ProtectionFact row, string owner)
     {
@@ -138,9 +138,10 @@ internal sealed class ReplicaFailover(
                     $"VM {vm.Name} is off, because node {owner} has stopped; it {when} on request", next);
             }
 
-            if (!row.IsComplete && RevivalOf(row.Owner) is { } revival)
+            if (!row.IsComplete && AnsweringAddress(row.Owner) is { } address)
             {
-                return new Finding("vms", Severity.Warning, $"VM {vm.Name} is not protected: the host {owner} answers, but its kcored does not", revival);
+                string text = $"VM {vm.Name} is not protected: the host {owner} answers, but its kcored does not";
+                return new Finding("vms", Severity.Warning, text, $"ssh root@{address} systemctl start kcored");
             }
 
             // A daemon that stops in order leaves its guests running.

@@ -1,3 +1,4 @@
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
@@ -28,12 +29,10 @@ public sealed class FailoverConsentTests
     [Fact]
     public void A_host_that_answers_gets_its_daemon_back_instead_of_a_failover()
     {
-        const string Revival = "ssh root@192.0.2.1 systemctl start kcored";
-
         RefusedException refusal = Assert.Throws<RefusedException>(() =>
-            new FailoverConsent(Force: true).Check("db", "n2", Age, "n1", mayRunAlone: true, Revival));
+            new FailoverConsent(Force: true).Check("db", "n2", Age, "n1", mayRunAlone: true, IPAddress.Parse("192.0.2.1")));
 
-        Assert.Equal(Revival, refusal.Problem.Next);
+        Assert.Equal("ssh root@192.0.2.1 systemctl start kcored", refusal.Problem.Next);
     }
 
     [Fact]
