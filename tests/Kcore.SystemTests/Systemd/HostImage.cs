@@ -96,7 +96,7 @@ internal sealed class HostImage
             .. DebianMirror.Arguments,
         ];
         Dictionary<string, string> environment = new(StringComparer.Ordinal) { ["DEBIAN_FRONTEND"] = "noninteractive" };
-        (await Command.RunAsync("mmdebstrap", arguments, environment, limit: TimeSpan.FromMinutes(10))).OrThrow();
+        (await Command.RunAsync("mmdebstrap", arguments, environment, limit: TimeSpan.FromMinutes(25))).OrThrow();
 
         // An empty file, not a missing one: each host gets its own id, and does not treat its boot as the first one of an installation.
         await File.WriteAllTextAsync(Path.Combine(root, "etc/machine-id"), "");
