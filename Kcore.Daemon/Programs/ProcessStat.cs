@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Programs;
 
-/// <summary>The fields of /proc/PID/stat that the daemon needs (proc_pid_stat(5)). A full host reads hundreds each second, so this creates no strings.</summary>
+/// <summary>The needed fields of /proc/PID/stat (proc_pid_stat(5)). A full host reads hundreds each second, so this creates no strings.</summary>
 /// <param name="CpuTicks">The processor time in user mode and in kernel mode.</param>
 /// <param name="StartTime">In clock ticks since boot.</param>
 internal readonly record struct ProcessStat(char State, int ParentPid, long CpuTicks, ulong StartTime, long ResidentPages)

@@ -8,7 +8,7 @@ using Kcore.VmSimulation.Runtime;
 
 namespace Kcore.VmSimulation.Checks;
 
-/// <summary>Checks during the faults that a protected guest runs whenever one without protection would, and that the failover needs no host that is gone.</summary>
+/// <summary>Checks during the faults that a protected guest runs whenever an unprotected one would, and that a failover needs no dead host.</summary>
 internal sealed class Availability(SimulatedCluster cluster, Promises promises)
 {
     /// <summary>The longest pause for a synchronization, with the slow steps that the scheduler adds.</summary>

@@ -248,7 +248,8 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
             foreach (long at in copiesAll ? mirror.Disk.File.Content.Pages.Keys : [])
             {
                 using Turn turn = await DrainAsync();
-                await SendAsync(mirror, mirror.Disk.File.Content.Pages.TryGetValue(at, out byte[]? page) ? BlockRequest.Write(at, page) : BlockRequest.Zero(at));
+                await SendAsync(
+                    mirror, mirror.Disk.File.Content.Pages.TryGetValue(at, out byte[]? page) ? BlockRequest.Write(at, page) : BlockRequest.Zero(at));
             }
 
             Advance(mirror, mirror is { IsActive: true, Error: null } ? "ready" : "concluded");

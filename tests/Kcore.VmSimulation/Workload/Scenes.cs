@@ -25,7 +25,7 @@ internal enum Scene
     ReplicaOfStoppedVmIsCut,
 }
 
-/// <summary>Sequences of commands and faults that chance would hardly ever find. Each waits for the moment that matters, and ends if it does not come.</summary>
+/// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
 /// <param name="owner">The node of the VM at the beginning.</param>
 /// <param name="peer">The node of its replica.</param>
 internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults faults, Wish wish, SimulatedNode owner, SimulatedNode peer)
