@@ -10,8 +10,14 @@ public sealed record CreateBackupRequest
     /// <summary>Absolute path of a directory on <see cref="Nodes"/>.</summary>
     public string? To { get; init; }
 
-    /// <summary>Time of day on the node that makes the backups, such as <c>01:00</c>, which is the default.</summary>
+    /// <summary>Times of day with commas between them, such as <c>01:00,13:00</c>. The default is <c>01:00</c>.</summary>
     public string? At { get; init; }
+
+    /// <summary>
+    /// The zone of <see cref="At"/>, such as <c>Europe/Berlin</c>. Null keeps the zone of an existing schedule. A new one gets that of the serving node.
+    /// If that zone has no name, and in schedules of older versions, each node uses its own.
+    /// </summary>
+    public string? TimeZone { get; init; }
 
     /// <summary>The nodes that can write to the directory. The first one that is up makes the backups. Null means the serving node.</summary>
     public ImmutableArray<string>? Nodes { get; init; }
@@ -19,7 +25,7 @@ public sealed record CreateBackupRequest
     /// <summary>Null means all VMs of the cluster, also those that are created later.</summary>
     public ImmutableArray<string>? Vms { get; init; }
 
-    /// <summary>For how many days, weeks and months the last backup is kept. All backups are kept if none of the three numbers is given.</summary>
+    /// <summary>For how many days, weeks and months the last backup is kept. All backups are kept if no number is given.</summary>
     public int? KeepDaily { get; init; }
 
     /// <inheritdoc cref="KeepDaily"/>
@@ -27,6 +33,9 @@ public sealed record CreateBackupRequest
 
     /// <inheritdoc cref="KeepDaily"/>
     public int? KeepMonthly { get; init; }
+
+    /// <summary>How many of the latest backups are kept in addition.</summary>
+    public int? KeepLast { get; init; }
 
     /// <summary>Limits the transfer of each backup, such as <c>100M</c> (<see cref="TransferRate"/>). Null is no limit.</summary>
     public string? Limit { get; init; }
@@ -36,6 +45,17 @@ public sealed record CreateBackupRequest
 
     /// <summary>Whether the check also starts a temporary copy. It implies <see cref="Check"/>.</summary>
     public bool? Boot { get; init; }
+
+    /// <summary>A repository of restic that gets a copy of each backup, such as <c>sftp:backup@far:/kcore</c>. It must not contain a password.</summary>
+    public string? CopyTo { get; init; }
+
+    /// <summary>
+    /// The text of the password file for <see cref="CopyTo"/>. All nodes store it, and no answer contains it. Null keeps the stored one.
+    /// </summary>
+    public string? CopySecret { get; init; }
+
+    /// <summary>Copies that are this many days older than the latest one of their VM are pruned. Null prunes nothing.</summary>
+    public int? CopyKeepDays { get; init; }
 }
 
 /// <summary>Body of <c>POST /v1/backups/{name}/run</c>.</summary>
@@ -77,6 +97,12 @@ public sealed record RestoreBackupRequest
     /// <inheritdoc cref="RollbackRequest.Force"/>
     public bool? Force { get; init; }
 
+    /// <summary>Allows <see cref="Replace"/> with the backup of another machine that had the same name.</summary>
+    public bool? OtherMachine { get; init; }
+
+    /// <summary>Confirms that the silent host of the VM is switched off. The cluster then gives its VM up for the restored one.</summary>
+    public bool? OwnerIsOff { get; init; }
+
     /// <summary>Restores only this disk, and attaches it read-only to <see cref="AttachTo"/>.</summary>
     public string? Disk { get; init; }
 
@@ -114,7 +140,21 @@ public static class BootCheckNames
 /// <param name="Next">When the next backups are due.</param>
 /// <param name="LastSuccess">Each VM has a backup that is at least as new. Null if a VM has none.</param>
 /// <param name="Spec">The request that creates the schedule again.</param>
-public sealed record BackupSummary(string Name, string State, DateTimeOffset Next, DateTimeOffset? LastSuccess, CreateBackupRequest Spec, ImmutableArray<VmBackups> Vms);
+public sealed record BackupSummary(
+    string Name, string State, DateTimeOffset Next, DateTimeOffset? LastSuccess, CreateBackupRequest Spec, ImmutableArray<VmBackups> Vms)
+{
+    /// <summary>The zone in which the serving node computes <see cref="Next"/>, such as <c>Europe/Berlin</c> or <c>UTC+09:00</c>.</summary>
+    public string? TimeZone { get; init; }
+
+    /// <summary>Each VM has a backup at the other site that is at least as new. Null if a VM has none there.</summary>
+    public DateTimeOffset? LastCopy { get; init; }
+}
+
+/// <summary>The ages of the backups of a schedule, for <c>kctl status</c>.</summary>
+/// <param name="LastSuccess">As in <see cref="BackupSummary"/>.</param>
+/// <param name="HasCopy">Whether the schedule copies to another site.</param>
+/// <param name="LastCopy">As in <see cref="BackupSummary"/>.</param>
+public sealed record ScheduleStatus(string Name, DateTimeOffset? LastSuccess, bool HasCopy, DateTimeOffset? LastCopy);
 
 /// <summary>The backups of one VM.</summary>
 /// <param name="State">As for the schedule; <c>Waiting</c> before the first backup is due, <c>Deleted</c> if the VM does not exist.</param>
@@ -124,7 +164,14 @@ public sealed record BackupSummary(string Name, string State, DateTimeOffset Nex
 /// <param name="Bytes">Size of the latest one.</param>
 /// <param name="TotalBytes">Size of all.</param>
 /// <param name="Failure">Null if the latest attempt succeeded.</param>
-public sealed record VmBackups(string Vm, string State, DateTimeOffset? Latest, string? Node, int Backups, long Bytes, long TotalBytes, BackupFailure? Failure);
+public sealed record VmBackups(string Vm, string State, DateTimeOffset? Latest, string? Node, int Backups, long Bytes, long TotalBytes, BackupFailure? Failure)
+{
+    /// <summary>Time of the latest backup that the other site has. Null if it has none.</summary>
+    public DateTimeOffset? Copied { get; init; }
+
+    /// <summary>Null if the latest attempt to copy succeeded.</summary>
+    public BackupFailure? CopyFailure { get; init; }
+}
 
 /// <summary>Why a node could not make a backup.</summary>
 /// <param name="Next">A command that helps on that node. Null if there is none.</param>

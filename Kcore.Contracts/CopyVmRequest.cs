@@ -1,6 +1,6 @@
 namespace Kcore.Contracts;
 
-/// <summary>Asks a node to create a VM with the disks and settings of another one, as <c>kctl create vm --from</c> does.</summary>
+/// <summary>Asks a node to create a VM with the disks and settings of another one, as <c>kctl clone vm</c> does.</summary>
 public sealed record CopyVmRequest
 {
     /// <summary>Name of the new VM.</summary>
@@ -14,4 +14,10 @@ public sealed record CopyVmRequest
 
     /// <summary>The node that gets the new VM. Null means the node of the original.</summary>
     public string? TargetNode { get; init; }
+
+    /// <summary>The settings in which the clone differs from the original. They must have the same name, and name neither a node nor disks.</summary>
+    public CreateVmRequest? Settings { get; init; }
+
+    /// <summary>Sets <see cref="VmNicRequest.AllowSpoofing"/> of all NICs.</summary>
+    public bool? AllowSpoofing { get; init; }
 }

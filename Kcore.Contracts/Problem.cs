@@ -11,6 +11,9 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
 {
     public const string MediaType = "application/problem+json";
 
+    /// <summary>A detail of a refusal whose cause ends by itself. Clients recognise it by this text, which older nodes send too.</summary>
+    public const string Temporary = "the command can be repeated afterwards";
+
     /// <summary>The HTTP status code for a category.</summary>
     public static int StatusOf(ErrorCode code) => code switch
     {

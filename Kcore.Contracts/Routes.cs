@@ -47,6 +47,9 @@ public static class Routes
     /// <inheritdoc cref="Start"/>
     public const string Failover = "/failover";
 
+    /// <summary>Below a VM whose host is off.</summary>
+    public const string Abandon = "/abandon";
+
     /// <inheritdoc cref="Start"/>
     public const string Ping = "/ping";
 

@@ -45,6 +45,9 @@ public sealed record StatusReport
 
     /// <summary>The number of VMs of the cluster in each state that occurs. Null if the node has an older version.</summary>
     public ImmutableArray<VmCount>? Vms { get; init; }
+
+    /// <summary>The backup schedules. Null if there are none, and from older nodes.</summary>
+    public ImmutableArray<ScheduleStatus>? Schedules { get; init; }
 }
 
 public sealed record VmCount(string State, int Count);

@@ -4,8 +4,10 @@ namespace Kcore.Contracts;
 
 /// <summary>One row of <c>kctl get tasks</c>: long work of a daemon, which goes on when its client is gone.</summary>
 /// <param name="Id">The name of the node, a hyphen, and 6 hexadecimal digits.</param>
-/// <param name="Kind"><c>drain</c>, <c>move</c>, <c>copy</c>, <c>snapshot</c>, <c>rollback</c> or <c>pull</c>.</param>
-/// <param name="Subject">The name of the node, VM or image.</param>
+/// <param name="Kind">
+/// <c>drain</c>, <c>move</c>, <c>copy</c> (a clone), <c>snapshot</c>, <c>rollback</c>, <c>pull</c>, <c>backup</c>, <c>offsite</c> or <c>restore</c>.
+/// </param>
+/// <param name="Subject">The name of the node, VM, image or schedule.</param>
 /// <param name="Text">What the task does, such as <c>move VM web-01 to node node-b</c>.</param>
 /// <param name="Node">The node whose daemon does the work.</param>
 /// <param name="User">Who has begun the task. Null if the request came through an older node.</param>
@@ -14,7 +16,7 @@ public sealed record TaskInfo(string Id, string Kind, string Subject, string Tex
 {
     public DateTimeOffset? EndedAt { get; init; }
 
-    /// <summary>The present step of a running drain, such as <c>moving VM 'web-01' (2 of 5)</c>.</summary>
+    /// <summary>The present step of a running task, such as <c>moving VM 'web-01' (2 of 5)</c>.</summary>
     public string? Step { get; init; }
 
     /// <summary>Null unless the task runs and transfers data.</summary>

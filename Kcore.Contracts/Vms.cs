@@ -292,6 +292,9 @@ public sealed record VmSummary(
 
     /// <summary>When the guest has booted. Null if it does not run, in receipts, and from older nodes.</summary>
     public DateTimeOffset? StartedAt { get; init; }
+
+    /// <summary>As <see cref="VmDetail.InstanceId"/>. It stays through renames, moves and restores. Only in lists, and null from older nodes.</summary>
+    public string? InstanceId { get; init; }
 }
 
 /// <summary>The processors and the memory of a guest.</summary>
@@ -435,6 +438,9 @@ public sealed record VmProgress
     public SnapshotInfo? Snapshot { get; init; }
 
     public DiskInfo? Disk { get; init; }
+
+    /// <summary>A warning of a task. The receipt of a VM repeats it.</summary>
+    public string? Warning { get; init; }
 
     public Problem? Problem { get; init; }
 }

@@ -1,3 +1,4 @@
+using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl;
@@ -26,6 +27,17 @@ internal enum ExitCode
 
 internal static class ExitCodes
 {
+    extension(ProblemException failure)
+    {
+        public ExitCode ExitCode => failure switch
+        {
+            CommandFailure own => own.ExitCode,
+            { Kind: FailureKind.Unreachable } => ExitCode.NotReachable,
+            { Kind: FailureKind.Interrupted } => ExitCode.Interrupted,
+            _ => Of(failure.Problem.Code),
+        };
+    }
+
     public static ExitCode Of(ErrorCode code) => code switch
     {
         ErrorCode.InvalidArgument => ExitCode.Usage,

@@ -2,7 +2,9 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.ComponentModel;
 using System.Diagnostics;
+using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl;
 
@@ -17,7 +19,7 @@ internal sealed record ProgramCall(string Program, ImmutableArray<string> Argume
     public Stream? Output { get; init; }
 
     /// <summary>Runs the program. It writes errors to the terminal of kctl.</summary>
-    /// <exception cref="CommandFailure">The program does not exist.</exception>
+    /// <exception cref="ProblemException">The program does not exist.</exception>
     public static int Start(ProgramCall call)
     {
         using Process process = new()

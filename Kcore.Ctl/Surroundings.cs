@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace Kcore.Ctl;
 
 /// <summary>The environment of a command, except for the daemon's socket. Tests replace it to run commands in their own process.</summary>
@@ -27,6 +29,9 @@ internal sealed record Surroundings(
 
     /// <summary>Runs a program on the terminal of kctl, and returns its exit code.</summary>
     public Func<ProgramCall, int> Run { get; init; } = ProgramCall.Start;
+
+    /// <inheritdoc cref="Transfers.TransferContext.BeforeProgram"/>
+    public Action<ProcessStartInfo>? BeforeProgram { get; init; }
 
     /// <summary>Directory of the host's configuration.</summary>
     public string Etc { get; init; } = "/etc";

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
-using Kcore.Contracts;
 using Kcore.Daemon;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Web;
@@ -13,7 +12,9 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger.Recovery;
 using Kcore.Daemon.Rooms;
 using Kcore.Daemon.Storage;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
+using Kcore.Transfers.Programs;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -23,6 +24,13 @@ using Microsoft.Extensions.Logging;
 [assembly: DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
 
 const int Failure = 1;
+if (args is [TransferWorker.Verb])
+{
+    var input = new StreamReader(Console.OpenStandardInput());
+    var output = new StreamWriter(Console.OpenStandardOutput()) { AutoFlush = true };
+    return TransferWorker.Run(input, output, TimeProvider.System);
+}
+
 HostAuthorities.Hide();
 
 if (args is [WebProgram.Verb, var directory, var number] && ushort.TryParse(number, CultureInfo.InvariantCulture, out ushort port))

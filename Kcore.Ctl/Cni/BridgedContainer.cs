@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Containers;
 
@@ -18,7 +19,7 @@ internal static class BridgedContainer
     private const string NewestVersion = "1.0.0";
 
     /// <param name="network">Null if kcored does not answer. The container can then only be removed.</param>
-    /// <exception cref="CommandFailure">The plugin is not installed.</exception>
+    /// <exception cref="ProblemException">The plugin is not installed.</exception>
     public static ProgramCall Call(CniRequest request, NetworkDetail? network) =>
         new(StandardPlugins.Find("bridge", request.PluginPath, "routed networks need"), [], new MemoryStream(Configure(request, network)))
         {

@@ -1,3 +1,4 @@
+using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Cni;
@@ -20,7 +21,7 @@ internal sealed class CniError(int code, string message, string details = "") : 
 
     public string Details { get; } = details;
 
-    public static CniError Of(CommandFailure failure) => new(
+    public static CniError Of(ProblemException failure) => new(
         failure switch
         {
             { ExitCode: ExitCode.NotReachable or ExitCode.Unavailable } => TryAgainLater,

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Containers;
 
 namespace Kcore.Ctl.Cni;
@@ -8,7 +8,7 @@ namespace Kcore.Ctl.Cni;
 /// <summary>
 /// The network plugin for container runtimes (Container Network Interface, versions 0.3.1 to 1.1.0). It is kctl under the name <c>kcore</c>. kcored does the work.
 /// </summary>
-internal sealed class CniPlugin(CniRequest request, DaemonClient client, Func<ProgramCall, int> run)
+internal sealed class CniPlugin(CniRequest request, KcoreClient client, Func<ProgramCall, int> run)
 {
     /// <summary>The file name under which kctl is the plugin.</summary>
     public const string FileName = "kcore";
@@ -27,7 +27,7 @@ internal sealed class CniPlugin(CniRequest request, DaemonClient client, Func<Pr
             var request = new CniRequest(surroundings.Variable, surroundings.Input());
             version = request.Version;
             string socket = surroundings.Variable("KCORE_SOCKET") is { Length: > 0 } other ? other : Routes.DefaultSocket;
-            var plugin = new CniPlugin(request, new DaemonClient(socket, surroundings.Interrupted), surroundings.Run);
+            var plugin = new CniPlugin(request, new KcoreClient(new SocketEndpoint(socket), surroundings.Interrupted), surroundings.Run);
             (int code, JsonObject? answer) = plugin.Delegate() ?? (0, plugin.Answer());
             Write(surroundings, answer);
             return code;
@@ -37,7 +37,7 @@ internal sealed class CniPlugin(CniRequest request, DaemonClient client, Func<Pr
             Write(surroundings, CniResult.Of(e, version));
             return 1;
         }
-        catch (CommandFailure e)
+        catch (ProblemException e)
         {
             Write(surroundings, CniResult.Of(CniError.Of(e), version));
             return 1;
@@ -66,10 +66,10 @@ internal sealed class CniPlugin(CniRequest request, DaemonClient client, Func<Pr
 
         try
         {
-            DaemonClient asked = request.Command == "DEL" ? client.Within(ContainerNics.EndPatience) : client;
-            _network = Replies.Read(asked.Get(Paths.Network(request.Network)), Replies.Json.NetworkDetail);
+            KcoreClient asked = request.Command == "DEL" ? client.Within(ContainerNics.EndPatience) : client;
+            _network = asked.GetNetwork(request.Network).Value;
         }
-        catch (CommandFailure) when (request.Command == "DEL")
+        catch (ProblemException) when (request.Command == "DEL")
         {
             // The result of the ADD shows which plugin connected the container.
         }
@@ -179,14 +179,14 @@ internal sealed class CniPlugin(CniRequest request, DaemonClient client, Func<Pr
     {
         try
         {
-            NetworkDetail network = Replies.Read(client.Get(Paths.Network(request.Network)), Replies.Json.NetworkDetail);
+            NetworkDetail network = client.GetNetwork(request.Network).Value;
             bool hasOwnAddresses = network.Type == "routed" ? network.NodeSubnet is not null : network.EmergencyReserve > 0;
-            if (!hasOwnAddresses && !Replies.Read(client.Get(Routes.Status), Replies.Json.StatusReport).Consensus.Quorum)
+            if (!hasOwnAddresses && !client.GetStatus().Value.Consensus.Quorum)
             {
                 throw new CniError(CniError.NotAvailable, "the cluster has no quorum, so new containers get no address", "kctl cluster status");
             }
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             throw new CniError(CniError.NotAvailable, failure.Problem.Message, failure.Problem.Next ?? "");
         }

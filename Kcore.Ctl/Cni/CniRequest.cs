@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Ctl.Containers;
 using static Kcore.Ctl.Containers.PluginInput;
 
@@ -85,7 +86,7 @@ internal sealed class CniRequest
             {
                 return ContainerNics.ReuseAfterSeconds(Text("reuseAfter"));
             }
-            catch (CommandFailure failure)
+            catch (ProblemException failure)
             {
                 throw new CniError(CniError.InvalidConfiguration, $"reuseAfter: {failure.Problem.Message}", failure.Problem.Next ?? "");
             }
@@ -107,7 +108,7 @@ internal sealed class CniRequest
         {
             return PluginInput.Read(input);
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             throw new CniError(CniError.UnreadableInput, failure.Problem.Message, string.Join("; ", failure.Problem.Details));
         }

@@ -1,18 +1,35 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
 
 /// <summary>Commands for users and for tokens.</summary>
-internal sealed class AccountCommands(string kind, string path, string example, string creation)
+internal sealed class AccountCommands(
+    string kind,
+    string example,
+    string creation,
+    Func<KcoreClient, CreateAccountRequest, Reply<AccountReceipt>> create,
+    Func<KcoreClient, Reply<ImmutableArray<AccountInfo>>> list,
+    Func<KcoreClient, string, Reply<ChangeReceipt>> delete)
 {
     public static AccountCommands Users { get; } = new(
-        "user", Routes.Users, "support", "Create a user of the web page, and print a login link that works once. An existing user gets another link.");
+        "user",
+        "support",
+        "Create a user of the web page, and print a login link that works once. An existing user gets another link.",
+        (client, request) => client.CreateUser(request),
+        client => client.ListUsers(),
+        (client, name) => client.DeleteUser(name));
 
-    public static AccountCommands Tokens { get; } = new("token", Routes.Tokens, "ci", "Create a token for the API and for kctl on other computers.");
+    public static AccountCommands Tokens { get; } = new(
+        "token",
+        "ci",
+        "Create a token for the API and for kctl on other computers.",
+        (client, request) => client.CreateToken(request),
+        client => client.ListTokens(),
+        (client, name) => client.DeleteToken(name));
 
     public Command BuildCreate(Func<ParseResult, Session> open)
     {
@@ -47,19 +64,19 @@ internal sealed class AccountCommands(string kind, string path, string example, 
                 throw CommandFailure.Instead("the secret is shown only once: -o name does not apply", "name", "json");
             }
 
-            session.Print(session.Client.Post(path, request, Replies.Json.CreateAccountRequest), Replies.Json.AccountReceipt, Write, name: null);
+            session.Print(create(session.Client, request), Write, name: null);
         });
     }
 
     public Command BuildGet(Func<ParseResult, Session> open) =>
         new CommandWithExamples($"{kind}s", $"List the {kind}s with their roles.", $"kctl get {kind}s").Does(open, (_, session) => session.PrintList(
-            session.Client.Get(path), Replies.Json.ImmutableArrayAccountInfo, (output, all) => WriteList(output, all, session.Times), a => a.Name));
+            list(session.Client), (output, all) => WriteList(output, all, session.Times), a => a.Name));
 
     public Command BuildDelete(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create($"the {kind}");
         var command = new CommandWithExamples(kind, $"Delete a {kind}, and end its open connections.", $"kctl delete {kind} {example}") { name };
-        return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.Delete($"{path}/{Uri.EscapeDataString(parsed.Required(name))}")));
+        return command.Does(open, (parsed, session) => session.PrintReceipt(delete(session.Client, parsed.Required(name))));
     }
 
     private static void Write(TextWriter output, AccountReceipt receipt)

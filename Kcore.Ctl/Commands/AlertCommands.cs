@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.Globalization;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -39,7 +39,7 @@ internal static class AlertCommands
                 Heartbeat = parsed.GetValue(heartbeat),
                 Plain = parsed.GetValue(plain),
             };
-            session.PrintReceipt(session.Client.Post(Routes.Alerts, request, Replies.Json.CreateAlertRequest));
+            session.PrintReceipt(session.Client.CreateAlert(request));
         });
     }
 
@@ -49,15 +49,15 @@ internal static class AlertCommands
         var command = new CommandWithExamples("alerts", "List the receivers of problems, and how many messages wait for each.", List) { name };
         return command.Does(open, (parsed, session) =>
         {
-            byte[] all = session.Client.Get(Routes.Alerts);
+            Reply<ImmutableArray<AlertSummary>> all = session.Client.ListAlerts();
             if (parsed.GetValue(name)?.Trim() is { Length: > 0 } wanted)
             {
-                byte[] one = OneOf.Find(all, Replies.Json.AlertSummary, "alert", List, wanted, a => [a.Name]);
-                session.Print(one, Replies.Json.AlertSummary, (output, a) => WriteList(output, [a]), a => a.Name);
+                Reply<AlertSummary> one = OneOf.Find(all, Replies.Json.AlertSummary, "alert", List, wanted, a => [a.Name]);
+                session.Print(one, (output, a) => WriteList(output, [a]), a => a.Name);
             }
             else
             {
-                session.PrintList(all, Replies.Json.ImmutableArrayAlertSummary, WriteList, a => a.Name);
+                session.PrintList(all, WriteList, a => a.Name);
             }
         });
     }
@@ -67,7 +67,7 @@ internal static class AlertCommands
         Argument<string?> name = NameArgument.Create("the alert");
         var command = new CommandWithExamples("alert", "Delete an alert and the messages that wait for its receiver.", "kctl delete alert ops") { name };
         return command.Does(open, (parsed, session) =>
-            session.PrintReceipt(session.Client.Delete($"{Routes.Alerts}/{Uri.EscapeDataString(parsed.Required(name))}")));
+            session.PrintReceipt(session.Client.DeleteAlert(parsed.Required(name))));
     }
 
     private static void WriteList(TextWriter output, ImmutableArray<AlertSummary> alerts)

@@ -1,5 +1,5 @@
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -28,7 +28,7 @@ internal static class AnswerWait
         {
             try
             {
-                VmPing ping = Replies.Read(session.Client.Get(Paths.Vm(vm) + Routes.Ping), Replies.Json.VmPing);
+                VmPing ping = session.Client.PingVm(vm).Value;
                 if (ping.Answers)
                 {
                     return;
@@ -49,7 +49,7 @@ internal static class AnswerWait
                         ExitCode.TimedOut);
                 }
             }
-            catch (CommandFailure failure) when (failure.ExitCode == ExitCode.NotReachable)
+            catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotReachable)
             {
                 // Continue to wait, because a restart of the daemon does not affect the VM.
                 waitingFor = $"kcored: {failure.Problem.Message}";

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -20,7 +20,7 @@ internal static class ClusterCommands
         var command = new CommandWithExamples("discover", "List the nodes found on the local network, also those of other clusters.", "kctl discover");
         return command.Does(open, (_, session) =>
         {
-            session.PrintList(session.Client.Get(Routes.Neighbours), Replies.Json.ImmutableArrayLanNeighbour, (output, list) => KeyText.WriteNeighbours(output, list, session.Times), n => n.Id);
+            session.PrintList(session.Client.ListNeighbours(), (output, list) => KeyText.WriteNeighbours(output, list, session.Times), n => n.Id);
         });
     }
 
@@ -32,9 +32,9 @@ internal static class ClusterCommands
             "kctl cluster status");
         return command.Does(open, (_, session) =>
         {
-            byte[] body = session.Client.Get(Routes.Cluster);
-            ClusterReport report = Replies.Read(body, Replies.Json.ClusterReport);
-            session.Print(body, Replies.Json.ClusterReport, ClusterText.Write, name: null);
+            Reply<ClusterReport> body = session.Client.GetCluster();
+            ClusterReport report = body.Value;
+            session.Print(body, ClusterText.Write, name: null);
             return report.Degraded.OrEmpty().IsEmpty ? ExitCode.Done : ExitCode.Degraded;
         });
     }
@@ -58,8 +58,7 @@ internal static class ClusterCommands
         return command.Does(open, (parsed, session) =>
         {
             session.Print(
-                session.Client.Post(Routes.ClusterSettings, request(parsed.GetValue(value)), Replies.Json.ClusterSettingsRequest),
-                Replies.Json.ChangeReceipt,
+                session.Client.SetCluster(request(parsed.GetValue(value))),
                 (output, receipt) => output.WriteLine(Printable.Of($"{receipt.Verb}: {result(receipt.Name)}")),
                 r => r.Name);
         });
@@ -76,10 +75,9 @@ internal static class ClusterCommands
         return command.Does(open, (parsed, session) =>
         {
             var request = new TransferLeaderRequest { Node = parsed.GetValue(node) };
-            byte[] body = session.Client.Post(Routes.TransferLeader, request, Replies.Json.TransferLeaderRequest);
+            Reply<ChangeReceipt> body = session.Client.TransferLeader(request);
             session.Print(
                 body,
-                Replies.Json.ChangeReceipt,
                 (output, receipt) => output.WriteLine(Printable.Of($"node {receipt.Name} leads")),
                 r => r.Name);
         });
@@ -93,10 +91,9 @@ internal static class ClusterCommands
             "kctl cluster recover-finalize");
         return command.Does(open, (_, session) =>
         {
-            byte[] body = session.Client.Post(Routes.RecoverFinalize);
+            Reply<ChangeReceipt> body = session.Client.FinalizeRecovery();
             session.Print(
                 body,
-                Replies.Json.ChangeReceipt,
                 (output, _) => output.WriteLine("The recovery is finished. The blocked addresses can be assigned again, after 10 minutes."),
                 r => r.Name);
         });
@@ -111,8 +108,8 @@ internal static class ClusterCommands
             "kctl cluster token | ssh node-c kctl cluster join -");
         return command.Does(open, (_, session) =>
         {
-            byte[] body = session.Client.Post(Routes.ClusterToken);
-            session.Print(body, Replies.Json.JoinTokenReply, (output, reply) => output.WriteLine(Printable.Of(reply.Token)), reply => reply.Token);
+            Reply<JoinTokenReply> body = session.Client.GetJoinToken();
+            session.Print(body, (output, reply) => output.WriteLine(Printable.Of(reply.Token)), reply => reply.Token);
         });
     }
 
@@ -132,14 +129,14 @@ internal static class ClusterCommands
                 throw CommandFailure.Invalid("a token is required", "kctl cluster join --help", "kctl cluster token prints one on a member of the cluster");
             }
 
-            session.PrintReceipt(session.Client.Post(Routes.ClusterJoin, new JoinClusterRequest { Token = given }, Replies.Json.JoinClusterRequest));
+            session.PrintReceipt(session.Client.JoinCluster(new JoinClusterRequest { Token = given }));
         });
     }
 
     private static Command Keys(Func<ParseResult, Session> open)
     {
         var command = new CommandWithExamples("keys", "List the IDs of the cluster keys, which protect the messages between nodes, and the nodes that have them. More than one key exists while kctl cluster rotate-key replaces it.", "kctl cluster keys");
-        return command.Does(open, (_, session) => Print(session, session.Client.Get(Routes.ClusterKeys)));
+        return command.Does(open, (_, session) => Print(session, session.Client.ListKeys()));
     }
 
     private static Command RotateKey(Func<ParseResult, Session> open)
@@ -160,7 +157,7 @@ internal static class ClusterCommands
             {
                 RetireAfterSeconds = parsed.GetValue(retireAfter) is { } text ? (int)Durations.Parse(text, TimeSpan.FromDays(30)).TotalSeconds : null,
             };
-            Print(session, session.Client.Post(Routes.ClusterKeys, request, Replies.Json.RotateKeyRequest));
+            Print(session, session.Client.RotateKey(request));
             if (session.IsText)
             {
                 session.Surroundings.Error.WriteLine("The members take the key by themselves, then all use it: kctl cluster keys shows how far they are.");
@@ -168,11 +165,11 @@ internal static class ClusterCommands
         });
     }
 
-    private static void Print(Session session, byte[] body)
+    private static void Print(Session session, Reply<ClusterKeys> body)
     {
         if (session.Format == OutputFormat.Name)
         {
-            foreach (ClusterKey key in Replies.Read(body, Replies.Json.ClusterKeys).Keys.OrEmpty())
+            foreach (ClusterKey key in body.Value.Keys.OrEmpty())
             {
                 session.Out.WriteLine(Printable.Of(key.Id));
             }
@@ -180,6 +177,6 @@ internal static class ClusterCommands
             return;
         }
 
-        session.Print(body, Replies.Json.ClusterKeys, (output, keys) => KeyText.Write(output, keys, session.IsWide, session.Times), name: null);
+        session.Print(body, (output, keys) => KeyText.Write(output, keys, session.IsWide, session.Times), name: null);
     }
 }

@@ -21,6 +21,7 @@ internal static class CommandAliases
         ["disk", "disks"],
         ["ip", "ips"],
         ["backup", "backups"],
+        ["schedule", "schedules"],
         ["alert", "alerts"],
     ];
 
@@ -37,6 +38,13 @@ internal static class CommandAliases
                         command.Aliases.Add(name);
                     }
                 }
+            }
+
+            // Released versions called a schedule a backup. The verb backup does not get the other name.
+            if (command.Name is "schedule" or "schedules")
+            {
+                command.Aliases.Add("backup");
+                command.Aliases.Add("backups");
             }
 
             AddTo(command);

@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -55,7 +55,7 @@ internal static class CommandLine
             surroundings.Out.Flush();
             return ExitCode.Done;
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             return failure.ExitCode;
         }
@@ -71,7 +71,7 @@ internal static class CommandLine
         globals.AddTo(root);
         HelpWithExamples.AddTo(root);
         root.Add(ManifestCommands.Creating(
-            new Command("create", "Create a VM, a network, a group of guests with firewall rules, a user, a token, or everything in a YAML file (-f).")
+            new Command("create", "Create a VM, a network, a firewall group, a backup schedule, a user, a token, or everything in a YAML file (-f).")
             {
                 ManifestCommands.Creating(CreateVm.Build(Open), Open, m => m is Manifest.Vm),
                 ManifestCommands.Creating(CreateNetwork.Build(Open), Open, m => m is Manifest.Network),
@@ -96,7 +96,7 @@ internal static class CommandLine
         root.Add(new Command("start", "Start a VM.") { VmCommands.BuildStart(Open) });
         root.Add(new Command("stop", "Shut a VM down.") { VmCommands.BuildStop(Open) });
         root.Add(new Command("restart", "Shut a VM down and start it again.") { VmCommands.BuildRestart(Open) });
-        root.Add(new Command("console", "Open the serial console or the screen of a VM.") { ConsoleCommand.Build(Open, parsed => globals.SocketPath(parsed, surroundings)) });
+        root.Add(new Command("console", "Open the serial console or the screen of a VM.") { ConsoleCommand.Build(Open) });
         root.Add(ConsoleCommand.BuildLogs(Open));
         root.Add(SshCommand.Build(Open, () => surroundings.Variable(RemoteHost.Variable)));
         root.Add(new Command("set", "Change a VM, a disk, a network, a group, a backup schedule or the cluster.")
@@ -121,9 +121,10 @@ internal static class CommandLine
         root.Add(new Command("import", "Bring a VM from Proxmox, libvirt or an OVA.") { ImportVm.Build(Open) });
         root.Add(new Command("export", "Copy the disk of a VM to a file.") { ExportVm.Build(Open) });
         root.Add(new Command("move", "Move a VM or a NIC to another node.") { VmCommands.BuildMove(Open), NicCommands.BuildMove(Open) });
+        root.Add(new Command("clone", "Create a VM with the disks and settings of another one.") { CloneVm.Build(Open) });
         root.Add(new Command("rename", "Give a VM another name.") { RenameVm.Build(Open) });
         root.Add(new Command("failover", "Continue a protected VM with its replica on another node.") { VmCommands.BuildFailover(Open) });
-        root.Add(new Command("cancel", "Cancel a drain, move, snapshot or download.") { TaskCommands.BuildCancel(Open) });
+        root.Add(new Command("cancel", "Cancel a task, such as a drain, move, backup or download.") { TaskCommands.BuildCancel(Open) });
         root.Add(NodeCommands.BuildConfirm(Open));
         root.Add(NetworkCommands.Build(Open));
         root.Add(NodeCommands.Build(Open));
@@ -133,7 +134,7 @@ internal static class CommandLine
         root.Add(NodeViews.BuildDoctor(Open));
         root.Add(NodeViews.BuildPlan(Open));
         root.Add(TopCommand.Build(Open));
-        root.Add(UiCommand.Build(parsed => globals.SocketPath(parsed, surroundings), surroundings));
+        root.Add(UiCommand.Build(parsed => Client(globals, parsed, surroundings), surroundings));
         root.Add(InventoryCommand.Build(Open));
         root.Add(EventsCommand.Build(Open));
         root.Add(WaitCommand.Build(Open));
@@ -149,6 +150,7 @@ internal static class CommandLine
     {
         try
         {
+            RepositoryOptions.RefuseCredentials(parsed, words);
             if (parsed.Action is not HelpWithExamples && (parsed.Errors.Count > 0 || !UnknownWords.Of(parsed).IsEmpty))
             {
                 throw UsageError.Explain(parsed, words);
@@ -162,9 +164,9 @@ internal static class CommandLine
                 Error = surroundings.Error,
             });
         }
-        catch (CommandFailure e)
+        catch (ProblemException e)
         {
-            CommandFailure failure = e.Replacement is not null ? NameCorrection.Replaced(e, parsed, words)
+            ProblemException failure = e.Replacement is not null ? NameCorrection.Replaced(e, parsed, words)
                 : e.Problem.Code == ErrorCode.NotFound ? NameCorrection.Of(e, parsed, words, Client(globals, parsed, surroundings))
                 : e;
             ErrorText.Write(surroundings.Error, ManifestCommands.HasFile(parsed) ? failure : InFlags(failure, parsed), format, surroundings.ColourErrors);
@@ -182,9 +184,9 @@ internal static class CommandLine
         }
     }
 
-    private static CommandFailure InFlags(CommandFailure failure, ParseResult parsed) =>
-        new(FlagNames.In(failure.Problem, parsed.CommandResult.Command.Options.Select(o => o.Name).ToHashSet(StringComparer.Ordinal)), failure.ExitCode) { IsSuggestion = failure.IsSuggestion };
+    private static ProblemException InFlags(ProblemException failure, ParseResult parsed) =>
+        failure.With(FlagNames.In(failure.Problem, parsed.CommandResult.Command.Options.Select(o => o.Name).ToHashSet(StringComparer.Ordinal)));
 
-    private static DaemonClient Client(GlobalOptions globals, ParseResult parsed, Surroundings surroundings) =>
-        new(globals.SocketPath(parsed, surroundings), surroundings.Interrupted);
+    private static KcoreClient Client(GlobalOptions globals, ParseResult parsed, Surroundings surroundings) =>
+        new(globals.Endpoint(parsed, surroundings), surroundings.Interrupted);
 }

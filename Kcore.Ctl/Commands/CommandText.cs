@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 
@@ -19,8 +20,5 @@ internal static class CommandText
         return string.Join(' ', ["kctl", .. open, .. open.Length < words.Length ? [$"{TokenStart}..."] : Array.Empty<string>()]);
     }
 
-    public static string Quoted(string word) =>
-        word.Length > WordMax ? "..."
-        : word.Length > 0 && word.All(c => char.IsAsciiLetterOrDigit(c) || "-_./:=@,+%~".Contains(c, StringComparison.Ordinal)) ? word
-        : $"'{word.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+    public static string Quoted(string word) => word.Length > WordMax ? "..." : ShellWord.Of(word);
 }

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Text;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Consoles;
 using Kcore.Ctl.Output;
+using Kcore.Web;
 
 namespace Kcore.Ctl.Commands;
 
@@ -14,8 +14,7 @@ internal static class ConsoleCommand
     /// <summary>Maximum time between the end of a VM's console and the change of the VM's state.</summary>
     private static readonly TimeSpan StatePatience = TimeSpan.FromSeconds(3);
 
-    /// <param name="socketOf">Returns the path of the daemon's socket.</param>
-    public static Command Build(Func<ParseResult, Session> open, Func<ParseResult, string> socketOf)
+    public static Command Build(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("the VM. If two nodes have a VM with this name: NAME@NODE");
         var log = new Option<bool>("--log") { Description = "print the console log and exit" };
@@ -38,7 +37,7 @@ internal static class ConsoleCommand
 
             if (parsed.GetValue(graphical))
             {
-                return ShowScreen(session, vm, socketOf(parsed), opens: !parsed.GetValue(noBrowser));
+                return ShowScreen(session, vm, opens: !parsed.GetValue(noBrowser));
             }
 
             if (parsed.GetValue(log))
@@ -53,9 +52,9 @@ internal static class ConsoleCommand
         });
     }
 
-    private static ExitCode ShowScreen(Session session, string vm, string socket, bool opens)
+    private static ExitCode ShowScreen(Session session, string vm, bool opens)
     {
-        VmDetail detail = Replies.Read(session.Client.Get(Paths.Vm(vm)), Replies.Json.VmDetail);
+        VmDetail detail = session.Client.GetVm(vm).Value;
         if (detail.Spec?.Os is null)
         {
             throw new CommandFailure(new Problem(
@@ -63,7 +62,7 @@ internal static class ConsoleCommand
         }
 
         return ScreenFiles.AreInstalled
-            ? UiCommand.Serve(session.Surroundings, socket, port: 0, opens, $"#/screen/{Uri.EscapeDataString(vm)}")
+            ? UiCommand.Serve(session.Surroundings, session.Client, port: 0, opens, $"#/screen/{Uri.EscapeDataString(vm)}")
             : throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, "the page needs noVNC to show a screen, and this host does not have it", [], "apt-get install novnc"));
     }
 
@@ -79,7 +78,7 @@ internal static class ConsoleCommand
     {
         Decoder decoder = Encoding.UTF8.GetDecoder();
         GuestText? filter = session.Surroundings.IsOutputTerminal ? new GuestText() : null;
-        session.Client.Copy(Paths.With(Paths.Vm(vm) + Routes.Log, "follow", follow ? "true" : null), follow, piece =>
+        session.Client.GetVmLog(vm, follow, piece =>
         {
             char[] text = new char[decoder.GetCharCount(piece, flush: false)];
             decoder.GetChars(piece, text, flush: false);
@@ -98,7 +97,7 @@ internal static class ConsoleCommand
     private static ExitCode Attach(Session session, string vm)
     {
         ConsoleEnd end = ConsoleEnd.Left;
-        session.Client.Upgrade(Paths.Vm(vm) + Routes.Console, Routes.ConsoleProtocol, socket => end = new ConsoleSession(session.Surroundings, socket).Run(vm));
+        session.Client.OpenConsole(vm, stream => end = new ConsoleSession(session.Surroundings, stream).Run(vm));
         session.Surroundings.Error.WriteLine();
         if (end == ConsoleEnd.Left)
         {
@@ -108,7 +107,7 @@ internal static class ConsoleCommand
         long begun = session.Surroundings.Time.GetTimestamp();
         while (true)
         {
-            string state = Replies.Read(session.Client.Get(Paths.Vm(vm)), Replies.Json.VmDetail).Summary.State;
+            string state = session.Client.GetVm(vm).Value.Summary.State;
             if (state is not ("Running" or "Stopping"))
             {
                 session.Surroundings.Error.WriteLine(state == "Stopped" ? $"VM '{Printable.Of(vm)}' has stopped" : $"VM '{Printable.Of(vm)}' has ended; its state is {Printable.Of(state)}");

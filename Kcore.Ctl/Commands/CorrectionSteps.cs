@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 

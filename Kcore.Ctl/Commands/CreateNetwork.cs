@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -85,7 +85,7 @@ internal static class CreateNetwork
 
     private static ExitCode Run(Session session, CreateNetworkRequest request, TimeSpan? wait)
     {
-        byte[] body = session.Client.Post(Routes.Networks, request, Replies.Json.CreateNetworkRequest);
+        Reply<ChangeReceipt> body = session.Client.CreateNetwork(request);
         if (session.IsText || wait is null)
         {
             session.PrintReceipt(body);
@@ -97,7 +97,7 @@ internal static class CreateNetwork
             return ExitCode.Done;
         }
 
-        ReadyWait.Outcome outcome = Wait(session, request, Replies.Read(body, Replies.Json.ChangeReceipt)).Run(timeout);
+        ReadyWait.Outcome outcome = Wait(session, request, body.Value).Run(timeout);
         if (session.IsText)
         {
             foreach (NetworkNode node in outcome.Network.Nodes.OrEmpty())
@@ -111,7 +111,7 @@ internal static class CreateNetwork
         }
         else
         {
-            session.PrintDocument(WithNodes(body, outcome.Body));
+            session.PrintDocument(WithNodes(body.Json, outcome.Body));
         }
 
         return outcome.Partial ? ExitCode.Partial : ExitCode.Done;

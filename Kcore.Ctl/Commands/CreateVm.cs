@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -80,24 +80,18 @@ internal sealed class CreateVm
         ImmutableArray<string> ports = [.. (parsed.GetValue(_publish) ?? []).Select(p => PortRule(request.Name, p))];
         if (!ports.IsEmpty)
         {
-            _ = Publish(session, request, request.TargetNode ?? Replies.Read(session.Client.Get(Routes.Version), Replies.Json.VersionInfo).Node, ports, isDry: true);
+            _ = Publish(session, request, request.TargetNode ?? session.Client.GetVersion().Value.Node, ports, isDry: true);
         }
 
-        byte[] body;
-        if (parsed.GetValue(_from) is { } source)
-        {
-            request = WithSpoofing(parsed, VmCopy.RequestFor(session, source, request));
-            body = VmCopy.Create(session, source, request);
-        }
-        else
-        {
-            body = Send(session, Routes.Vms, WithSpoofing(parsed, request));
-        }
-
+        bool? allowSpoofing = parsed.GetResult(_spoofing) is { Implicit: false } ? parsed.GetValue(_spoofing) : null;
+        Reply<VmReceipt> body = parsed.GetValue(_from) is { } source
+            ? CloneVm.Send(session, source, request, allowSpoofing)
+            : Send(session, WithSpoofing(request, allowSpoofing), update: false);
         VmReceipt receipt = VmReceipts.Read(body);
         if (session.IsText)
         {
-            VmText.WriteCreated(session.Out, receipt, request.Nics is [var first, ..] ? first.Network ?? "default" : "default", hasScreen: request.Os is not null || request.Isos is not null);
+            string network = request.Nics?.FirstOrDefault()?.Network ?? receipt.Vm.Networks?.FirstOrDefault() ?? "default";
+            VmText.WriteCreated(session.Out, receipt, network, hasScreen: request.Os is not null || request.Isos is not null);
             session.Out.Flush();
             VmReceipts.Warn(session, receipt);
         }
@@ -109,10 +103,10 @@ internal sealed class CreateVm
 
         if (!ports.IsEmpty)
         {
-            byte[] published = Publish(session, request, receipt.Vm.Node, ports, isDry: false);
+            Reply<ChangeReceipt> published = Publish(session, request, receipt.Vm.Node, ports, isDry: false);
             if (session.IsText)
             {
-                SetNetwork.Print(session, published);
+                session.PrintReceipt(published);
                 session.Out.Flush();
             }
         }
@@ -124,18 +118,17 @@ internal sealed class CreateVm
 
         if (!session.IsText)
         {
-            session.Print(body, Replies.Json.VmReceipt, VmText.WriteReceipt, r => r.Vm.Name);
+            session.Print(body, VmText.WriteReceipt, r => r.Vm.Name);
         }
 
         return ExitCode.Done;
     }
 
-    /// <summary>Applies the flag to all NICs, also to those that a copy takes from its original.</summary>
-    private CreateVmRequest WithSpoofing(ParseResult parsed, CreateVmRequest request) => parsed.GetResult(_spoofing) is not { Implicit: false }
+    private static CreateVmRequest WithSpoofing(CreateVmRequest request, bool? allow) => allow is null
         ? request
-        : request with { Nics = [.. (request.Nics ?? [new VmNicRequest()]).Select(n => n with { AllowSpoofing = parsed.GetValue(_spoofing) ? true : null })] };
+        : request with { Nics = [.. (request.Nics ?? [new VmNicRequest()]).Select(n => n with { AllowSpoofing = allow.Value ? true : null })] };
 
-    private static byte[] Publish(Session session, CreateVmRequest request, string? node, ImmutableArray<string> rules, bool isDry)
+    private static Reply<ChangeReceipt> Publish(Session session, CreateVmRequest request, string? node, ImmutableArray<string> rules, bool isDry)
     {
         string network = request.Nics is [{ Network: { Length: > 0 } first }, ..] && first != "default" ? first
             : throw CommandFailure.Invalid("--publish needs --network: the network 'default' publishes no ports", "kctl get networks");
@@ -151,9 +144,11 @@ internal sealed class CreateVm
         _ => throw CommandFailure.Invalid($"--publish has the form HOSTPORT:GUESTPORT or HOSTPORT:GUESTPORT/udp, not '{ports}'", "kctl create vm --help"),
     };
 
-    /// <returns>The <see cref="VmReceipt"/> in the JSON of the daemon.</returns>
-    public static byte[] Send(Session session, string path, CreateVmRequest request) => LongRequest.Run(
-        session, path, request, Replies.Json.CreateVmRequest, $"VM '{request.Name}'", ($"VM '{request.Name}' is created all the same", Next: $"kctl get vm {request.Name}"));
+    public static Reply<VmReceipt> Send(Session session, CreateVmRequest request, bool update) => LongRequest.Run(
+        session,
+        $"VM '{request.Name}'",
+        ($"VM '{request.Name}' is created all the same", Next: $"kctl get vm {request.Name}"),
+        show => session.Client.CreateVm(request, update, show));
 
     private CreateVmRequest Read(Session session, ParseResult parsed)
     {

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Commands;
 
@@ -12,7 +11,7 @@ internal static class DeleteNetwork
         var command = new CommandWithExamples("network", "Delete a network. It must have no guests.", "kctl delete network private") { name, target };
         return command.Does(open, (parsed, session) =>
         {
-            session.PrintReceipt(session.Client.Delete(Paths.With(Paths.Network(parsed.Required(name)), "targetNode", parsed.GetValue(target))));
+            session.PrintReceipt(session.Client.DeleteNetwork(parsed.Required(name), parsed.GetValue(target)));
         });
     }
 }

@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -25,21 +25,21 @@ internal static class DescribeCommands
         return command.Does(open, (parsed, session) =>
         {
             string wanted = parsed.Required(name);
-            byte[] body = session.Client.Get(Paths.With(Paths.Network(wanted), "targetNode", parsed.GetValue(target)));
+            Reply<NetworkDetail> body = session.Client.GetNetwork(wanted, parsed.GetValue(target));
             if (parsed.GetValue(target) is { Length: > 0 } node)
             {
                 body = OnlyNode(body, wanted, node);
             }
 
-            session.Print(body, Replies.Json.NetworkDetail, NetworkText.WriteDetail, n => n.Name);
+            session.Print(body, NetworkText.WriteDetail, n => n.Name);
         });
     }
 
     /// <summary>Removes all nodes except one from the description. All other members stay unchanged.</summary>
-    private static byte[] OnlyNode(byte[] body, string network, string node)
+    private static Reply<NetworkDetail> OnlyNode(Reply<NetworkDetail> body, string network, string node)
     {
-        _ = Replies.Read(body, Replies.Json.NetworkDetail);
-        JsonObject document = JsonNode.Parse(body)!.AsObject();
+        _ = body.Value;
+        JsonObject document = JsonNode.Parse(body.Json)!.AsObject();
         JsonNode[] kept = [.. (document["nodes"] as JsonArray ?? [])
             .OfType<JsonObject>()
             .Where(n => Is(n["node"], node) || Is(n["nodeId"], node))
@@ -51,7 +51,7 @@ internal static class DescribeCommands
         }
 
         document["nodes"] = new JsonArray(kept);
-        return Encoding.UTF8.GetBytes(document.ToJsonString());
+        return Reply.Of(Encoding.UTF8.GetBytes(document.ToJsonString()), Replies.Json.NetworkDetail);
     }
 
     private static bool Is(JsonNode? value, string text) =>
@@ -65,8 +65,8 @@ internal static class DescribeCommands
         {
             string wanted = parsed.GetValue(name)?.Trim() is { Length: > 0 } given
                 ? given
-                : Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport).NodeId;
-            session.Print(session.Client.Get(Paths.Node(wanted)), Replies.Json.NodeDetail, NodeText.WriteDetail, n => n.Summary.Name);
+                : session.Client.GetStatus().Value.NodeId;
+            session.Print(session.Client.GetNode(wanted), NodeText.WriteDetail, n => n.Summary.Name);
         });
     }
 }

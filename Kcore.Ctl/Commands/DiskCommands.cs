@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -36,7 +36,7 @@ internal static class DiskCommands
                 throw CommandFailure.Invalid("--size is required for a new disk", $"kctl attach disk {wanted} --size 100G");
             }
 
-            Print(session, session.Client.Post(Paths.Vm(wanted) + Routes.VmDisks, request, Replies.Json.AttachDiskRequest), DiskText.WriteAttached);
+            Print(session, session.Client.AttachDisk(wanted, request), DiskText.WriteAttached);
         });
     }
 
@@ -47,7 +47,7 @@ internal static class DiskCommands
             "disk", "Detach a disk from a VM, also while it runs. Unmount it in the guest first. The disk is kept until kctl delete disk.", "kctl detach disk db-01 data") { vm, disk };
         return command.Does(open, (parsed, session) =>
         {
-            Print(session, session.Client.Delete(Paths.Disk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk"))), DiskText.WriteDetached);
+            Print(session, session.Client.DetachDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk")), DiskText.WriteDetached);
         });
     }
 
@@ -59,7 +59,7 @@ internal static class DiskCommands
         return command.Does(open, (parsed, session) =>
         {
             var request = new SetDiskRequest { SizeBytes = Sizes.Parse("--size", parsed.Required(size), ByteSize.GiB) };
-            Print(session, session.Client.Patch(Paths.Disk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk")), request, Replies.Json.SetDiskRequest), DiskText.WriteChanged);
+            Print(session, session.Client.SetDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk"), request), DiskText.WriteChanged);
         });
     }
 
@@ -70,8 +70,8 @@ internal static class DiskCommands
         var command = new CommandWithExamples("disks", "List the disks of all VMs, and those that were kept.", "kctl get disks", "kctl get disks db-01") { vm };
         return command.Does(open, (parsed, session) =>
         {
-            byte[] body = session.Client.Get(Paths.With(Routes.Disks, "vm", parsed.GetValue(vm)?.Trim() is { Length: > 0 } only ? only : null));
-            return session.PrintReport(body, Replies.Json.DiskReport, r => (r.Disks, r.Missing), (output, disks) => DiskText.WriteList(output, disks, session.IsWide), DiskText.NameOf);
+            Reply<DiskReport> body = session.Client.ListDisks(parsed.GetValue(vm)?.Trim() is { Length: > 0 } only ? only : null);
+            return session.PrintReport(body, r => (r.Disks, r.Missing), (output, disks) => DiskText.WriteList(output, disks, session.IsWide), DiskText.NameOf);
         });
     }
 
@@ -82,15 +82,15 @@ internal static class DiskCommands
         var command = new CommandWithExamples("disk", "Delete a disk that belongs to no VM, with everything on it.", "kctl delete disk db-01-data") { name, target };
         return command.Does(open, (parsed, session) =>
         {
-            session.PrintReceipt(session.Client.Delete(Paths.With(Paths.KeptDisk(parsed.Required(name)), "targetNode", parsed.GetValue(target))));
+            session.PrintReceipt(session.Client.DeleteKeptDisk(parsed.Required(name), parsed.GetValue(target)));
         });
     }
 
-    public static void Print(Session session, byte[] body, Action<TextWriter, DiskInfo> text)
+    public static void Print(Session session, Reply<DiskInfo> body, Action<TextWriter, DiskInfo> text)
     {
-        session.Print(body, Replies.Json.DiskInfo, text, DiskText.NameOf);
+        session.Print(body, text, DiskText.NameOf);
         session.Out.Flush();
-        if (session.IsText && DiskText.Remark(Replies.Read(body, Replies.Json.DiskInfo)) is { } remark)
+        if (session.IsText && DiskText.Remark(body.Value) is { } remark)
         {
             session.Surroundings.Error.WriteLine(Printable.Of(remark));
         }

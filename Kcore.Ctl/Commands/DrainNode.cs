@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -45,8 +45,8 @@ internal static class DrainNode
     /// <param name="node">Name or id. Null means the serving node.</param>
     public static void Run(Session session, string? node, DrainRequest request)
     {
-        byte[] body = session.Client.Post(Paths.With(Routes.Drain, "targetNode", node), request, Replies.Json.DrainRequest);
-        ChangeReceipt receipt = Replies.Read(body, Replies.Json.ChangeReceipt);
+        Reply<ChangeReceipt> body = session.Client.DrainNode(request, node);
+        ChangeReceipt receipt = body.Value;
         if (receipt.Task is { } task)
         {
             Follow(session, body, receipt, task);
@@ -61,9 +61,8 @@ internal static class DrainNode
         }
     }
 
-    /// <param name="drained">The receipt of the drain, in the JSON of the daemon.</param>
-    /// <exception cref="CommandFailure">Some VMs did not move, or the user has interrupted the command.</exception>
-    private static void Follow(Session session, byte[] drained, ChangeReceipt receipt, string task)
+    /// <exception cref="ProblemException">Some VMs did not move, or the user has interrupted the command.</exception>
+    private static void Follow(Session session, Reply<ChangeReceipt> drained, ChangeReceipt receipt, string task)
     {
         Say(session, Receipts.TextOf(receipt));
         List<JsonNode?> moved = [];
@@ -71,14 +70,13 @@ internal static class DrainNode
         try
         {
             using var progress = new ProgressText(session.Surroundings);
-            session.Client.Stream(Paths.Task(task), endless: true, line =>
+            session.Client.FollowTask(task, line =>
             {
-                VmProgress step = Replies.Read(line, Replies.Json.VmProgress);
-                left = step.Problem;
+                VmProgress step = line.Value;
                 if (step.Vm is not null)
                 {
-                    byte[] one = LongRequest.Member(line, "vm");
-                    moved.Add(JsonNode.Parse(one));
+                    Reply<VmReceipt> one = line.Member("vm", Replies.Json.VmReceipt);
+                    moved.Add(JsonNode.Parse(one.Json));
                     progress.Clear();
                     Say(session, VmText.TextOf(VmReceipts.Read(one)));
                     if (session.IsText)
@@ -97,6 +95,10 @@ internal static class DrainNode
                 }
             });
         }
+        catch (ProblemException failure) when (failure.Kind == FailureKind.Request)
+        {
+            left = failure.Problem;
+        }
         catch (OperationCanceledException)
         {
             throw new CommandFailure(
@@ -110,7 +112,7 @@ internal static class DrainNode
         }
         else if (!session.IsText)
         {
-            JsonObject document = JsonNode.Parse(drained)!.AsObject();
+            JsonObject document = JsonNode.Parse(drained.Json)!.AsObject();
             document.Remove("vms");
             document["moved"] = new JsonArray([.. moved]);
             session.PrintDocument(document);
@@ -119,8 +121,7 @@ internal static class DrainNode
         if (left is not null)
         {
             session.Out.Flush();
-            Problem problem = left with { Details = left.Details.OrEmpty() };
-            throw left.Code == ErrorCode.FailedPrecondition ? new CommandFailure(problem, ExitCode.Partial) : new CommandFailure(problem);
+            throw left.Code == ErrorCode.FailedPrecondition ? new CommandFailure(left, ExitCode.Partial) : new CommandFailure(left);
         }
     }
 

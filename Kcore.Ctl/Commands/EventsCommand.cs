@@ -2,9 +2,10 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 
@@ -46,7 +47,7 @@ internal static class EventsCommand
                 }
             }
 
-            session.Client.Stream(Paths.With(Paths.With(Routes.Events, "since", first), "follow", endless ? "true" : null), endless, line =>
+            session.Client.StreamEvents(first, endless, line =>
             {
                 try
                 {
@@ -76,11 +77,11 @@ internal static class EventsCommand
     private static string? WritePast(Session session, NodeNames names, TimeText times, string? since, int? count)
     {
         DateTimeOffset from = Begin(session, since, count);
-        Queue<byte[]> kept = [];
+        Queue<Reply<EventInfo>> kept = [];
         long last = 0;
-        session.Client.Stream(Paths.With(Routes.Events, "since", since is not null && IsSequence(since) ? since : null), endless: false, line =>
+        session.Client.StreamEvents(since is not null && IsSequence(since) ? since : null, follow: false, line =>
         {
-            EventInfo e = Replies.Read(line, Replies.Json.EventInfo);
+            EventInfo e = line.Value;
             last = e.Sequence;
             if (e.Time >= from)
             {
@@ -91,7 +92,7 @@ internal static class EventsCommand
                 }
             }
         });
-        foreach (byte[] line in kept)
+        foreach (Reply<EventInfo> line in kept)
         {
             Write(session, names, times, line);
         }
@@ -112,14 +113,14 @@ internal static class EventsCommand
         HashSet<(string, long)> written = [];
 
         // Scripts get every event. A follower gets the steps of a move, because they come before its end.
-        string path = Paths.With(Routes.RecentEvents + "?all=true&limit=1000", "brief", session.IsText && !session.IsWide && !endless ? "true" : null);
+        bool isBrief = session.IsText && !session.IsWide && !endless;
         while (true)
         {
-            EventReport report = Replies.Read(session.Client.Get(path), Replies.Json.EventReport);
+            EventReport report = session.Client.ListEvents(all: true, limit: 1000, brief: isBrief).Value;
             EventInfo[] found = [.. report.Events.OrEmpty().Where(e => e.Time >= from && written.Add((e.Reporter, e.Sequence)))];
             foreach (EventInfo e in found.TakeLast(count ?? found.Length))
             {
-                Write(session, names, times, JsonSerializer.SerializeToUtf8Bytes(e, Replies.Json.EventInfo));
+                Write(session, names, times, Reply.From(e, Replies.Json.EventInfo));
             }
 
             session.Out.Flush();
@@ -145,19 +146,19 @@ internal static class EventsCommand
         : since.AsSpan().ContainsAny('-', ':') && DateTimeOffset.TryParse(since, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time
         : session.Surroundings.Time.GetUtcNow() - Durations.Parse(since, TimeSpan.FromDays(3650));
 
-    private static void Write(Session session, NodeNames names, TimeText times, byte[] line)
+    private static void Write(Session session, NodeNames names, TimeText times, Reply<EventInfo> line)
     {
         switch (session.Format)
         {
             case OutputFormat.Json:
-                using (JsonText.Parse(line))
+                using (JsonText.Parse(line.Json))
                 {
-                    session.Out.WriteLine(Printable.Json(Encoding.UTF8.GetString(line)).Trim());
+                    session.Out.WriteLine(Printable.Json(Encoding.UTF8.GetString(line.Json)).Trim());
                 }
 
                 break;
             case OutputFormat.Yaml:
-                using (JsonDocument document = JsonText.Parse(line))
+                using (JsonDocument document = JsonText.Parse(line.Json))
                 {
                     session.Out.WriteLine("---");
                     session.Out.Write(YamlText.Of(document.RootElement));
@@ -165,7 +166,7 @@ internal static class EventsCommand
 
                 break;
             default:
-                session.Out.WriteLine(EventText.Line(names.In(Replies.Read(line, Replies.Json.EventInfo)), times, session.IsWide));
+                session.Out.WriteLine(EventText.Line(names.In(line.Value), times, session.IsWide));
                 break;
         }
     }

@@ -1,9 +1,12 @@
 using System.CommandLine;
 using System.Net.Sockets;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Backups;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
+using Kcore.Transfers;
+using Kcore.Transfers.Disks;
+using Kcore.Transfers.Formats;
+using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Ctl.Commands;
 
@@ -37,20 +40,21 @@ internal static class ExportVm
                 throw CommandFailure.Invalid($"the ending of '{Path.GetFileName(path)}' names no known format", $"kctl export vm {vm} {Path.GetFileNameWithoutExtension(path)}.qcow2", $"known: {string.Join(", ", _formats.Keys)}");
             }
 
-            string[] disks = [NbdClient.BootDisk, .. RemoteDisk.FurtherOf(session, vm).Select(d => d.Name!)];
+            string[] disks = [NbdClient.BootDisk, .. RemoteDisk.FurtherOf(session.Client, vm).Select(d => d.Name!)];
             string[] files = [.. disks.Select(d => d == NbdClient.BootDisk ? path : $"{Path.ChangeExtension(path, null)}-{d}{Path.GetExtension(path)}")];
             if (Array.Find(files, Path.Exists) is { } taken)
             {
                 throw CommandFailure.Invalid($"{taken} exists already", $"kctl export vm {vm} {Path.GetFileNameWithoutExtension(path)}-2.qcow2");
             }
 
-            Export(session, vm, disks, files, format);
+            LocalJob.Run(session, context => Export(session, context, vm, disks, files, format));
+            session.Out.WriteLine(Printable.Of($"exported VM '{vm}' to {string.Join(", ", files)}"));
         });
     }
 
     /// <param name="disks">The names of all disks.</param>
     /// <param name="files">A new file for each disk.</param>
-    private static void Export(Session session, string vm, string[] disks, string[] files, string format)
+    private static void Export(Session session, TransferContext context, string vm, string[] disks, string[] files, string format)
     {
         // Another file may have any fixed name, for example that of a second export to the same path.
         string[] unfinished = [.. files.Select(f => $"{f}.{Guid.NewGuid():n}.part")];
@@ -59,13 +63,13 @@ internal static class ExportVm
         {
             Array.ForEach(unfinished, file => PrivateFiles.Create(file).Dispose());
             string socket = Path.Combine(directory.FullName, "disk");
-            RemoteDisk.AtOnce(session, Paths.VmOrSnapshot(vm) + Routes.Disk, disks[1..], (name, path) =>
+            RemoteDisk.AtOnce(context, new DiskRead(vm), disks[1..], (name, read) =>
             {
                 using var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
                 File.Delete(socket);
                 listener.Bind(new UnixDomainSocketEndPoint(socket));
                 listener.Listen(1);
-                RemoteDisk.Open(session, path, disk =>
+                RemoteDisk.Open(context, read, disk =>
                 {
                     Task relay = RelayAsync(listener, disk);
                     string source = $"nbd+unix:///{NbdClient.ExportOf(name)}?socket={socket}";
@@ -81,7 +85,8 @@ internal static class ExportVm
             });
             foreach ((string from, string to) in unfinished.Zip(files))
             {
-                LocalDisk.Flush(from);
+                using SafeFileHandle written = File.OpenHandle(from, FileMode.Open, FileAccess.ReadWrite);
+                FileSync.Flush(written);
                 File.Move(from, to);
             }
         }
@@ -90,26 +95,12 @@ internal static class ExportVm
             Array.ForEach(unfinished, File.Delete);
             directory.Delete(recursive: true);
         }
-
-        session.Out.WriteLine(Printable.Of($"exported VM '{vm}' to {string.Join(", ", files)}"));
     }
 
     /// <summary>Connects qemu-img with the daemon.</summary>
-    private static async Task RelayAsync(Socket listener, Socket disk)
+    private static async Task RelayAsync(Socket listener, Stream disk)
     {
-        using Socket program = await listener.AcceptAsync();
-        await Task.WhenAny(CopyAsync(disk, program), CopyAsync(program, disk));
-    }
-
-    private static async Task CopyAsync(Socket from, Socket to)
-    {
-        byte[] piece = new byte[64 * 1024];
-        while (await from.ReceiveAsync(piece) is > 0 and var read)
-        {
-            for (int sent = 0; sent < read;)
-            {
-                sent += await to.SendAsync(piece.AsMemory(sent, read - sent));
-            }
-        }
+        await using var program = new NetworkStream(await listener.AcceptAsync(), ownsSocket: true);
+        await Task.WhenAny(disk.CopyToAsync(program), program.CopyToAsync(disk));
     }
 }

@@ -16,7 +16,7 @@ internal static class ForeignWords
         ("snapshot", "snapshot snapshots snap snaps checkpoint checkpoints"),
         ("disk", "disk disks volume volumes"),
         ("ip", "ip ips address addresses addr lease leases"),
-        ("backup", "backup backups schedule schedules"),
+        ("schedule", "schedule schedules backup backups"),
         ("alert", "alert alerts notification notifications webhook webhooks"),
         ("group", "group groups securitygroup securitygroups acl acls firewall networkpolicy netpol"));
 
@@ -32,6 +32,7 @@ internal static class ForeignWords
         ("set", "edit modify update resize scale"),
         ("pull", "download fetch"),
         ("move", "migrate mv"),
+        ("clone", "copy cp duplicate"),
         ("rollback", "revert"),
         ("attach", "connect plug"),
         ("detach", "disconnect unplug"),

@@ -1,9 +1,10 @@
+using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -26,7 +27,7 @@ internal static class GetCommands
         {
             if (session.IsText)
             {
-                NetworkText.WriteList(session.Out, Replies.ReadList(session.Client.Get(Routes.Networks), Replies.Json.ImmutableArrayNetworkSummary), session.IsWide);
+                NetworkText.WriteList(session.Out, session.Client.ListNetworks().Value, session.IsWide);
                 session.Out.WriteLine();
                 return VmViews.WriteAll(session, body => body);
             }
@@ -37,7 +38,7 @@ internal static class GetCommands
             }
 
             JsonArray manifests = ManifestList.Networks(session.Client);
-            ExitCode code = VmViews.AddManifests(session, session.Client.Get(Routes.Vms), manifests);
+            ExitCode code = VmViews.AddManifests(session, session.Client.ListVms(), manifests);
             ManifestList.AddGroups(session.Client, manifests);
             ManifestList.AddBackups(session.Client, manifests);
             session.PrintDocument(manifests);
@@ -59,17 +60,16 @@ internal static class GetCommands
                 return ExitCode.Done;
             }
 
-            byte[] body = session.Client.Get(Paths.With(Routes.Networks, "all", parsed.GetValue(all) || wanted is not null ? "true" : null));
+            Reply<ImmutableArray<NetworkSummary>> body = session.Client.ListNetworks(parsed.GetValue(all) || wanted is not null);
             if (wanted is not null)
             {
-                body = OneOf.Find(body, Replies.Json.NetworkSummary, "network", "kctl get networks", wanted, n => [n.Name]);
-                session.Print(body, Replies.Json.NetworkSummary, (output, n) => NetworkText.WriteList(output, [n], session.IsWide), n => n.Name);
+                Reply<NetworkSummary> one = OneOf.Find(body, Replies.Json.NetworkSummary, "network", "kctl get networks", wanted, n => [n.Name]);
+                session.Print(one, (output, n) => NetworkText.WriteList(output, [n], session.IsWide), n => n.Name);
                 return ExitCode.Done;
             }
 
             session.PrintList(
                 body,
-                Replies.Json.ImmutableArrayNetworkSummary,
                 (output, list) => NetworkText.WriteList(output, list, session.IsWide),
                 n => n.Name);
             return ExitCode.Done;
@@ -84,14 +84,14 @@ internal static class GetCommands
         {
             if (parsed.GetValue(name)?.Trim() is { Length: > 0 } wanted)
             {
-                byte[] body = OneOf.Find(session.Client.Get(Routes.Nodes), Replies.Json.NodeSummary, "node", "kctl get nodes", wanted, n => [n.Name, n.Id]);
-                session.Print(body, Replies.Json.NodeSummary, (output, n) => NodeText.WriteList(output, [n], session.IsWide), n => n.Name);
+                Reply<NodeSummary> body = OneOf.Find(
+                    session.Client.ListNodes(), Replies.Json.NodeSummary, "node", "kctl get nodes", wanted, n => [n.Name, n.Id]);
+                session.Print(body, (output, n) => NodeText.WriteList(output, [n], session.IsWide), n => n.Name);
                 return ExitCode.Done;
             }
 
             session.PrintList(
-                session.Client.Get(Routes.Nodes),
-                Replies.Json.ImmutableArrayNodeSummary,
+                session.Client.ListNodes(),
                 (output, list) => NodeText.WriteList(output, list, session.IsWide),
                 n => n.Name);
             return ExitCode.Done;
@@ -108,20 +108,20 @@ internal static class GetCommands
         {
             if (parsed.GetValue(name)?.Trim() is { Length: > 0 } wanted)
             {
-                session.Print(NicCommands.Find(session, wanted, parsed.GetValue(network)), Replies.Json.NicInfo, (output, n) => NicText.WriteList(output, [n], session.IsWide), n => n.Name);
+                session.Print(
+                    NicCommands.Find(session, wanted, parsed.GetValue(network)), (output, n) => NicText.WriteList(output, [n], session.IsWide), n => n.Name);
                 return ExitCode.Done;
             }
 
-            byte[] body = session.Client.Get(Paths.With(Routes.Nics, "network", parsed.GetValue(network)));
+            Reply<ImmutableArray<NicInfo>> body = session.Client.ListNics(parsed.GetValue(network));
             if (parsed.GetValue(node) is { } on)
             {
                 ObjectNames.CheckExists(session.Client, "node", on);
-                body = OneOf.Choose(body, Replies.Json.NicInfo, all => all.Where(n => n.Node == on));
+                body = OneOf.Choose(body, Replies.Json.ImmutableArrayNicInfo, all => all.Where(n => n.Node == on));
             }
 
             session.PrintList(
                 body,
-                Replies.Json.ImmutableArrayNicInfo,
                 (output, list) => NicText.WriteList(output, list, session.IsWide),
                 n => n.Name);
             return ExitCode.Done;
@@ -142,9 +142,9 @@ internal static class GetCommands
         return command.Does(open, (parsed, session) =>
         {
             bool isLocal = parsed.GetValue(local);
-            byte[] body = session.Client.Get(Paths.With(Paths.With(Routes.Ips, "network", parsed.Required(network)), "local", isLocal ? "true" : null));
+            Reply<NetworkAddresses> body = session.Client.ListAddresses(parsed.Required(network), isLocal);
             if (!isLocal && session.Format is not (OutputFormat.Json or OutputFormat.Yaml)
-                && Replies.Read(body, Replies.Json.NetworkAddresses) is { Confirmed: false } doubtful)
+                && body.Value is { Confirmed: false } doubtful)
             {
                 session.Surroundings.Error.WriteLine(Printable.Of(
                     $"not confirmed: {doubtful.Unconfirmed}; shown is what this node knows, up to log index {doubtful.LogIndex}"));
@@ -152,7 +152,7 @@ internal static class GetCommands
 
             if (session.Format == OutputFormat.Name)
             {
-                foreach (AddressLease lease in Replies.Read(body, Replies.Json.NetworkAddresses).Leases.OrEmpty().Where(l => l is not null))
+                foreach (AddressLease lease in body.Value.Leases.OrEmpty().Where(l => l is not null))
                 {
                     session.Out.WriteLine(Printable.Of(lease.Address));
                 }
@@ -160,7 +160,7 @@ internal static class GetCommands
                 return ExitCode.Done;
             }
 
-            session.Print(body, Replies.Json.NetworkAddresses, (output, addresses) => AddressText.Write(output, addresses, session.IsWide), name: null);
+            session.Print(body, (output, addresses) => AddressText.Write(output, addresses, session.IsWide), name: null);
             return ExitCode.Done;
         });
     }

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -10,7 +10,7 @@ internal sealed class GlobalOptions : IDisposable
 {
     public const string SocketFlag = "--socket";
 
-    private IRemoteDaemon? _remote;
+    private RemoteHost? _remote;
 
     private readonly Option<string> _socket = new(SocketFlag)
     {
@@ -32,12 +32,13 @@ internal sealed class GlobalOptions : IDisposable
         root.Add(_output);
     }
 
-    /// <exception cref="CommandFailure">KCORE_HOST names another host, and kctl cannot connect to it.</exception>
-    public string SocketPath(ParseResult parsed, Surroundings surroundings) =>
-        parsed.GetValue(_socket) is { Length: > 0 } flag ? flag
-        : surroundings.Variable("KCORE_SOCKET") is { Length: > 0 } fromEnvironment ? fromEnvironment
-        : surroundings.Variable(RemoteHost.Variable) is { Length: > 0 } host ? (_remote ??= RemoteHost.Open(host, surroundings)).Socket
-        : Routes.DefaultSocket;
+    /// <exception cref="ProblemException">KCORE_HOST names another host, and kctl cannot connect to it.</exception>
+    public ApiEndpoint Endpoint(ParseResult parsed, Surroundings surroundings) =>
+        parsed.GetValue(_socket) is { Length: > 0 } flag ? new SocketEndpoint(flag)
+        : surroundings.Variable("KCORE_SOCKET") is { Length: > 0 } fromEnvironment ? new SocketEndpoint(fromEnvironment)
+        : surroundings.Variable(RemoteHost.Variable) is not { Length: > 0 } host ? new SocketEndpoint(Routes.DefaultSocket)
+        : HttpsEndpoint.IsAddress(host) ? new HttpsEndpoint(host, surroundings.Variable("KCORE_TOKEN"), surroundings.Variable("KCORE_PIN"))
+        : new SocketEndpoint((_remote ??= new RemoteHost(host, surroundings)).Socket);
 
     public void Dispose() => _remote?.Dispose();
 

@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -49,7 +49,7 @@ internal static class GroupCommands
                 Allow = parsed.GetValue(allow) is { Length: > 0 } rules ? Rules(rules) : null,
                 Outgoing = parsed.GetValue(outgoing) is { Length: > 0 } targets ? Rules(targets) : null,
             };
-            return (int)Send(open(parsed), Routes.Groups, request);
+            return (int)Send(open(parsed), request, update: false);
         });
         return command;
     }
@@ -73,7 +73,7 @@ internal static class GroupCommands
         };
         return command.Does(open, (parsed, session) =>
         {
-            CreateGroupRequest now = Replies.Read(Find(session, parsed.Required(name)), Replies.Json.GroupSummary).Spec;
+            CreateGroupRequest now = Find(session, parsed.Required(name)).Value.Spec;
             string[] joined = parsed.GetValue(members) ?? [], left = parsed.GetValue(gone) ?? [];
             if (new[] { members, gone, allow, disallow, outgoing, noOutgoing }.All(o => parsed.GetValue(o) is not { Length: > 0 }))
             {
@@ -86,7 +86,7 @@ internal static class GroupCommands
                 Allow = Changed(now.Allow, parsed.GetValue(allow) ?? [], parsed.GetValue(disallow) ?? [], now.Name, "rule"),
                 Outgoing = Changed(now.Outgoing, parsed.GetValue(outgoing) ?? [], parsed.GetValue(noOutgoing) ?? [], now.Name, "outgoing rule"),
             };
-            return Send(session, Paths.With(Routes.Groups, "update", "true"), wanted);
+            return Send(session, wanted, update: true);
         });
     }
 
@@ -105,11 +105,11 @@ internal static class GroupCommands
             }
             else if (wanted is not null)
             {
-                session.Print(Find(session, wanted), Replies.Json.GroupSummary, (output, g) => GroupText.WriteList(output, [g]), g => g.Name);
+                session.Print(Find(session, wanted), (output, g) => GroupText.WriteList(output, [g]), g => g.Name);
             }
             else
             {
-                session.PrintList(session.Client.Get(Routes.Groups), Replies.Json.ImmutableArrayGroupSummary, GroupText.WriteList, g => g.Name);
+                session.PrintList(session.Client.ListGroups(), GroupText.WriteList, g => g.Name);
             }
         });
     }
@@ -120,7 +120,7 @@ internal static class GroupCommands
         var command = new CommandWithExamples("group", "Show the members and firewall rules of a group of guests, and the connections that were refused.", "kctl describe group db") { name };
         return command.Does(open, (parsed, session) =>
         {
-            session.Print(session.Client.Get(Paths.Group(parsed.Required(name))), Replies.Json.GroupDetail, (output, g) => GroupText.WriteDetail(output, g, session.Times), g => g.Name);
+            session.Print(session.Client.GetGroup(parsed.Required(name)), (output, g) => GroupText.WriteDetail(output, g, session.Times), g => g.Name);
         });
     }
 
@@ -128,16 +128,17 @@ internal static class GroupCommands
     {
         Argument<string?> name = NameArgument.Create("the group");
         var command = new CommandWithExamples("group", "Delete a group and its firewall rules, but not its members. Everybody can then connect to them, unless another group limits this.", "kctl delete group db") { name };
-        return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.Delete(Paths.Group(parsed.Required(name)))));
+        return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.DeleteGroup(parsed.Required(name))));
     }
 
-    private static ExitCode Send(Session session, string path, CreateGroupRequest request)
+    private static ExitCode Send(Session session, CreateGroupRequest request, bool update)
     {
-        session.PrintReceipt(session.Client.Post(path, request, Replies.Json.CreateGroupRequest));
+        session.PrintReceipt(session.Client.CreateGroup(request, update));
         return ExitCode.Done;
     }
 
-    private static byte[] Find(Session session, string name) => OneOf.Find(session.Client.Get(Routes.Groups), Replies.Json.GroupSummary, "group", List, name, g => [g.Name]);
+    private static Reply<GroupSummary> Find(Session session, string name) =>
+        OneOf.Find(session.Client.ListGroups(), Replies.Json.GroupSummary, "group", List, name, g => [g.Name]);
 
     private static ImmutableArray<string>? Changed(ImmutableArray<string>? present, string[] added, string[] removed, string group, string kind) =>
         added.Length + removed.Length == 0 ? present : [.. Without(added.Any(IsNobody) ? [] : present ?? [], removed, group, kind), .. Rules(added)];

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -15,8 +15,7 @@ internal static class ImageCommands
         return command.Does(open, (parsed, session) =>
         {
             session.PrintList(
-                session.Client.Get(Paths.With(Routes.Images, "targetNode", parsed.GetValue(target))),
-                Replies.Json.ImmutableArrayImageInfo,
+                session.Client.ListImages(parsed.GetValue(target)),
                 (output, list) => ImageText.WriteList(output, list, session.IsWide, session.Times),
                 i => i.Name);
         });
@@ -32,9 +31,9 @@ internal static class ImageCommands
         {
             string wanted = UserFiles.Image(session, parsed.Required(image))!;
             var request = new PullImageRequest { Image = wanted, Sha256 = parsed.GetValue(sha256), TargetNode = parsed.GetValue(target) };
-            byte[] body = LongRequest.Run(
-                session, Routes.Images, request, Replies.Json.PullImageRequest, $"image {wanted}", ("the download goes on", Next: "kctl get tasks"));
-            session.Print(body, Replies.Json.ImageInfo, ImageText.WritePulled, i => i.Name);
+            Reply<ImageInfo> body = LongRequest.Run(
+                session, $"image {wanted}", ("the download goes on", Next: "kctl get tasks"), show => session.Client.PullImage(request, show));
+            session.Print(body, ImageText.WritePulled, i => i.Name);
         });
     }
 
@@ -45,7 +44,7 @@ internal static class ImageCommands
         var command = new CommandWithExamples("image", "Delete an image from a node. VMs made from it have their own copy.", "kctl delete image debian-12") { name, target };
         return command.Does(open, (parsed, session) =>
         {
-            session.PrintReceipt(session.Client.Delete(Paths.With(Paths.Image(parsed.Required(name)), "targetNode", parsed.GetValue(target))));
+            session.PrintReceipt(session.Client.DeleteImage(parsed.Required(name), parsed.GetValue(target)));
         });
     }
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 

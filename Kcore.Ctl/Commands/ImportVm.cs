@@ -3,11 +3,9 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Kcore.Contracts;
-using Kcore.Ctl.Backups;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Imports;
+using Kcore.Client;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Imports;
 
 namespace Kcore.Ctl.Commands;
 
@@ -44,7 +42,7 @@ internal static class ImportVm
             "kctl import vm erp.ova --network office --dry-run") { file, name, networks, addresses, files, target, dryRun, limit };
         return command.Does(open, (parsed, session) =>
         {
-            string path = parsed.GetValue(file) is { Length: > 0 } given ? given : throw CommandFailure.Invalid("a file is required", parsed.Example());
+            string path = parsed.GetValue(file) is { Length: > 0 } given ? given : throw ProblemException.Invalid("a file is required", parsed.Example());
             var choices = new ImportChoices
             {
                 Name = parsed.GetValue(name),
@@ -53,82 +51,30 @@ internal static class ImportVm
                     pair => pair.Key, pair => UserFiles.Expand(session, pair.Value), StringComparer.OrdinalIgnoreCase),
                 Addresses = [.. parsed.GetValue(addresses) ?? []],
             };
-            SendingPace? pace = limit.Pace(parsed, session);
-            using var sources = new ImportSources(session, choices);
-            IImportSource source = sources.Open(path);
-            var plan = new ImportPlan(source.Vm, choices, source.Sizes);
-            CreateVmRequest request = plan.Request with { TargetNode = parsed.GetValue(target) };
-            WritePlan(session, plan);
-            CheckNetworks(session, source.Vm, choices);
-            byte[] planned = LongRequest.Member(VmFromDisk.Check(session, request, source.DataBytes()), "vm");
-            Print(session, plan, parsed.GetValue(dryRun) ? planned : Create(session, source, request, pace), parsed.GetValue(dryRun));
-        });
-    }
-
-    private static (string Title, IEnumerable<string> Lines)[] PartsOf(ImportPlan plan) =>
-        [("Kept", plan.Kept), ("Changed", plan.Changed), ("Lost", plan.Lost.Distinct(StringComparer.Ordinal))];
-
-    private static void WritePlan(Session session, ImportPlan plan)
-    {
-        foreach ((string title, IEnumerable<string> lines) in session.IsText ? PartsOf(plan) : [])
-        {
-            session.Out.WriteLine($"{title}:");
-            foreach (string line in lines.DefaultIfEmpty("nothing"))
+            var job = new ImportJob(path, choices)
             {
-                session.Out.WriteLine($"  {Printable.Of(line)}");
-            }
-        }
-
-        session.Out.Flush();
-    }
-
-    /// <summary>The node would refuse these networks too, but it does not know their old names.</summary>
-    private static void CheckNetworks(Session session, ForeignVm vm, ImportChoices choices)
-    {
-        ImmutableArray<string> existing = ObjectNames.Existing(session.Client, "network");
-        if (vm.Nics.Find(n => choices.NetworkOf(n) == n.Nic.Network && !existing.Contains(n.Nic.Network)) is { } unmapped)
-        {
-            throw CommandFailure.Invalid(
-                $"{unmapped.Key} was on '{unmapped.Nic.Network}', and the cluster has no network of this name",
-                "kctl get networks",
-                $"--network {CommandText.Quoted($"{unmapped.Nic.Network}=NETWORK")} chooses one");
-        }
-
-        if (vm.Nics.GroupBy(choices.NetworkOf, StringComparer.Ordinal).FirstOrDefault(nics => nics.Skip(1).Any()) is { } shared)
-        {
-            throw CommandFailure.Invalid(
-                $"{string.Join(" and ", shared.Select(n => n.Key))} would be on network '{shared.Key}', and a VM has one NIC on each network",
-                "kctl get networks",
-                $"--network {shared.Last().Key}=NETWORK chooses another one, and --network {shared.Last().Key}=none leaves the NIC out");
-        }
-    }
-
-    private static byte[] Create(Session session, IImportSource source, CreateVmRequest request, SendingPace? pace)
-    {
-        var upload = new DiskUpload(session, request);
-        return upload.OrUndo(next: "kctl get vms", () =>
-        {
-            FirmwareState firmware = source.CopyTo(upload, pace);
-            upload.Complete(FirmwareState.Packed(firmware.Variables), FirmwareState.Packed(firmware.Tpm));
-            return CreateVm.Send(session, Routes.Vms, request);
+                Input = session.Surroundings.IsInputTerminal ? null : session.Surroundings.Input,
+                TargetNode = parsed.GetValue(target),
+                Limit = limit.Read(parsed),
+                IsDryRun = parsed.GetValue(dryRun),
+            };
+            Print(session, LocalJob.Run(session, job.Run), job.IsDryRun);
         });
     }
+
+    private static JsonArray ListOf(ImmutableArray<string> lines) => new([.. lines.Select(line => (JsonNode)line)]);
 
     /// <summary>Prints the receipt of the node. JSON and YAML also have the plan.</summary>
-    private static void Print(Session session, ImportPlan plan, byte[] receipt, bool isDryRun)
+    private static void Print(Session session, ImportOutcome outcome, bool isDryRun)
     {
-        JsonNode document = JsonNode.Parse(receipt)!;
+        JsonNode document = JsonNode.Parse(outcome.Receipt.Json)!;
         document["verb"] = isDryRun ? "would import" : "imported";
-        document["spec"] = JsonSerializer.SerializeToNode(plan.Request, Replies.Json.CreateVmRequest);
-        foreach ((string title, IEnumerable<string> lines) in PartsOf(plan))
-        {
-            document[title.ToLowerInvariant()] = new JsonArray([.. lines.Select(line => (JsonNode)line)]);
-        }
-
-        VmReceipts.Print(session, Encoding.UTF8.GetBytes(document.ToJsonString()));
+        document["spec"] = JsonSerializer.SerializeToNode(outcome.Spec, Replies.Json.CreateVmRequest);
+        (document["kept"], document["changed"], document["lost"]) = (ListOf(outcome.Kept), ListOf(outcome.Changed), ListOf(outcome.Lost));
+        VmReceipts.Print(session, Reply.Of(Encoding.UTF8.GetBytes(document.ToJsonString()), Replies.Json.VmReceipt));
         if (session.IsText && !isDryRun)
         {
-            session.Surroundings.Error.WriteLine(Printable.Of($"Start it when the original is off for good: kctl start vm {plan.Request.Name}"));
+            session.Surroundings.Error.WriteLine(Printable.Of($"Start it when the original is off for good: kctl start vm {outcome.Spec.Name}"));
         }
     }
 }

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 using Kcore.Ctl.Upgrades;
 
@@ -77,14 +77,13 @@ internal static class InstallNode
         {
             // A new node needs a cluster of its own before it can change to another one. A node that has left its cluster only waits for the token.
             Await(session, status => status.Phase is "founding" or "joining" ? $"this node is {status.Phase}" : null);
-            byte[] reply = session.Client.Post(Routes.ClusterJoin, new JoinClusterRequest { Token = given }, Replies.Json.JoinClusterRequest);
-            joined = Replies.Read(reply, Replies.Json.ChangeReceipt);
+            Reply<ChangeReceipt> reply = session.Client.JoinCluster(new JoinClusterRequest { Token = given });
+            joined = reply.Value;
         }
 
-        byte[] body = Await(session, status => Missing(status, joined));
+        Reply<StatusReport> body = Await(session, status => Missing(status, joined));
         session.Print(
             body,
-            Replies.Json.StatusReport,
             (output, status) => output.WriteLine(
                 Printable.Of($"node {status.Node} is {(IsWitness(status) ? "a witness " : "")}in cluster {status.ClusterId}, with {Others(status)}")),
             status => status.Node);
@@ -105,12 +104,12 @@ internal static class InstallNode
         }
     }
 
-    /// <exception cref="CommandFailure">The daemon has not taken the role.</exception>
+    /// <exception cref="ProblemException">The daemon has not taken the role.</exception>
     private static void CheckRole(Session session, bool isWitness)
     {
         // A member lists itself a moment after its start.
-        byte[] body = Await(session, s => s.Phase == "member" && s.Members.OrEmpty().IsEmpty ? "kcored is starting" : null);
-        StatusReport status = Replies.Read(body, Replies.Json.StatusReport);
+        Reply<StatusReport> body = Await(session, s => s.Phase == "member" && s.Members.OrEmpty().IsEmpty ? "kcored is starting" : null);
+        StatusReport status = body.Value;
         if (isWitness && status.Findings?.FirstOrDefault(f => f is { Check: FindingInfo.WitnessCheck } && f.Node == status.Node) is { } refusal)
         {
             // Otherwise, the node would become a witness at some later start.
@@ -158,8 +157,8 @@ internal static class InstallNode
     private static ExitCode There(Session session, string target, string? package, Settings settings)
     {
         Surroundings around = session.Surroundings;
-        StatusReport status = Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport);
-        string token = Replies.Read(session.Client.Post(Routes.ClusterToken), Replies.Json.JoinTokenReply).Token;
+        StatusReport status = session.Client.GetStatus().Value;
+        string token = session.Client.GetJoinToken().Value.Token;
         string? hosts = settings.Hosts ?? status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
 
         bool isWitness = settings.IsWitness == true;
@@ -183,7 +182,7 @@ internal static class InstallNode
 
     /// <summary>Waits until the status of the local node meets a condition, and returns it.</summary>
     /// <param name="missing">Returns what is missing, or null.</param>
-    private static byte[] Await(Session session, Func<StatusReport, string?> missing)
+    private static Reply<StatusReport> Await(Session session, Func<StatusReport, string?> missing)
     {
         Surroundings around = session.Surroundings;
         long start = around.Time.GetTimestamp();
@@ -192,13 +191,13 @@ internal static class InstallNode
             string? obstacle;
             try
             {
-                byte[] body = session.Client.Get(Routes.Status);
-                if ((obstacle = missing(Replies.Read(body, Replies.Json.StatusReport))) is null)
+                Reply<StatusReport> body = session.Client.GetStatus();
+                if ((obstacle = missing(body.Value)) is null)
                 {
                     return body;
                 }
             }
-            catch (CommandFailure failure) when (failure.ExitCode == ExitCode.NotReachable && around.Time.GetElapsedTime(start) < Patience)
+            catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotReachable && around.Time.GetElapsedTime(start) < Patience)
             {
                 // The daemon restarts.
                 obstacle = failure.Problem.Message;

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -41,8 +41,8 @@ internal static class InventoryCommand
 
     private static ImmutableArray<InventoryVm> Read(Session session, string? jump)
     {
-        DaemonClient client = session.Client;
-        string serving = Replies.Read(client.Get(Routes.Version), Replies.Json.VersionInfo).Node;
+        KcoreClient client = session.Client;
+        string serving = client.GetVersion().Value.Node;
         ImmutableArray<NodeSummary> nodes = client.Nodes();
         ImmutableArray<string> nat = client.NatNetworks();
         string remote = session.Surroundings.Variable(RemoteHost.Variable)?.Trim() ?? "";
@@ -56,13 +56,13 @@ internal static class InventoryCommand
         return [.. client.Vms().Where(vm => vm.Address is not null).Select(vm => new InventoryVm(vm, UserOf(client, vm), JumpsTo(vm)))];
     }
 
-    private static string? UserOf(DaemonClient client, VmSummary vm)
+    private static string? UserOf(KcoreClient client, VmSummary vm)
     {
         try
         {
             return vm.State == "Unknown" ? null : SshCommand.UserOf(client.DetailOf(vm).Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
         }
-        catch (CommandFailure failure) when (failure.ExitCode is ExitCode.NotFound or ExitCode.Unavailable)
+        catch (ProblemException failure) when (failure.ExitCode is ExitCode.NotFound or ExitCode.Unavailable)
         {
             // The VM has just moved, or its node has failed. The other VMs are still listed.
             return null;

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Commands;
 
@@ -30,20 +29,16 @@ internal static class IsoOptions
     /// </summary>
     public static ImmutableArray<VmDiskRequest> Pull(Session session, string vm, ImmutableArray<VmDiskRequest> isos)
     {
-        string node = Replies.Read(session.Client.Get(Paths.Vm(vm)), Replies.Json.VmDetail).Summary.Node;
+        string node = session.Client.GetVm(vm).Value.Summary.Node;
         return
         [
             .. isos.Select(iso => iso with
             {
-                Sha256 = Replies.Read(
-                    LongRequest.Run(
-                        session,
-                        Routes.Images,
-                        new PullImageRequest { Image = iso.Image!, Sha256 = iso.Sha256, TargetNode = node },
-                        Replies.Json.PullImageRequest,
-                        $"image {iso.Image}",
-                        ("what was downloaded is kept", Next: $"kctl describe vm {vm}")),
-                    Replies.Json.ImageInfo).Sha256,
+                Sha256 = LongRequest.Run(
+                    session,
+                    $"image {iso.Image}",
+                    ("what was downloaded is kept", Next: $"kctl describe vm {vm}"),
+                    show => session.Client.PullImage(new PullImageRequest { Image = iso.Image!, Sha256 = iso.Sha256, TargetNode = node }, show)).Value.Sha256,
             }),
         ];
     }

@@ -1,8 +1,5 @@
-using System.Text;
-using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -12,26 +9,15 @@ internal static class LongRequest
 {
     /// <param name="subject">Subject of progress messages without amounts, such as <c>VM 'web-01'</c>.</param>
     /// <param name="whenInterrupted">Text about the state of the work after Ctrl-C, and a command that shows this state.</param>
-    /// <returns>The result in the JSON of the daemon: a <see cref="VmReceipt"/>, an <see cref="ImageInfo"/> or a <see cref="SnapshotInfo"/>.</returns>
-    public static byte[] Run<T>(Session session, string path, T request, JsonTypeInfo<T> type, string subject, (string Message, string Next) whenInterrupted)
+    /// <param name="send">Sends the request, and passes its progress to the action.</param>
+    public static Reply<T> Run<T>(Session session, string subject, (string Message, string Next) whenInterrupted, Func<Action<VmProgress>, Reply<T>> send)
     {
-        byte[]? outcome = null;
         using var progress = new ProgressText(session.Surroundings);
         try
         {
-            session.Client.Stream(path, request, type, line =>
+            return send(step =>
             {
-                VmProgress step = Replies.Read(line, Replies.Json.VmProgress);
-                if (step.Problem is { } problem)
-                {
-                    throw new CommandFailure(problem with { Details = problem.Details.OrEmpty() });
-                }
-
-                if ((step.Vm is not null ? "vm" : step.Image is not null ? "image" : step.Snapshot is not null ? "snapshot" : null) is { } member)
-                {
-                    outcome = Member(line, member);
-                }
-                else if (ShowsProgress(session))
+                if (ShowsProgress(session))
                 {
                     Show(progress, subject, step);
                 }
@@ -39,10 +25,8 @@ internal static class LongRequest
         }
         catch (OperationCanceledException)
         {
-            throw new CommandFailure(new Problem(ErrorCode.Unavailable, $"interrupted; {whenInterrupted.Message}", [], whenInterrupted.Next), ExitCode.Interrupted);
+            throw ProblemException.Interrupted(whenInterrupted.Message, whenInterrupted.Next);
         }
-
-        return outcome ?? throw CommandFailure.WentAway();
     }
 
     /// <summary>
@@ -61,11 +45,5 @@ internal static class LongRequest
         {
             progress.Show($"{subject}: {state}");
         }
-    }
-
-    public static byte[] Member(byte[] line, string name)
-    {
-        using JsonDocument document = JsonText.Parse(line);
-        return Encoding.UTF8.GetBytes(document.RootElement.GetProperty(name).GetRawText());
     }
 }

@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
-using System.Text;
-using System.Text.Json.Nodes;
-using System.Text.Json.Serialization.Metadata;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Clones;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -12,11 +10,9 @@ namespace Kcore.Ctl.Commands;
 /// <param name="updates">If true, existing objects would be changed to match their manifests. If false, a difference is an error.</param>
 internal sealed class ManifestCheck(Session session, bool updates)
 {
-    private readonly string? _update = updates ? "true" : null;
-
     /// <param name="manifests">The manifests: networks, then groups, VMs and backup schedules.</param>
     /// <returns>The receipt for each manifest, in the JSON of the daemon. Null for a VM that its node cannot check.</returns>
-    /// <exception cref="CommandFailure">An object cannot be created or changed. The message has the file and the line.</exception>
+    /// <exception cref="ProblemException">An object cannot be created or changed. The message has the file and the line.</exception>
     public ImmutableArray<byte[]?> Run(ImmutableArray<Manifest> manifests)
     {
         ImmutableArray<Manifest> networks = [.. manifests.Where(m => m is Manifest.Network)];
@@ -26,9 +22,9 @@ internal sealed class ManifestCheck(Session session, bool updates)
         return
         [
             .. planned,
-            .. manifests.OfType<Manifest.Group>().Select(g => Check(g, Routes.Groups, g.Request, Replies.Json.CreateGroupRequest)),
+            .. manifests.OfType<Manifest.Group>().Select(g => Check(g, () => session.Client.CreateGroup(g.Request, updates, dryRun: true))),
             .. manifests.OfType<Manifest.Vm>().Select(vm => Check(vm, missing)),
-            .. manifests.OfType<Manifest.Backup>().Select(b => Check(b, Routes.Backups, b.Request, Replies.Json.CreateBackupRequest)),
+            .. manifests.OfType<Manifest.Backup>().Select(b => Check(b, () => session.Client.CreateSchedule(b.Request, updates, dryRun: true))),
         ];
     }
 
@@ -62,18 +58,18 @@ internal sealed class ManifestCheck(Session session, bool updates)
         ImmutableArray<CreateNetworkRequest> requests = [.. networks.OfType<Manifest.Network>().Select(n => n.Request)];
         try
         {
-            byte[] plan = session.Client.Post(
-                Paths.With(Routes.NetworkPlan, "update", updates ? null : "false"), new NetworkPlanRequest { Networks = requests }, Replies.Json.NetworkPlanRequest);
-            return Replies.ReadList(plan, Replies.Json.ImmutableArrayChangeReceipt).Length == networks.Length
-                ? [.. JsonNode.Parse(plan)!.AsArray().Select(r => Encoding.UTF8.GetBytes(r!.ToJsonString()))]
+            Reply<ImmutableArray<ChangeReceipt>> plan = session.Client.PlanNetworks(new NetworkPlanRequest { Networks = requests }, updates);
+            return plan.Value.Length == networks.Length
+                ? [.. OneOf.Each(plan, Replies.Json.ChangeReceipt).Select(r => r.Json)]
                 : throw CommandFailure.BadReply("kcored's plan does not have an answer for each network");
         }
-        catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound && failure.Problem.Message.Contains("no such resource", StringComparison.Ordinal))
+        catch (ProblemException failure)
+            when (failure.Problem.Code == ErrorCode.NotFound && failure.Problem.Message.Contains("no such resource", StringComparison.Ordinal))
         {
             // An older daemon does not have this route.
-            return [.. requests.Select(r => session.Client.Post(Paths.With(Paths.With(Routes.Networks, "dryRun", "true"), "update", _update), r, Replies.Json.CreateNetworkRequest))];
+            return [.. requests.Select(r => session.Client.CreateNetwork(r, updates, dryRun: true).Json)];
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             // The message begins with the name of the network, if there are several.
             Manifest? meant = networks is [var only] ? only : networks.FirstOrDefault(n => failure.Problem.Message.StartsWith($"network '{n.Name}'", StringComparison.Ordinal));
@@ -81,13 +77,13 @@ internal sealed class ManifestCheck(Session session, bool updates)
         }
     }
 
-    private byte[] Check<T>(Manifest manifest, string route, T request, JsonTypeInfo<T> type)
+    private static byte[] Check(Manifest manifest, Func<Reply<ChangeReceipt>> send)
     {
         try
         {
-            return session.Client.Post(Paths.With(Paths.With(route, "dryRun", "true"), "update", _update), request, type);
+            return send().Json;
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             throw manifest.Locate(failure);
         }
@@ -97,19 +93,22 @@ internal sealed class ManifestCheck(Session session, bool updates)
     private byte[]? Check(Manifest.Vm vm, HashSet<string> missing)
     {
         ImmutableArray<string> planned = [.. (vm.Request.Nics ?? []).Select(n => n.Network).OfType<string>().Where(missing.Contains)];
-        string path = Paths.With(Paths.With(Routes.Vms, "dryRun", "true"), "update", _update);
-        path = planned.Aggregate(Paths.With(path, "plannedDisk", vm.From is null ? null : "true"), (p, network) => Paths.With(p, "plannedNetwork", network));
-        CreateVmRequest request = vm.Request with { Name = vm.RenamedFrom ?? vm.Name };
+        var dryRun = new DryRun { Update = updates, PlannedDisk = vm.From is not null, PlannedNetworks = planned };
+        CreateVmRequest given = vm.Request with { Name = vm.RenamedFrom ?? vm.Name };
         try
         {
-            return LongRequest.Run(session, path, request, Replies.Json.CreateVmRequest, $"VM '{vm.Name}'", ("nothing was changed", "kctl get vms"));
+            CreateVmRequest request = vm.From is null ? given : CloneJob.RequestFor(session.Client, vm.From, given);
+            return LongRequest.Run(
+                session, $"VM '{vm.Name}'", ("nothing was changed", "kctl get vms"), show => session.Client.CreateVm(request, dryRun, show)).Json;
         }
-        catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound && planned.Any(n => failure.Problem.Message.StartsWith($"network '{n}'", StringComparison.Ordinal)))
+        catch (ProblemException failure)
+            when (failure.Problem.Code == ErrorCode.NotFound
+                && planned.Any(n => failure.Problem.Message.StartsWith($"network '{n}'", StringComparison.Ordinal)))
         {
             // A node with an older version does not know planned networks.
             return null;
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             throw vm.Locate(failure);
         }

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 

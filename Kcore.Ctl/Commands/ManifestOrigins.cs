@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Clones;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -16,7 +17,7 @@ internal static class ManifestOrigins
             return manifests;
         }
 
-        HashSet<string> present = [.. Replies.ReadList(session.Client.Get(Routes.Vms), Replies.Json.ImmutableArrayVmSummary).Select(vm => vm.Name)];
+        HashSet<string> present = [.. session.Client.ListVms().Value.Select(vm => vm.Name)];
         return [.. manifests.Select(m => m is Manifest.Vm vm ? Resolve(session, vm, present, updates) : m)];
     }
 
@@ -33,17 +34,17 @@ internal static class ManifestOrigins
             vm = vm with { RenamedFrom = former };
             if (vm.From is null || !present.Contains(former ?? vm.Name))
             {
-                return vm.From is null ? vm : vm with { Request = VmCopy.RequestFor(session, vm.From, vm.Request) };
+                return vm;
             }
 
-            CreateVmRequest copy = VmCopy.SpecOf(session, former ?? vm.Name);
+            CreateVmRequest copy = CloneJob.SpecOf(session.Client, former ?? vm.Name);
             return vm with
             {
                 From = null,
                 Request = vm.Request with { Disks = copy.Disks, Os = vm.Request.Os ?? copy.Os, Hardware = vm.Request.Hardware ?? copy.Hardware },
             };
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             throw vm.Locate(failure);
         }

@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -20,7 +20,7 @@ internal sealed class ManifestRun(Session session)
     /// <param name="Text">Description of the change for the user.</param>
     /// <param name="Body">The receipt in the JSON of the daemon.</param>
     /// <param name="Failure">An error that ends the command although the change was made.</param>
-    internal sealed record Outcome(Manifest Manifest, string Text, byte[] Body, CommandFailure? Failure = null);
+    internal sealed record Outcome(Manifest Manifest, string Text, byte[] Body, ProblemException? Failure = null);
 
     /// <summary>If true, an existing VM is changed to match its manifest. If false, its name causes an error.</summary>
     public bool Updates { get; init; }
@@ -46,7 +46,7 @@ internal sealed class ManifestRun(Session session)
         {
             planned = new Queue<byte[]?>(new ManifestCheck(session, Updates).Run(ordered));
         }
-        catch (CommandFailure failure) when (failure.ExitCode == ExitCode.Unavailable)
+        catch (ProblemException failure) when (failure.ExitCode == ExitCode.Unavailable)
         {
             CreateWithoutDeadNodes(ordered);
             throw;
@@ -61,13 +61,13 @@ internal sealed class ManifestRun(Session session)
         {
             return manifest switch
             {
-                Manifest.Network { Request: var network } => Changed(manifest, session.Client.Delete(Paths.With(Paths.Network(network.Name), "targetNode", network.TargetNode))),
-                Manifest.Backup => Changed(manifest, session.Client.Delete(Paths.Backup(manifest.Name))),
-                Manifest.Group => Changed(manifest, session.Client.Delete(Paths.Group(manifest.Name))),
-                _ => Changed(manifest, session.Client.Delete(VmCommands.DeletePath(manifest.Name, force, keepDisk: false))),
+                Manifest.Network { Request: var network } => Changed(manifest, session.Client.DeleteNetwork(network.Name, network.TargetNode).Json),
+                Manifest.Backup => Changed(manifest, session.Client.DeleteSchedule(manifest.Name).Json),
+                Manifest.Group => Changed(manifest, session.Client.DeleteGroup(manifest.Name).Json),
+                _ => Changed(manifest, session.Client.DeleteVm(manifest.Name, force).Json),
             };
         }
-        catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound)
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
         {
             session.Surroundings.Error.WriteLine(Printable.Of($"{manifest.Kind} '{manifest.Name}' is not there"));
             return null;
@@ -85,7 +85,7 @@ internal sealed class ManifestRun(Session session)
             {
                 isPartial |= Commands.CreateNetwork.Wait(session, network, Replies.Read(outcome.Body, Replies.Json.ChangeReceipt)).Run(limit ?? TimeSpan.FromSeconds(60)).Partial;
             }
-            else if (outcome.Manifest is Manifest.Vm && VmReceipts.Read(outcome.Body).Vm.State != "Stopped")
+            else if (outcome.Manifest is Manifest.Vm && ReceiptOf(outcome.Body).Vm.State != "Stopped")
             {
                 AnswerWait.Run(session, outcome.Manifest.Name, limit ?? Durations.Parse(AnswerWait.DefaultTimeout));
             }
@@ -95,10 +95,10 @@ internal sealed class ManifestRun(Session session)
     }
 
     /// <summary>After a disaster, one host that has not come back must not keep the VMs of the others away. Returns only if no VM names such a host.</summary>
-    /// <exception cref="CommandFailure">Partial: names the VMs that were left out.</exception>
+    /// <exception cref="ProblemException">Partial: names the VMs that were left out.</exception>
     private void CreateWithoutDeadNodes(ImmutableArray<Manifest> manifests)
     {
-        NodeSummary[] down = [.. Replies.ReadList(session.Client.Get(Routes.Nodes), Replies.Json.ImmutableArrayNodeSummary).Where(n => n.Status != "alive")];
+        NodeSummary[] down = [.. session.Client.ListNodes().Value.Where(n => n.Status != "alive")];
         Manifest.Vm[] left = [.. manifests.OfType<Manifest.Vm>().Where(vm => down.Any(n => n.Name == vm.Request.TargetNode || n.Id == vm.Request.TargetNode))];
         if (left.Length == 0 || left.Length == manifests.Length)
         {
@@ -120,9 +120,10 @@ internal sealed class ManifestRun(Session session)
 
     private static IEnumerable<Manifest> InOrder(ImmutableArray<Manifest> manifests) => manifests.OrderBy(m => m switch { Manifest.Network => 0, Manifest.Group => 1, Manifest.Vm => 2, _ => 3 });
 
+    private static VmReceipt ReceiptOf(byte[] json) => VmReceipts.Read(Reply.Of(json, Replies.Json.VmReceipt));
+
     private Outcome Create(Manifest manifest)
     {
-        string? update = Updates ? "true" : null;
         if (manifest is Manifest.Vm { RenamedFrom: { } former })
         {
             VmReceipts.Warn(session, VmReceipts.Read(RenameVm.Send(session, former, manifest.Name)));
@@ -130,11 +131,11 @@ internal sealed class ManifestRun(Session session)
 
         return Changed(manifest, manifest switch
         {
-            Manifest.Network { Request: var network } => session.Client.Post(Paths.With(Routes.Networks, "update", update), network, Replies.Json.CreateNetworkRequest),
-            Manifest.Vm { From: { } source, Request: var copy } => VmCopy.Create(session, source, copy),
-            Manifest.Vm { Request: var vm } => CreateVm.Send(session, Paths.With(Routes.Vms, "update", update), vm),
-            Manifest.Backup { Request: var backup } => session.Client.Post(Paths.With(Routes.Backups, "update", update), backup, Replies.Json.CreateBackupRequest),
-            Manifest.Group { Request: var group } => session.Client.Post(Paths.With(Routes.Groups, "update", update), group, Replies.Json.CreateGroupRequest),
+            Manifest.Network { Request: var network } => session.Client.CreateNetwork(network, Updates).Json,
+            Manifest.Vm { From: { } source, Request: var copy } => CloneVm.Send(session, source, copy, allowSpoofing: null).Json,
+            Manifest.Vm { Request: var vm } => CreateVm.Send(session, vm, Updates).Json,
+            Manifest.Backup { Request: var backup } => session.Client.CreateSchedule(backup, Updates).Json,
+            Manifest.Group { Request: var group } => session.Client.CreateGroup(group, Updates).Json,
             _ => throw new InvalidOperationException($"{manifest.GetType().Name} is not handled"),
         });
     }
@@ -164,7 +165,7 @@ internal sealed class ManifestRun(Session session)
             return new Outcome(manifest, Receipts.TextOf(change), body);
         }
 
-        VmReceipt receipt = VmReceipts.Read(body);
+        VmReceipt receipt = ReceiptOf(body);
         if (manifest is Manifest.Vm { RenamedFrom: not null })
         {
             receipt = receipt with { Verb = "updated", Fields = ["name", .. receipt.Fields.OrEmpty()] };
@@ -192,7 +193,7 @@ internal sealed class ManifestRun(Session session)
             {
                 outcome = change(manifest);
             }
-            catch (CommandFailure failure)
+            catch (ProblemException failure)
             {
                 throw done.Count > 0 && !session.IsText ? With(manifest.Locate(failure), done) : manifest.Locate(failure);
             }
@@ -231,6 +232,6 @@ internal sealed class ManifestRun(Session session)
     }
 
     /// <summary>Adds the completed changes to an error. The command prints its JSON or YAML only if all changes succeed, so the error must list them.</summary>
-    private static CommandFailure With(CommandFailure failure, IEnumerable<Outcome> done) => new(
-        failure.Problem with { Details = [.. failure.Problem.Details.OrEmpty(), .. done.Select(o => $"done before: {o.Text}")] }, failure.ExitCode);
+    private static ProblemException With(ProblemException failure, IEnumerable<Outcome> done) => failure.With(
+        failure.Problem with { Details = [.. failure.Problem.Details.OrEmpty(), .. done.Select(o => $"done before: {o.Text}")] });
 }

@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using Kcore.Ctl.Client;
+using Kcore.Client;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 
@@ -10,7 +11,7 @@ internal static class NameCorrection
 {
     /// <param name="args">The words that <paramref name="parsed"/> is the result of.</param>
     /// <returns>The failure with the corrected command, or <paramref name="failure"/> itself if all names exist or nothing similar does.</returns>
-    public static CommandFailure Of(CommandFailure failure, ParseResult parsed, ImmutableArray<string> args, DaemonClient client)
+    public static ProblemException Of(ProblemException failure, ParseResult parsed, ImmutableArray<string> args, KcoreClient client)
     {
         try
         {
@@ -33,7 +34,7 @@ internal static class NameCorrection
                 return new CommandFailure(failure.Problem with { Next = next }, failure.ExitCode) { IsSuggestion = true };
             }
         }
-        catch (Exception e) when (e is CommandFailure or OperationCanceledException)
+        catch (Exception e) when (e is ProblemException or OperationCanceledException)
         {
             // The list is not available. The original error is still correct.
         }
@@ -42,11 +43,11 @@ internal static class NameCorrection
     }
 
     /// <summary>Completes an error that names a better word with the command line that contains it.</summary>
-    public static CommandFailure Replaced(CommandFailure failure, ParseResult parsed, ImmutableArray<string> args)
+    public static ProblemException Replaced(ProblemException failure, ParseResult parsed, ImmutableArray<string> args)
     {
         (string word, string better) = failure.Replacement!.Value;
         string next = Corrected(parsed, args, word, better);
-        return next == Corrected(parsed, args, word, word) ? failure : new CommandFailure(failure.Problem with { Next = next }, failure.ExitCode);
+        return next == Corrected(parsed, args, word, word) ? failure : failure.With(failure.Problem with { Next = next });
     }
 
     /// <summary>Returns the existing objects that a command line names, by kind.</summary>
@@ -60,7 +61,7 @@ internal static class NameCorrection
                    ArgumentResult argument => ObjectNames.KindOf(argument.Argument, command.Command, parent),
                    _ => "",
                }
-               where kind is "vm" or "network" or "nic" or "node" or "image" or "backup"
+               where kind is "vm" or "network" or "nic" or "node" or "image" or "schedule"
                // Networks come first, because the name of a NIC is only known to be wrong if its network exists.
                orderby kind == "network" ? 0 : 1
                from token in child.Tokens

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -21,7 +21,7 @@ internal static class NetworkCommands
             "reclaim",
             "Make the released addresses of a network available again. By default, each address is assigned only once, also if its guest was deleted or kctl unreserve nic has released it. New guests get these addresses when no other is free, at least 10 minutes after the release.",
             "kctl network reclaim private") { name };
-        return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.Post(Paths.Network(parsed.Required(name)) + Routes.Reclaim)));
+        return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.ReclaimAddresses(parsed.Required(name))));
     }
 
     private static Command ReleaseOrphans(Func<ParseResult, Session> open)
@@ -35,13 +35,11 @@ internal static class NetworkCommands
             "kctl network release-orphans private --ip 10.250.0.7") { name, address };
         return command.Does(open, (parsed, session) =>
         {
-            byte[] body = session.Client.Post(
-                Paths.Network(parsed.Required(name)) + Routes.ReleaseOrphans,
-                new ReleaseOrphansRequest { Address = parsed.GetValue(address) },
-                Replies.Json.ReleaseOrphansRequest);
+            Reply<ReleasedOrphans> body = session.Client.ReleaseOrphans(
+                parsed.Required(name), new ReleaseOrphansRequest { Address = parsed.GetValue(address) });
             if (session.Format == OutputFormat.Name)
             {
-                foreach (string released in Replies.Read(body, Replies.Json.ReleasedOrphans).Released.OrEmpty())
+                foreach (string released in body.Value.Released.OrEmpty())
                 {
                     session.Out.WriteLine(Printable.Of(released));
                 }
@@ -49,7 +47,7 @@ internal static class NetworkCommands
                 return ExitCode.Done;
             }
 
-            session.Print(body, Replies.Json.ReleasedOrphans, Write, name: null);
+            session.Print(body, Write, name: null);
             return ExitCode.Done;
         });
     }

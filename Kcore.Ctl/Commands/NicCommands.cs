@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -14,12 +14,12 @@ internal static class NicCommands
         var command = new CommandWithExamples("nic", "Show all details of a NIC.", "kctl describe nic web", "kctl describe nic web --network private") { name, network };
         return command.Does(open, (parsed, session) =>
         {
-            session.Print(Find(session, parsed.Required(name), parsed.GetValue(network)), Replies.Json.NicInfo, NicText.WriteDetail, n => n.Name);
+            session.Print(Find(session, parsed.Required(name), parsed.GetValue(network)), NicText.WriteDetail, n => n.Name);
         });
     }
 
-    public static byte[] Find(Session session, string name, string? network) =>
-        OneOf.Find(session.Client.Get(Paths.With(Routes.Nics, "network", network)), Replies.Json.NicInfo, "NIC", "kctl get nics", name, n => [n.Name]);
+    public static Reply<NicInfo> Find(Session session, string name, string? network) =>
+        OneOf.Find(session.Client.ListNics(network), Replies.Json.NicInfo, "NIC", "kctl get nics", name, n => [n.Name]);
 
     public static Command BuildAttach(Func<ParseResult, Session> open)
     {
@@ -50,7 +50,7 @@ internal static class NicCommands
                     MacAddress = parsed.GetValue(mac),
                     AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
                 };
-                session.Print(session.Client.Post(Paths.Vm(owner) + Routes.VmNics, added, Replies.Json.VmNicRequest), Replies.Json.NicInfo, NicText.WriteAttached, n => n.Name);
+                session.Print(session.Client.AttachVmNic(owner, added), NicText.WriteAttached, n => n.Name);
                 return ExitCode.Done;
             }
 
@@ -65,7 +65,7 @@ internal static class NicCommands
                 // Omit the member if it is false, so that an older daemon accepts the request.
                 AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
             };
-            session.Print(session.Client.Post(Paths.With(Routes.Nics, "targetNode", parsed.GetValue(target)), request, Replies.Json.AttachNicRequest), Replies.Json.NicInfo, NicText.WriteAttached, n => n.Name);
+            session.Print(session.Client.AttachNic(request, parsed.GetValue(target)), NicText.WriteAttached, n => n.Name);
             return ExitCode.Done;
         });
     }
@@ -86,12 +86,13 @@ internal static class NicCommands
         {
             if (VmIn(parsed, vm, "kctl detach nic --help", keep) is { } owner)
             {
-                session.Print(session.Client.Delete(Paths.VmNic(owner, NetworkIn(parsed, name, network, "kctl detach nic --help"))), Replies.Json.NicInfo, NicText.WriteDetached, n => n.Name);
+                session.Print(
+                    session.Client.DetachVmNic(owner, NetworkIn(parsed, name, network, "kctl detach nic --help")), NicText.WriteDetached, n => n.Name);
                 return ExitCode.Done;
             }
 
             string wanted = parsed.Required(name);
-            byte[] body = session.Client.Delete(Paths.With(Paths.Nic(parsed.Required(network), wanted), "keep", parsed.GetValue(keep) ? "true" : null));
+            Reply<ChangeReceipt> body = session.Client.DetachNic(parsed.Required(network), wanted, parsed.GetValue(keep));
             session.PrintReceipt(body);
             return ExitCode.Done;
         });
@@ -130,7 +131,7 @@ internal static class NicCommands
         {
             var request = new ReserveNicRequest { Name = parsed.Required(name), Network = parsed.Required(network), Ip = parsed.GetValue(ip), Mac = parsed.GetValue(mac) };
             session.Print(
-                session.Client.Post(Routes.Reservations, request, Replies.Json.ReserveNicRequest), Replies.Json.NicReservation, NicText.WriteReserved, r => r.Name);
+                session.Client.ReserveAddress(request), NicText.WriteReserved, r => r.Name);
         });
     }
 
@@ -142,7 +143,7 @@ internal static class NicCommands
         return command.Does(open, (parsed, session) =>
         {
             string wanted = parsed.Required(name);
-            session.PrintReceipt(session.Client.Delete(Paths.Reservation(parsed.Required(network), wanted)));
+            session.PrintReceipt(session.Client.UnreserveAddress(parsed.Required(network), wanted));
         });
     }
 
@@ -174,7 +175,7 @@ internal static class NicCommands
                 throw CommandFailure.Invalid($"--{steps[0]} and --{steps[1]} are two steps of a move", "kctl move nic --help");
             }
 
-            string path = Paths.Nic(parsed.Required(network), parsed.Required(name)) + Routes.Move;
+            string on = parsed.Required(network), wanted = parsed.Required(name);
             var request = new MoveNicRequest
             {
                 To = steps is ["complete"] or ["abort"] ? parsed.GetValue(to) : parsed.Required(to),
@@ -183,7 +184,7 @@ internal static class NicCommands
                 Ifname = parsed.GetValue(ifname),
                 Force = parsed.GetValue(force) ? true : null,
             };
-            session.Print(session.Client.Post(path, request, Replies.Json.MoveNicRequest), Replies.Json.MovedNic, NicText.WriteMoved, m => m.Nic?.Name ?? "");
+            session.Print(session.Client.MoveNic(on, wanted, request), NicText.WriteMoved, m => m.Nic?.Name ?? "");
         });
     }
 }

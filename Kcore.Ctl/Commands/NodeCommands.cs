@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Commands;
 
@@ -16,7 +15,7 @@ internal static class NodeCommands
     public static Command BuildConfirm(Func<ParseResult, Session> open)
     {
         var command = new CommandWithExamples("confirm", "Keep the bridge made by kctl create network --move-host-ip. Without this command, the address of the host returns to its network card after 60 s, and the network is deleted.", "kctl confirm");
-        return command.Does(open, (_, session) => session.PrintReceipt(session.Client.Post(Routes.Confirm)));
+        return command.Does(open, (_, session) => session.PrintReceipt(session.Client.ConfirmNode()));
     }
 
     private static Command Leave(Func<ParseResult, Session> open)
@@ -25,7 +24,7 @@ internal static class NodeCommands
         var force = new Option<bool>("--force") { Description = "also if it has guests. They keep running, but without their networks" };
         var command = new CommandWithExamples("leave", "Remove a running node from its cluster.", "kctl node leave", "kctl node leave node-b") { node, force };
         return command.Does(open, (parsed, session) => session.PrintReceipt(
-            session.Client.Post(Paths.With(Routes.Leave, "targetNode", parsed.GetValue(node)), new LeaveRequest { Force = parsed.GetValue(force) }, Replies.Json.LeaveRequest)));
+            session.Client.LeaveCluster(new LeaveRequest { Force = parsed.GetValue(force) }, parsed.GetValue(node))));
     }
 
     private static Command Remove(Func<ParseResult, Session> open)
@@ -37,7 +36,7 @@ internal static class NodeCommands
             "Remove a dead node. To join again, it needs kctl node reset.",
             "kctl node remove node-b") { node, force };
         return command.Does(open, (parsed, session) => session.PrintReceipt(
-            session.Client.Delete(Paths.With(Paths.Node(parsed.Required(node)), "force", parsed.GetValue(force) ? "true" : null))));
+            session.Client.RemoveNode(parsed.Required(node), parsed.GetValue(force))));
     }
 
     private static Command Reset(Func<ParseResult, Session> open)
@@ -49,7 +48,7 @@ internal static class NodeCommands
             "Delete the cluster membership, identity and networks of this node. It starts again as a new node.",
             "kctl node reset") { force, key };
         return command.Does(open, (parsed, session) => session.PrintReceipt(
-            session.Client.Post(Routes.Reset, new ResetRequest { Force = parsed.GetValue(force), ForgetKey = parsed.GetValue(key) }, Replies.Json.ResetRequest)));
+            session.Client.ResetNode(new ResetRequest { Force = parsed.GetValue(force), ForgetKey = parsed.GetValue(key) })));
     }
 
     private static Command RotateWireguardKey(Func<ParseResult, Session> open)
@@ -58,6 +57,6 @@ internal static class NodeCommands
             "rotate-wireguard-key",
             "Create a new WireGuard key for this node. Encrypted networks pause briefly. Nothing is sent unencrypted.",
             "kctl node rotate-wireguard-key");
-        return command.Does(open, (_, session) => session.PrintReceipt(session.Client.Post(Routes.WireguardKey)));
+        return command.Does(open, (_, session) => session.PrintReceipt(session.Client.RotateWireguardKey()));
     }
 }

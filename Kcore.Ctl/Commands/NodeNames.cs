@@ -1,11 +1,11 @@
 using System.Collections.Frozen;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Commands;
 
 /// <summary>Replaces the ids of nodes in events with their names. Asks the daemon at the first id.</summary>
-internal sealed class NodeNames(DaemonClient client)
+internal sealed class NodeNames(KcoreClient client)
 {
     private const int IdLength = 32, ShortLength = 8;
 
@@ -28,9 +28,9 @@ internal sealed class NodeNames(DaemonClient client)
     {
         try
         {
-            return Replies.ReadList(client.Get(Routes.Nodes), Replies.Json.ImmutableArrayNodeSummary).DistinctBy(n => n.Id).ToFrozenDictionary(n => n.Id, n => n.Name, StringComparer.Ordinal);
+            return client.ListNodes().Value.DistinctBy(n => n.Id).ToFrozenDictionary(n => n.Id, n => n.Name, StringComparer.Ordinal);
         }
-        catch (CommandFailure)
+        catch (ProblemException)
         {
             // The ids are shown instead.
             return FrozenDictionary<string, string>.Empty;

@@ -1,7 +1,8 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl.Commands;
 
@@ -13,9 +14,9 @@ internal static class NodeViews
         var command = new CommandWithExamples("status", "Show the state of the cluster. Exit code 9: there is a problem.", "kctl status");
         return command.Does(open, (_, session) =>
         {
-            byte[] body = session.Client.Get(Routes.Status);
-            StatusReport status = Replies.Read(body, Replies.Json.StatusReport);
-            session.Print(body, Replies.Json.StatusReport, StatusText.Write, name: null);
+            Reply<StatusReport> body = session.Client.GetStatus();
+            StatusReport status = body.Value;
+            session.Print(body, (output, report) => StatusText.Write(output, report, session.Times.Now), name: null);
             return status.Degraded.OrEmpty().IsEmpty ? ExitCode.Done : ExitCode.Degraded;
         });
     }
@@ -28,11 +29,10 @@ internal static class NodeViews
             "kctl plan");
         return command.Does(open, (_, session) =>
         {
-            byte[] body = session.Client.Get(Routes.Plan);
-            PlanReport plan = Replies.Read(body, Replies.Json.PlanReport);
+            Reply<PlanReport> body = session.Client.GetPlan();
+            PlanReport plan = body.Value;
             session.Print(
                 body,
-                Replies.Json.PlanReport,
                 (output, report) => output.WriteLine(Printable.Lines(report.Text).TrimEnd()),
                 name: null);
             return plan.Steps.OrEmpty().IsEmpty && plan.Refusals.OrEmpty().IsEmpty ? ExitCode.Done : ExitCode.Differences;
@@ -47,9 +47,9 @@ internal static class NodeViews
             "kctl doctor");
         return command.Does(open, (_, session) =>
         {
-            byte[] body = session.Client.Get(Routes.Doctor);
-            DoctorReport report = Replies.Read(body, Replies.Json.DoctorReport);
-            session.Print(body, Replies.Json.DoctorReport, DoctorText.Write, name: null);
+            Reply<DoctorReport> body = session.Client.GetDoctor();
+            DoctorReport report = body.Value;
+            session.Print(body, DoctorText.Write, name: null);
             return report.Healthy ? ExitCode.Done : ExitCode.Degraded;
         });
     }
@@ -67,8 +67,7 @@ internal static class NodeViews
             }
 
             session.Print(
-                session.Client.Get(Routes.Version),
-                Replies.Json.VersionInfo,
+                session.Client.GetVersion(),
                 (output, version) => output.WriteLine(Printable.Of($"kcored {version.Version} on node {version.Node}")),
                 name: null);
         });

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
@@ -16,7 +17,7 @@ internal static class NoteOptions
     public static Option<string[]> Removals() => new("--remove-label") { Description = "remove the label with this key; repeatable", HelpName = "LABEL" };
 
     /// <summary>Returns the labels of all occurrences of an option. Null if it is not given.</summary>
-    /// <exception cref="CommandFailure">A value is empty.</exception>
+    /// <exception cref="ProblemException">A value is empty.</exception>
     public static ImmutableSortedDictionary<string, string>? Read(ParseResult parsed, Option<string[]> option) =>
         parsed.GetValue(option) is not { Length: > 0 } given ? null
         : Array.Exists(given, text => LabelText.Parse(text).IsEmpty)

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -18,7 +18,7 @@ internal static class ObjectNames
     public static string KindOf(Argument argument, Command command, Command? group) => argument.Name switch
     {
         "NODE" => "node",
-        "VM" => "vm",
+        "VM" or "SOURCE" => "vm",
         "SNAPSHOT" => "snapshot",
         "NAME" when command.Name == "logs" => "vm",
         "NAME" when group?.Name is not ("create" or "attach" or "pull") => ForeignWords.Kind(command.Name) ?? ForeignWords.Kind(group?.Name ?? "") ?? "",
@@ -27,8 +27,8 @@ internal static class ObjectNames
 
     /// <summary>Tells a filter without results from a filter with a wrong name.</summary>
     /// <param name="kind">node or network.</param>
-    /// <exception cref="CommandFailure">NotFound.</exception>
-    public static void CheckExists(DaemonClient client, string kind, string? name)
+    /// <exception cref="ProblemException">NotFound.</exception>
+    public static void CheckExists(KcoreClient client, string kind, string? name)
     {
         if (name is not null && !Existing(client, kind).Contains(name))
         {
@@ -36,19 +36,19 @@ internal static class ObjectNames
         }
     }
 
-    /// <exception cref="CommandFailure">The daemon does not answer.</exception>
-    public static ImmutableArray<string> Existing(DaemonClient client, string kind) => kind switch
+    /// <exception cref="ProblemException">The daemon does not answer.</exception>
+    public static ImmutableArray<string> Existing(KcoreClient client, string kind) => kind switch
     {
-        "vm" => [.. Replies.ReadList(client.Get(Routes.Vms), Replies.Json.ImmutableArrayVmSummary).Select(v => v.Name)],
-        "network" => [.. Replies.ReadList(client.Get(Paths.With(Routes.Networks, "all", "true")), Replies.Json.ImmutableArrayNetworkSummary).Select(n => n.Name)],
-        "nic" => [.. Replies.ReadList(client.Get(Routes.Nics), Replies.Json.ImmutableArrayNicInfo).Select(n => n.Name)],
-        "node" => [.. Replies.ReadList(client.Get(Routes.Nodes), Replies.Json.ImmutableArrayNodeSummary).Select(n => n.Name)],
-        "snapshot" => [.. Replies.Read(client.Get(Routes.Snapshots), Replies.Json.SnapshotReport).Snapshots.OrEmpty().Select(SnapshotText.NameOf)],
-        "disk" => [.. Replies.Read(client.Get(Routes.Disks), Replies.Json.DiskReport).Disks.OrEmpty().Where(d => d.Vm is null).Select(d => d.Name)],
-        "backup" => [.. Replies.ReadList(client.Get(Routes.Backups), Replies.Json.ImmutableArrayBackupSummary).Select(b => b.Name)],
-        "group" => [.. Replies.ReadList(client.Get(Routes.Groups), Replies.Json.ImmutableArrayGroupSummary).Select(g => g.Name)],
-        "alert" => [.. Replies.ReadList(client.Get(Routes.Alerts), Replies.Json.ImmutableArrayAlertSummary).Select(a => a.Name)],
-        "image" => [.. Replies.ReadList(client.Get(Routes.Images), Replies.Json.ImmutableArrayImageInfo).Select(i => i.Name)],
+        "vm" => [.. client.ListVms().Value.Select(v => v.Name)],
+        "network" => [.. client.ListNetworks(all: true).Value.Select(n => n.Name)],
+        "nic" => [.. client.ListNics().Value.Select(n => n.Name)],
+        "node" => [.. client.ListNodes().Value.Select(n => n.Name)],
+        "snapshot" => [.. client.ListSnapshots().Value.Snapshots.OrEmpty().Select(SnapshotText.NameOf)],
+        "disk" => [.. client.ListDisks().Value.Disks.OrEmpty().Where(d => d.Vm is null).Select(d => d.Name)],
+        "schedule" => [.. client.ListSchedules().Value.Select(b => b.Name)],
+        "group" => [.. client.ListGroups().Value.Select(g => g.Name)],
+        "alert" => [.. client.ListAlerts().Value.Select(a => a.Name)],
+        "image" => [.. client.ListImages().Value.Select(i => i.Name)],
         _ => [],
     };
 }

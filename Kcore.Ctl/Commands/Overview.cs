@@ -12,7 +12,7 @@ internal static class Overview
     [
         ("Virtual machines and networks", ["create", "apply", "get", "describe", "set", "delete", "wait", "cancel"]),
         ("Virtual machines",
-            ["start", "stop", "restart", "console", "logs", "ssh", "rename", "move", "failover", "snapshot", "rollback", "backup", "restore",
+            ["start", "stop", "restart", "console", "logs", "ssh", "rename", "clone", "move", "failover", "snapshot", "rollback", "backup", "restore",
                 "import", "export", "pull"]),
         ("Disks, addresses and network interfaces of guests (NICs)", ["attach", "detach", "publish", "unpublish", "reserve", "unreserve", "network"]),
         ("Hosts and the cluster", ["node", "cluster", "discover", "confirm"]),

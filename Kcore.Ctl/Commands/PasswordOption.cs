@@ -1,6 +1,8 @@
 using System.CommandLine;
 using System.Text;
+using Kcore.Client;
 using Kcore.Ctl.Consoles;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Ctl.Commands;
@@ -14,7 +16,7 @@ internal static class PasswordOption
     public static Option<string?> Create(string description) =>
         new("--password") { Description = $"{description}. - asks for it, or reads it from standard input", HelpName = "PASSWORD" };
 
-    /// <exception cref="CommandFailure">Standard input has no password.</exception>
+    /// <exception cref="ProblemException">Standard input has no password.</exception>
     /// <exception cref="OperationCanceledException">The user has pressed Ctrl-C.</exception>
     public static string? Read(Session session, string? value)
     {

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Invocation;
-using Kcore.Contracts;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl.Commands;
 

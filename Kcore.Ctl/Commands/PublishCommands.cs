@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -26,8 +27,8 @@ internal static class PublishCommands
             string[] given = parsed.GetValue(rules) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port rule is required", "kctl publish 443:web-01:443");
             foreach (IGrouping<string, string> guest in given.GroupBy(GuestOf))
             {
-                NicInfo nic = Replies.Read(NicCommands.Find(session, guest.Key, parsed.GetValue(network)), Replies.Json.NicInfo);
-                SetNetwork.Print(session, Publish(session, nic.Network, nic.Node, [.. guest.Select(r => On(parsed.GetValue(target), r))], isDry: false));
+                NicInfo nic = NicCommands.Find(session, guest.Key, parsed.GetValue(network)).Value;
+                session.PrintReceipt(Publish(session, nic.Network, nic.Node, [.. guest.Select(r => On(parsed.GetValue(target), r))], isDry: false));
             }
         });
     }
@@ -44,8 +45,8 @@ internal static class PublishCommands
             {
                 CreateNetworkRequest[] found =
                 [
-                    .. SetNetwork.Present(session.Client, parsed.GetValue(network)).Where(n => (n.Publish ?? []).Any(r => SetNetwork.IsPort(r, port)))
-                        .DistinctBy(n => (n.Name, SetNetwork.HomeOf(n))),
+                    .. NetworkSpecs.Present(session.Client, parsed.GetValue(network)).Where(n => (n.Publish ?? []).Any(r => SetNetwork.IsPort(r, port)))
+                        .DistinctBy(n => (n.Name, NetworkSpecs.HomeOf(n))),
                 ];
                 CreateNetworkRequest now = found switch
                 {
@@ -56,7 +57,8 @@ internal static class PublishCommands
                         first.TargetNode is { } node ? $"kctl set network {first.Name} --unpublish {port} --target-node {node}" : $"kctl set network {first.Name} --unpublish {port}",
                         [.. found.Select(n => n.TargetNode is null ? n.Name : $"{n.Name} on node {n.TargetNode}")]),
                 };
-                SetNetwork.Print(session, SetNetwork.Send(session.Client, now, new ChangeNetworkRequest { Unpublish = [.. (now.Publish ?? []).Where(r => SetNetwork.IsPort(r, port))] }));
+                session.PrintReceipt(SetNetwork.Send(
+                    session.Client, now, new ChangeNetworkRequest { Unpublish = [.. (now.Publish ?? []).Where(r => SetNetwork.IsPort(r, port))] }));
             }
         });
     }
@@ -64,9 +66,9 @@ internal static class PublishCommands
     /// <summary>Publishes ports of a guest, which need not exist yet.</summary>
     /// <param name="node">The node of the guest. Selects one of several networks with the same name.</param>
     /// <param name="isDry">Only checks whether it is possible.</param>
-    public static byte[] Publish(Session session, string network, string? node, ImmutableArray<string> rules, bool isDry)
+    public static Reply<ChangeReceipt> Publish(Session session, string network, string? node, ImmutableArray<string> rules, bool isDry)
     {
-        CreateNetworkRequest[] found = SetNetwork.Present(session.Client, network);
+        CreateNetworkRequest[] found = NetworkSpecs.Present(session.Client, network);
         CreateNetworkRequest now = found is [var only] ? only
             : Array.Find(found, n => n.TargetNode == node)
             ?? throw new CommandFailure(new Problem(ErrorCode.NotFound, $"network '{network}' {(found.Length == 0 ? "does not publish ports" : $"is not on node {node}")}", [], "kctl get networks"));

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -29,18 +29,18 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
         {
             try
             {
-                byte[] body = session.Client.Get(Paths.With(Paths.Network(name), "targetNode", home));
-                NetworkDetail network = Replies.Read(body, Replies.Json.NetworkDetail);
+                Reply<NetworkDetail> body = session.Client.GetNetwork(name, home);
+                NetworkDetail network = body.Value;
                 ImmutableArray<NetworkNode> nodes = [.. network.Nodes.OrEmpty().Where(n => n is not null)];
                 missing = Missing(network, nodes);
                 if (missing.IsEmpty && nodes.Any(n => n.State == "Ready"))
                 {
-                    return new Outcome(network, body, nodes.Any(n => n.State != "Ready"));
+                    return new Outcome(network, body.Json, nodes.Any(n => n.State != "Ready"));
                 }
 
                 Progress(missing, nodes.Count(n => n.State == "Ready"), surroundings.Time.GetElapsedTime(start));
             }
-            catch (CommandFailure failure) when (failure.ExitCode == ExitCode.NotReachable)
+            catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotReachable)
             {
                 // Continue to wait, because a restart of the daemon does not undo an accepted change.
                 missing = [$"kcored: {failure.Problem.Message}"];
@@ -79,7 +79,7 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
             return [.. unready];
         }
 
-        IEnumerable<string> silent = Replies.ReadList(session.Client.Get(Routes.Nodes), Replies.Json.ImmutableArrayNodeSummary)
+        IEnumerable<string> silent = session.Client.ListNodes().Value
             .Where(m => m.Status == "alive" && !m.VxlanDisabled && nodes.All(n => n.NodeId != m.Id))
             .Select(m => $"{m.Name}: has not reported on it yet");
         return [.. unready, .. silent];

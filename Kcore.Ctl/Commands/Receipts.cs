@@ -36,5 +36,7 @@ internal static class Receipts
         }
     }
 
-    public static string TextOf(ChangeReceipt receipt) => $"{receipt.Verb} {receipt.Kind} '{receipt.Name}'{(receipt.Kind == "Node" && receipt.Name == receipt.Node ? "" : $" on node {receipt.Node}")}{(receipt.Changes is { } changes ? $" (changed: {string.Join(", ", changes)})" : "")}";
+    public static string TextOf(ChangeReceipt receipt) => $"{receipt.Verb} {(receipt.Kind == "Backup" ? "Schedule" : receipt.Kind)} "
+        + $"'{receipt.Name}'{(receipt.Kind == "Node" && receipt.Name == receipt.Node ? "" : $" on node {receipt.Node}")}"
+        + $"{(receipt.Changes is { } changes ? $" (changed: {string.Join(", ", changes)})" : "")}";
 }

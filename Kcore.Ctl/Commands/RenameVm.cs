@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Commands;
 
@@ -26,7 +26,6 @@ internal static class RenameVm
         });
     }
 
-    /// <returns>The <see cref="VmReceipt"/> in the JSON of the daemon.</returns>
-    public static byte[] Send(Session session, string vm, string newName) =>
-        session.Client.Post(Paths.Vm(vm) + Routes.Rename, new RenameVmRequest(newName), Replies.Json.RenameVmRequest, Limit);
+    public static Reply<VmReceipt> Send(Session session, string vm, string newName) =>
+        session.Client.Within(Limit).RenameVm(vm, new RenameVmRequest(newName));
 }

@@ -4,14 +4,15 @@ using System.CommandLine.Parsing;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using System.Text.Json.Serialization.Metadata;
-using Kcore.Ctl.Client;
+using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 
 /// <summary>One execution of a command, with the client for the daemon and the output format.</summary>
-internal sealed record Session(Surroundings Surroundings, OutputFormat Format, DaemonClient Client)
+internal sealed record Session(Surroundings Surroundings, OutputFormat Format, KcoreClient Client)
 {
     /// <summary>Standard output. On a terminal, tables are shortened to its width, except in the wide format.</summary>
     public TextWriter Out => IsWide && Surroundings.Out is TerminalWriter terminal ? terminal.WithoutLimit() : Surroundings.Out;
@@ -27,28 +28,27 @@ internal sealed record Session(Surroundings Surroundings, OutputFormat Format, D
     /// formats interpret it.
     /// </summary>
     /// <param name="name">Returns the name for <c>-o name</c>. Null if the reply has no name.</param>
-    public void Print<T>(byte[] body, JsonTypeInfo<T> type, Action<TextWriter, T> text, Func<T, string>? name)
+    public void Print<T>(Reply<T> reply, Action<TextWriter, T> text, Func<T, string>? name)
     {
         switch (Format)
         {
             case OutputFormat.Json or OutputFormat.Yaml:
-                PrintDocument(body);
+                PrintDocument(reply.Json);
                 break;
             case OutputFormat.Name when name is not null:
-                Out.WriteLine(Printable.Of(name(Replies.Read(body, type))));
+                Out.WriteLine(Printable.Of(name(reply.Value)));
                 break;
             case OutputFormat.Name:
                 throw CommandFailure.Instead("this answer has no names: -o name does not apply", "name", "json");
             default:
-                text(Out, Replies.Read(body, type));
+                text(Out, reply.Value);
                 break;
         }
     }
 
     /// <summary>Prints what a command has changed.</summary>
-    public void PrintReceipt(byte[] body) => Print(
-        body,
-        Replies.Json.ChangeReceipt,
+    public void PrintReceipt(Reply<ChangeReceipt> reply) => Print(
+        reply,
         (output, receipt) =>
         {
             Receipts.Write(output, receipt);
@@ -56,16 +56,15 @@ internal sealed record Session(Surroundings Surroundings, OutputFormat Format, D
         },
         r => r.Name);
 
-    public void PrintList<T>(byte[] body, JsonTypeInfo<ImmutableArray<T>> type, Action<TextWriter, ImmutableArray<T>> text, Func<T, string> name)
-        where T : class
+    public void PrintList<T>(Reply<ImmutableArray<T>> reply, Action<TextWriter, ImmutableArray<T>> text, Func<T, string> name)
     {
         if (Format is OutputFormat.Json or OutputFormat.Yaml)
         {
-            PrintDocument(body);
+            PrintDocument(reply.Json);
             return;
         }
 
-        ImmutableArray<T> list = Replies.ReadList(body, type);
+        ImmutableArray<T> list = reply.Value;
         if (Format != OutputFormat.Name)
         {
             text(Out, list);
@@ -81,9 +80,12 @@ internal sealed record Session(Surroundings Surroundings, OutputFormat Format, D
     /// <summary>Prints the list of a report, and on standard error what it lacks because a node did not answer.</summary>
     /// <param name="read">Returns the list, and the sentences about what is missing.</param>
     public ExitCode PrintReport<TReport, T>(
-        byte[] body, JsonTypeInfo<TReport> type, Func<TReport, (ImmutableArray<T> Items, ImmutableArray<string> Missing)> read, Action<TextWriter, ImmutableArray<T>> text, Func<T, string> name)
+        Reply<TReport> reply,
+        Func<TReport, (ImmutableArray<T> Items, ImmutableArray<string> Missing)> read,
+        Action<TextWriter, ImmutableArray<T>> text,
+        Func<T, string> name)
     {
-        (ImmutableArray<T> items, ImmutableArray<string> missing) = read(Replies.Read(body, type));
+        (ImmutableArray<T> items, ImmutableArray<string> missing) = read(reply.Value);
         if (Format == OutputFormat.Name)
         {
             foreach (T item in items.OrEmpty())
@@ -93,7 +95,7 @@ internal sealed record Session(Surroundings Surroundings, OutputFormat Format, D
         }
         else
         {
-            Print(body, type, (output, _) => text(output, items.OrEmpty()), name: null);
+            Print(reply, (output, _) => text(output, items.OrEmpty()), name: null);
         }
 
         Out.Flush();
@@ -145,7 +147,7 @@ internal static class NameArgument
             "nic" => "kctl get nics",
             "image" => "kctl get images",
             "disk" => "kctl get disks",
-            "backup" => "kctl get backups",
+            "schedule" => "kctl get schedules",
             "alert" => "kctl get alerts",
             _ when parsed.CommandResult.Command.Name == "task" => "kctl get tasks",
             _ when parsed.CommandResult.Command.Name == "user" => "kctl get users",

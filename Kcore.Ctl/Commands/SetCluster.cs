@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -19,11 +19,10 @@ internal static class SetCluster
         return command.Does(open, (parsed, session) =>
         {
             var request = new ClusterSettingsRequest { Https = parsed.Required(https) };
-            byte[] body = session.Client.Post(Routes.ClusterSettings, request, Replies.Json.ClusterSettingsRequest);
-            HttpsInfo? served = Replies.Read(session.Client.Get(Routes.Cluster), Replies.Json.ClusterReport).Https;
+            Reply<ChangeReceipt> body = session.Client.SetCluster(request);
+            HttpsInfo? served = session.Client.GetCluster().Value.Https;
             session.Print(
                 body,
-                Replies.Json.ChangeReceipt,
                 (output, receipt) =>
                 {
                     output.WriteLine(Printable.Of($"{receipt.Verb}: https {receipt.Name}"));

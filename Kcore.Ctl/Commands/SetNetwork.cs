@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
-using System.Text.Json;
-using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -63,62 +61,43 @@ internal static class SetNetwork
                 throw CommandFailure.Invalid("nothing to change was given", "kctl help set network");
             }
 
-            Print(session, Send(session.Client, now, change));
+            session.PrintReceipt(Send(session.Client, now, change));
         });
     }
 
-    public static void Print(Session session, byte[] receipt) => session.PrintReceipt(receipt);
-
     /// <summary>Checks whether a network can become as the request describes it. Changes nothing.</summary>
-    public static byte[] Check(DaemonClient client, CreateNetworkRequest request) => WithNext(
-        request, () => client.Post(Paths.With(Paths.With(Routes.Networks, "update", "true"), "dryRun", "true"), request, Replies.Json.CreateNetworkRequest));
+    public static Reply<ChangeReceipt> Check(KcoreClient client, CreateNetworkRequest request) => WithNext(
+        request, () => client.CreateNetwork(request, update: true, dryRun: true));
 
     /// <summary>Changes a network. Everything that the change does not name stays, also if another user changes it at the same time.</summary>
     /// <param name="network">The request that creates the network as it is.</param>
-    public static byte[] Send(DaemonClient client, CreateNetworkRequest network, ChangeNetworkRequest change) => WithNext(
-        network, () => client.Post(Paths.With(Paths.Network(network.Name), "targetNode", network.TargetNode), change, Replies.Json.ChangeNetworkRequest));
+    public static Reply<ChangeReceipt> Send(KcoreClient client, CreateNetworkRequest network, ChangeNetworkRequest change) => WithNext(
+        network, () => client.SetNetwork(network.Name, change, network.TargetNode));
 
-    private static byte[] WithNext(CreateNetworkRequest request, Func<byte[]> send)
+    private static Reply<ChangeReceipt> WithNext(CreateNetworkRequest request, Func<Reply<ChangeReceipt>> send)
     {
         try
         {
             return send();
         }
-        catch (CommandFailure failure) when (failure.Problem.Next?.StartsWith("kctl publish", StringComparison.Ordinal) != true)
+        catch (ProblemException failure) when (failure.Problem.Next?.StartsWith("kctl publish", StringComparison.Ordinal) != true)
         {
             // The daemon suggests how to create such a network.
-            throw new CommandFailure(failure.Problem with { Next = $"kctl describe network {request.Name}" }, failure.ExitCode);
+            throw failure.With(failure.Problem with { Next = $"kctl describe network {request.Name}" });
         }
     }
 
     /// <summary>Returns the request that creates the network as it is.</summary>
-    private static CreateNetworkRequest Present(DaemonClient client, string name, string? node)
+    private static CreateNetworkRequest Present(KcoreClient client, string name, string? node)
     {
-        CreateNetworkRequest[] found = [.. Present(client, name).Where(n => node is null || n.TargetNode == node).DistinctBy(HomeOf)];
+        CreateNetworkRequest[] found =
+            [.. NetworkSpecs.Present(client, name).Where(n => node is null || n.TargetNode == node).DistinctBy(NetworkSpecs.HomeOf)];
         return found switch
         {
             [var only] => only,
             [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"network '{name}' does not exist", [], "kctl get networks")),
             _ => throw CommandFailure.Invalid($"{found.Length} nodes have a network '{name}'", $"kctl set network {name} --target-node {found[0].TargetNode}"),
         };
-    }
-
-    /// <summary>Returns the requests that create the networks as they are. Several nodes can have a network with the same name.</summary>
-    /// <param name="name">Null for all networks.</param>
-    public static CreateNetworkRequest[] Present(DaemonClient client, string? name) =>
-    [
-        .. from manifest in ManifestList.Networks(client, name)
-           select JsonSerializer.Deserialize(Named(manifest["spec"]!.AsObject(), (string)manifest["metadata"]!["name"]!), Replies.Json.CreateNetworkRequest)!,
-    ];
-
-    /// <summary>Returns the only node of a network. A vxlan or routed network on selected nodes has a request for each of them, but is one network.</summary>
-    public static string? HomeOf(CreateNetworkRequest network) => network.Type is "vxlan" or "routed" ? null : network.TargetNode;
-
-    private static JsonObject Named(JsonObject spec, string name)
-    {
-        var request = (JsonObject)spec.DeepClone();
-        request["name"] = name;
-        return request;
     }
 
     /// <param name="rule">Such as <c>8080:web-01:80/udp</c>.</param>

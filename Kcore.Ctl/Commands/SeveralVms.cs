@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Output;
 
@@ -12,9 +13,9 @@ internal static class SeveralVms
         new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "one or more VMs. If two nodes have a VM with this name: NAME@NODE" };
 
     /// <param name="given">The names that the user has typed.</param>
-    /// <param name="change">Changes one VM. Returns its receipt in the JSON of the daemon.</param>
+    /// <param name="change">Changes one VM.</param>
     /// <param name="wait">Called after the receipt was printed.</param>
-    public static ExitCode Change(Session session, IEnumerable<string>? given, Func<string, byte[]> change, Action<string>? wait = null)
+    public static ExitCode Change(Session session, IEnumerable<string>? given, Func<string, Reply<VmReceipt>> change, Action<string>? wait = null)
     {
         string[] names = [.. (given ?? []).Select(n => n.Trim()).Where(n => n.Length > 0).Distinct(StringComparer.Ordinal)];
         if (names is [var only])
@@ -35,10 +36,10 @@ internal static class SeveralVms
         {
             try
             {
-                byte[] receipt = change(name);
+                Reply<VmReceipt> receipt = change(name);
                 if (session.Format is OutputFormat.Json or OutputFormat.Yaml)
                 {
-                    changed.Add(JsonNode.Parse(receipt));
+                    changed.Add(JsonNode.Parse(receipt.Json));
                 }
                 else
                 {
@@ -47,7 +48,7 @@ internal static class SeveralVms
 
                 wait?.Invoke(name);
             }
-            catch (CommandFailure failure) when (failure.ExitCode != ExitCode.NotReachable)
+            catch (ProblemException failure) when (failure.ExitCode != ExitCode.NotReachable)
             {
                 failed.Add((name, failure.Problem));
             }

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -20,14 +20,12 @@ internal static class SnapshotCommands
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
-            byte[] body = LongRequest.Run(
+            Reply<SnapshotInfo> body = LongRequest.Run(
                 session,
-                Paths.Vm(vm) + Routes.VmSnapshots,
-                new SnapshotRequest { Name = parsed.GetValue(snapshot) },
-                Replies.Json.SnapshotRequest,
                 $"snapshot of VM '{vm}'",
-                ("the snapshot goes on", Next: "kctl get tasks"));
-            session.Print(body, Replies.Json.SnapshotInfo, SnapshotText.WriteCreated, SnapshotText.NameOf);
+                ("the snapshot goes on", Next: "kctl get tasks"),
+                show => session.Client.CreateSnapshot(vm, new SnapshotRequest { Name = parsed.GetValue(snapshot) }, show));
+            session.Print(body, SnapshotText.WriteCreated, SnapshotText.NameOf);
         });
     }
 
@@ -37,8 +35,9 @@ internal static class SnapshotCommands
         var command = new CommandWithExamples("snapshots", "List the snapshots of all VMs.", "kctl get snapshots", "kctl get snapshots web-01") { name };
         return command.Does(open, (parsed, session) =>
         {
-            byte[] body = session.Client.Get(Paths.With(Routes.Snapshots, "vm", parsed.GetValue(name)?.Trim() is { Length: > 0 } vm ? vm : null));
-            return session.PrintReport(body, Replies.Json.SnapshotReport, r => (r.Snapshots, r.Missing), (output, snapshots) => SnapshotText.WriteList(output, snapshots, session.Times), SnapshotText.NameOf);
+            Reply<SnapshotReport> body = session.Client.ListSnapshots(parsed.GetValue(name)?.Trim() is { Length: > 0 } vm ? vm : null);
+            return session.PrintReport(
+                body, r => (r.Snapshots, r.Missing), (output, snapshots) => SnapshotText.WriteList(output, snapshots, session.Times), SnapshotText.NameOf);
         });
     }
 
@@ -56,11 +55,9 @@ internal static class SnapshotCommands
             (string vm, string snapshot) = Split(parsed.GetValue(name)?.Trim() ?? "");
             VmReceipts.Print(session, LongRequest.Run(
                 session,
-                Paths.Snapshot(vm, snapshot) + Routes.Rollback,
-                new RollbackRequest { Force = parsed.GetValue(force) ? true : null },
-                Replies.Json.RollbackRequest,
                 $"VM '{vm}'",
-                ("the roll back goes on", Next: "kctl get tasks")));
+                ("the roll back goes on", Next: "kctl get tasks"),
+                show => session.Client.RollBackVm(vm, snapshot, new RollbackRequest { Force = parsed.GetValue(force) ? true : null }, show)));
         });
     }
 
@@ -71,7 +68,7 @@ internal static class SnapshotCommands
         return command.Does(open, (parsed, session) =>
         {
             (string vm, string snapshot) = Split(parsed.GetValue(name)?.Trim() ?? "");
-            session.PrintReceipt(session.Client.Delete(Paths.Snapshot(vm, snapshot)));
+            session.PrintReceipt(session.Client.DeleteSnapshot(vm, snapshot));
         });
     }
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Commands;
 
@@ -18,7 +18,7 @@ internal static class SshCommand
         {
             Session session = open(parsed);
             string vm = parsed.Required(name);
-            VmDetail detail = Replies.Read(session.Client.Get(Paths.Vm(vm)), Replies.Json.VmDetail);
+            VmDetail detail = session.Client.GetVm(vm).Value;
             if (detail.Summary.State is "Stopped" or "Failed")
             {
                 throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"VM '{vm}' does not run: its state is {detail.Summary.State}", [], $"kctl start vm {vm}"));
@@ -30,7 +30,7 @@ internal static class SshCommand
             return session.Surroundings.Run(new ProgramCall(
                 "ssh",
                 [
-                    .. jump() is { } host && !HttpsHost.IsAddress(host) ? (string[])["-J", host.Trim().TrimEnd('/')["ssh://".Length..]] : [],
+                    .. jump() is { } host && !HttpsEndpoint.IsAddress(host) ? (string[])["-J", host.Trim().TrimEnd('/')["ssh://".Length..]] : [],
                     .. login is not null ? (string[])["-l", login] : [],
                     address, "--", .. parsed.GetValue(words) ?? [],
                 ],

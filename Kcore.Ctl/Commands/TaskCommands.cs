@@ -1,6 +1,4 @@
 using System.CommandLine;
-using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -15,8 +13,7 @@ internal static class TaskCommands
         var command = new CommandWithExamples(
             "tasks", "List the drains, moves, snapshots, roll backs and downloads that run or have ended lately.", List, $"{List} --watch");
         return command.Does(open, (_, session) => session.PrintReport(
-            session.Client.Get(Routes.Tasks),
-            Replies.Json.TaskReport,
+            session.Client.ListTasks(),
             r => (r.Tasks, r.Missing),
             (output, tasks) => TaskText.WriteList(output, tasks, session.Times),
             t => t.Id));
@@ -31,7 +28,7 @@ internal static class TaskCommands
             "kctl cancel task node-a-3fa2c1") { name };
         return command.Does(open, (parsed, session) =>
         {
-            session.Print(session.Client.Delete(Paths.Task(parsed.Required(name))), Replies.Json.TaskInfo, TaskText.WriteEnd, t => t.Id);
+            session.Print(session.Client.CancelTask(parsed.Required(name)), TaskText.WriteEnd, t => t.Id);
         });
     }
 }

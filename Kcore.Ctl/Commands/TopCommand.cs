@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -24,9 +24,9 @@ internal static class TopCommand
 
     private static int Run(Session session, Action<TextWriter, UsageReport> write)
     {
-        byte[] body = session.Client.Get(Paths.With(Routes.Usage, "all", "true"));
-        UsageReport report = Replies.Read(body, Replies.Json.UsageReport);
-        session.Print(body, Replies.Json.UsageReport, write, name: null);
+        Reply<UsageReport> body = session.Client.GetUsage(all: true);
+        UsageReport report = body.Value;
+        session.Print(body, write, name: null);
         session.Out.Flush();
         foreach (string missing in session.IsText ? report.Missing.OrEmpty() : [])
         {

@@ -2,21 +2,21 @@ using System.CommandLine;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
-using Kcore.Contracts;
-using Kcore.Ctl.Client;
+using Kcore.Client;
 using Kcore.Ctl.Ui;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl.Commands;
 
 /// <summary><c>kctl ui</c>: shows the cluster in a browser, until the command is interrupted.</summary>
 internal static class UiCommand
 {
-    public static Command Build(Func<ParseResult, string> socketOf, Surroundings surroundings)
+    public static Command Build(Func<ParseResult, KcoreClient> clientOf, Surroundings surroundings)
     {
         var port = new Option<int>("--port") { Description = "port on loopback (default: a free one). The address of the page then stays the same, so that it can be bookmarked", HelpName = "PORT" };
         var noBrowser = new Option<bool>("--no-browser") { Description = "only print the address" };
         var command = new CommandWithExamples("ui", "Show and control the cluster in a browser, until Ctrl-C.", "kctl ui", "kctl ui --port 8006 --no-browser") { port, noBrowser };
-        command.SetAction(parsed => (int)Serve(surroundings, socketOf(parsed), parsed.GetValue(port), !parsed.GetValue(noBrowser)));
+        command.SetAction(parsed => (int)Serve(surroundings, clientOf(parsed), parsed.GetValue(port), !parsed.GetValue(noBrowser)));
         return command;
     }
 
@@ -24,12 +24,12 @@ internal static class UiCommand
     /// <param name="port">0 selects a free port.</param>
     /// <param name="opens">Whether to open a browser, if there is one.</param>
     /// <param name="view">As <see cref="UiAccess.View"/>.</param>
-    public static ExitCode Serve(Surroundings surroundings, string socket, int port, bool opens, string view = "")
+    public static ExitCode Serve(Surroundings surroundings, KcoreClient daemon, int port, bool opens, string view = "")
     {
         // Without kcored, an error is more useful than an empty page.
-        new DaemonClient(socket, surroundings.Interrupted).Get(Routes.Version);
+        daemon.GetVersion();
         UiSecrets secrets = port != 0 && StateDirectory(surroundings) is { } state ? UiSecrets.Kept(Path.Join(state, "kcore", string.Create(CultureInfo.InvariantCulture, $"ui-{port}"))) : UiSecrets.New();
-        using var server = UiServer.Start(port, socket, secrets, view);
+        using var server = UiServer.Start(port, daemon.Connection.Endpoint, secrets, view);
         string address = server.Access.Address;
         string? client = surroundings.Variable("SSH_CONNECTION");
         if (client is { Length: > 0 })

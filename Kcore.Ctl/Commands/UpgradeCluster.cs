@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 using Kcore.Ctl.Upgrades;
 
@@ -27,7 +27,7 @@ internal static class UpgradeCluster
             Surroundings around = session.Surroundings;
             TimeSpan patience = Durations.Parse(parsed.GetValue(timeout) ?? "30m");
             string[] files = parsed.GetValue(package) is [_, ..] given ? given : throw CommandFailure.Invalid("--package is required", parsed.Example());
-            string servingNode = Replies.Read(session.Client.Get(Routes.Status), Replies.Json.StatusReport).NodeId;
+            string servingNode = session.Client.GetStatus().Value.NodeId;
             ImmutableArray<DebianPackage> packages = [.. files.Select(file => DebianPackage.Read(UserFiles.Expand(session, file), around))];
             var shell = new HostShell(around, string.IsNullOrEmpty(around.Variable(RemoteHost.Variable)) ? servingNode : null);
             ImmutableArray<UpgradeHost> hosts = [.. session.Client.Nodes().Select(node => Inspect(shell, node))];
@@ -59,7 +59,7 @@ internal static class UpgradeCluster
             : new Problem(ErrorCode.FailedPrecondition, $"ssh does not reach node {node.Name} as root", [], $"ssh root@{node.Address} kctl status"));
     }
 
-    private static void CheckMoves(DaemonClient client, ImmutableArray<UpgradeHost> hosts, UpgradePlan plan)
+    private static void CheckMoves(KcoreClient client, ImmutableArray<UpgradeHost> hosts, UpgradePlan plan)
     {
         UpgradeHost[] drained = [.. plan.Steps.Where(s => s.Action == UpgradeAction.Drain).Select(s => s.Host)];
         if (drained.Length == 0)
@@ -71,7 +71,7 @@ internal static class UpgradeCluster
         NodeOffer OfferOf(UpgradeHost host) => new(
             host,
             usage.Where(u => u.Node == host.Name).Sum(u => u.MemoryBytes - u.UsedMemoryBytes),
-            [.. Replies.Read(client.Get(Paths.Node(host.Node.Id)), Replies.Json.NodeDetail).Networks.OrEmpty().Select(n => n.Network)]);
+            [.. client.GetNode(host.Node.Id).Value.Networks.OrEmpty().Select(n => n.Network)]);
         var forecast = new DrainForecast(
             [.. hosts.Select(OfferOf)], [.. client.Vms().Where(DrainForecast.IsActive).Select(client.DetailOf)], client.NatNetworks());
         if (drained.SelectMany(forecast.ObstaclesOn).ToArray() is [_, ..] obstacles)
@@ -99,7 +99,7 @@ internal static class UpgradeCluster
         {
             run.Perform();
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             throw new CommandFailure(failure.Problem with { Details = [.. failure.Problem.Details, Repeat] }, failure.ExitCode);
         }

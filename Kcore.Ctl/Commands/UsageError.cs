@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using Kcore.Client;
 
 namespace Kcore.Ctl.Commands;
 
@@ -11,16 +12,11 @@ internal static class UsageError
     private static readonly string[] Interrupting = ["delete", "detach", "failover", "move", "rename", "restart", "rollback", "set", "stop", "unreserve"];
 
     /// <param name="args">The words that <paramref name="parsed"/> is the result of.</param>
-    public static CommandFailure Explain(ParseResult parsed, IReadOnlyList<string> args)
+    public static ProblemException Explain(ParseResult parsed, IReadOnlyList<string> args)
     {
         Command command = parsed.CommandResult.Command;
         bool isGroup = command.Subcommands.Count > 0;
         string spelling = Spelling(parsed.CommandResult);
-        if (CopyInstead(args) is { } copy)
-        {
-            return copy;
-        }
-
         if (UnknownWords.Of(parsed) is [{ } word, ..])
         {
             string message = UnknownWords.IsOption(word) ? $"{spelling} has no option {word.Split('=')[0]}"
@@ -45,22 +41,6 @@ internal static class UsageError
         return !isGroup ? CommandFailure.Invalid(error.Message, $"{spelling} --help") : WithKind(parsed, args) ?? MissingWord(parsed);
     }
 
-    /// <summary>Creates the error for <c>kctl clone vm OLD NEW</c> and similar commands. Null for all others.</summary>
-    private static CommandFailure? CopyInstead(IReadOnlyList<string> args)
-    {
-        string[] words = [.. args.TakeWhile(word => !UnknownWords.IsOption(word)).Where((word, i) => i > 1 || ForeignWords.Kind(word) != "vm")];
-        if (words is not [("clone" or "copy" or "cp" or "duplicate") and var verb, .. var names]
-            || names.Take(1).Any(n => ForeignWords.Kind(n) is not null))
-        {
-            return null;
-        }
-
-        string original = names.ElementAtOrDefault(0) ?? "web-01";
-        string copy = names.ElementAtOrDefault(1) ?? $"{original.Split('/')[0]}-2";
-        string next = $"kctl create vm {CommandText.Quoted(copy)} --from {CommandText.Quoted(original)}";
-        return CommandFailure.Suggest($"there is no command 'kctl {verb}'", next);
-    }
-
     /// <summary>Creates the error for an object without a verb, such as <c>kctl network</c>. Null if the group is no kind of object.</summary>
     private static CommandFailure? WithKind(ParseResult parsed, IReadOnlyList<string> args)
     {
@@ -71,11 +51,11 @@ internal static class UsageError
     }
 
     /// <summary>Creates the error for a command line that lacks a subcommand.</summary>
-    public static CommandFailure MissingWord(ParseResult parsed) =>
+    public static ProblemException MissingWord(ParseResult parsed) =>
         Choice($"{Spelling(parsed.CommandResult)} needs one more word", parsed.CommandResult.Command);
 
     /// <summary>Lists the subcommands, with one example.</summary>
-    private static CommandFailure Choice(string message, Command command)
+    private static ProblemException Choice(string message, Command command)
     {
         Command[] choices = [.. command.Subcommands.Where(c => !c.Hidden)];
         int width = choices.Max(c => c.Name.Length);

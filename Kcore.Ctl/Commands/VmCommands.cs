@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -26,15 +26,22 @@ internal static class VmCommands
         {
             TimeSpan? limit = parsed.GetValue(wait) ? Durations.Parse(parsed.GetValue(timeout) ?? AnswerWait.DefaultTimeout) : null;
             return SeveralVms.Change(
-                session, parsed.GetValue(names), vm => session.Client.Post(Paths.Vm(vm) + Routes.Start, Grace), limit is { } patience ? vm => AnswerWait.Run(session, vm, patience) : null);
+                session,
+                parsed.GetValue(names),
+                vm => session.Client.Within(Grace).StartVm(vm),
+                limit is { } patience ? vm => AnswerWait.Run(session, vm, patience) : null);
         });
     }
 
     public static Command BuildStop(Func<ParseResult, Session> open) => Stop(
-        open, Routes.Stop, "Shut VMs down. If a guest does not react in time, it is switched off.", "kctl stop vm web-01", "kctl stop vm web-01 web-02 --timeout 5m");
+        open,
+        (client, vm, request) => client.StopVm(vm, request),
+        "Shut VMs down. If a guest does not react in time, it is switched off.",
+        "kctl stop vm web-01",
+        "kctl stop vm web-01 web-02 --timeout 5m");
 
     public static Command BuildRestart(Func<ParseResult, Session> open) => Stop(
-        open, Routes.Restart, "Restart VMs. Changes made with kctl set vm take effect.", "kctl restart vm web-01");
+        open, (client, vm, request) => client.RestartVm(vm, request), "Restart VMs. Changes made with kctl set vm take effect.", "kctl restart vm web-01");
 
     public static Command BuildSet(Func<ParseResult, Session> open)
     {
@@ -124,7 +131,7 @@ internal static class VmCommands
                     $"kctl set vm {vm} --memory 4G");
             }
 
-            VmReceipts.Print(session, session.Client.Patch(Paths.Vm(vm), request, Replies.Json.SetVmRequest));
+            VmReceipts.Print(session, session.Client.SetVm(vm, request));
         });
     }
 
@@ -143,12 +150,9 @@ internal static class VmCommands
         };
         return command.Does(open, (parsed, session) =>
         {
-            return SeveralVms.Change(session, parsed.GetValue(names), vm => session.Client.Delete(DeletePath(vm, parsed.GetValue(force), parsed.GetValue(keep))));
+            return SeveralVms.Change(session, parsed.GetValue(names), vm => session.Client.DeleteVm(vm, parsed.GetValue(force), parsed.GetValue(keep)));
         });
     }
-
-    public static string DeletePath(string vm, bool force, bool keepDisk) =>
-        Paths.With(Paths.With(Paths.Vm(vm), "force", force ? "true" : null), "keepDisk", keepDisk ? "true" : null);
 
     public static Command BuildMove(Func<ParseResult, Session> open)
     {
@@ -184,16 +188,16 @@ internal static class VmCommands
         };
         return command.Does(open, (parsed, session) =>
         {
-            string path = Paths.With(Paths.Vm(parsed.Required(name)) + Routes.Failover, "force", parsed.GetValue(force) ? "true" : null);
-            VmReceipts.Print(session, session.Client.Post(Paths.With(path, "ownerIsOff", parsed.GetValue(ownerIsOff) ? "true" : null), Grace));
+            VmReceipts.Print(session, session.Client.Within(Grace).FailOverVm(parsed.Required(name), parsed.GetValue(force), parsed.GetValue(ownerIsOff)));
         });
     }
 
-    /// <summary>Moves a VM and shows the progress. Returns the receipt in the JSON of the daemon.</summary>
-    public static byte[] Move(Session session, string vm, MoveVmRequest request) => LongRequest.Run(
-        session, Paths.Vm(vm) + Routes.Move, request, Replies.Json.MoveVmRequest, $"VM '{vm}'", ($"the move of VM '{vm}' may go on", Next: $"kctl get vm {vm}"));
+    /// <summary>Moves a VM and shows the progress.</summary>
+    public static Reply<VmReceipt> Move(Session session, string vm, MoveVmRequest request) => LongRequest.Run(
+        session, $"VM '{vm}'", ($"the move of VM '{vm}' may go on", Next: $"kctl get vm {vm}"), show => session.Client.MoveVm(vm, request, show));
 
-    private static Command Stop(Func<ParseResult, Session> open, string route, string description, params string[] examples)
+    private static Command Stop(
+        Func<ParseResult, Session> open, Func<KcoreClient, string, StopVmRequest, Reply<VmReceipt>> send, string description, params string[] examples)
     {
         Argument<string[]> names = SeveralVms.Names();
         var timeout = new Option<string?>("--timeout") { Description = "limit for the shutdown, such as 90s or 5m (default 90s). Then the VM is switched off", HelpName = "DURATION" };
@@ -212,7 +216,7 @@ internal static class VmCommands
                     progress.Show($"waiting for VM '{vm}' to shut down, {(patience ?? UsualStop).TotalSeconds:0} s at most");
                 }
 
-                return session.Client.Post(Paths.Vm(vm) + route, request, Replies.Json.StopVmRequest, longest);
+                return send(session.Client.Within(longest), vm, request);
             });
         });
     }

@@ -1,5 +1,5 @@
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -7,16 +7,16 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Prints the result of a change to a VM.</summary>
 internal static class VmReceipts
 {
-    public static void Print(Session session, byte[] body)
+    public static void Print(Session session, Reply<VmReceipt> reply)
     {
-        VmReceipt receipt = Read(body);
-        session.Print(body, Replies.Json.VmReceipt, VmText.WriteReceipt, r => r.Vm.Name);
+        VmReceipt receipt = Read(reply);
+        session.Print(reply, VmText.WriteReceipt, r => r.Vm.Name);
         session.Out.Flush();
         Warn(session, receipt);
     }
 
-    public static VmReceipt Read(byte[] body) =>
-        Replies.Read(body, Replies.Json.VmReceipt) is { Vm: not null } receipt ? receipt : throw CommandFailure.BadReply("kcored's answer names no VM");
+    public static VmReceipt Read(Reply<VmReceipt> reply) =>
+        reply.Value is { Vm: not null } receipt ? receipt : throw CommandFailure.BadReply("kcored's answer names no VM");
 
     /// <summary>Writes warnings to standard error. JSON and YAML contain them in the document.</summary>
     public static void Warn(Session session, VmReceipt receipt)

@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 
@@ -46,8 +47,8 @@ internal sealed class VmSelection
 
     /// <summary>Returns the selected VMs in the JSON of the daemon.</summary>
     /// <param name="body">The reply with all VMs.</param>
-    /// <exception cref="CommandFailure">A flag has an unknown value.</exception>
-    public byte[] Apply(ParseResult parsed, DaemonClient client, byte[] body)
+    /// <exception cref="ProblemException">A flag has an unknown value.</exception>
+    public Reply<ImmutableArray<VmSummary>> Apply(ParseResult parsed, KcoreClient client, Reply<ImmutableArray<VmSummary>> body)
     {
         string? node = parsed.GetValue(_node), network = parsed.GetValue(_network);
         string? state = Known(parsed.GetValue(_state), "state", States), sort = Known(parsed.GetValue(_sort), "column", [.. _orders.Select(o => o.Name)]);
@@ -58,7 +59,7 @@ internal sealed class VmSelection
         }
 
         bool IsOn(VmSummary vm) => (vm.Networks ?? throw CommandFailure.BadReply("kcored does not say on which networks the VMs are")).Contains(network);
-        return OneOf.Choose(body, Replies.Json.VmSummary, all =>
+        return OneOf.Choose(body, Replies.Json.ImmutableArrayVmSummary, all =>
         {
             VmSummary[] found =
             [

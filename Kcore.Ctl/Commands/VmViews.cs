@@ -1,12 +1,10 @@
 using System.Collections.Immutable;
 using System.CommandLine;
-using System.Text;
-using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Manifests;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
 
@@ -40,14 +38,14 @@ internal static class VmViews
             "vm", "Show a VM: its NICs, disks, who can reach it, and why it does not run.", "kctl describe vm web-01") { name };
         return command.Does(open, (parsed, session) =>
         {
-            session.Print(session.Client.Get(Paths.Vm(parsed.Required(name))), Replies.Json.VmDetail, VmText.WriteDetail, v => v.Summary.Name);
+            session.Print(session.Client.GetVm(parsed.Required(name)), VmText.WriteDetail, v => v.Summary.Name);
         });
     }
 
     /// <summary>Adds the manifests of VMs to a list.</summary>
     /// <param name="vms">The reply with the VMs.</param>
     /// <returns><see cref="ExitCode.Partial"/> if the node of a VM does not answer.</returns>
-    public static ExitCode AddManifests(Session session, byte[] vms, JsonArray list)
+    public static ExitCode AddManifests(Session session, Reply<ImmutableArray<VmSummary>> vms, JsonArray list)
     {
         ExitCode code = ExitCode.Done;
         ManifestList.AddVms(session.Client, vms, list, warning =>
@@ -59,9 +57,9 @@ internal static class VmViews
     }
 
     /// <param name="select">Receives the reply with all VMs, and returns those to show.</param>
-    public static ExitCode WriteAll(Session session, Func<byte[], byte[]> select)
+    public static ExitCode WriteAll(Session session, Func<Reply<ImmutableArray<VmSummary>>, Reply<ImmutableArray<VmSummary>>> select)
     {
-        byte[] all = session.Client.Get(Routes.Vms), body = select(all);
+        Reply<ImmutableArray<VmSummary>> all = session.Client.ListVms(), body = select(all);
         if (session.Format == OutputFormat.Yaml)
         {
             JsonArray manifests = [];
@@ -72,7 +70,7 @@ internal static class VmViews
 
         if (session.Format == OutputFormat.Name)
         {
-            foreach (string vm in VmText.Names(Replies.ReadList(body, Replies.Json.ImmutableArrayVmSummary), Replies.ReadList(all, Replies.Json.ImmutableArrayVmSummary)))
+            foreach (string vm in VmText.Names(body.Value, all.Value))
             {
                 session.Out.WriteLine(Printable.Of(vm));
             }
@@ -80,13 +78,13 @@ internal static class VmViews
             return ExitCode.Done;
         }
 
-        if (session.IsText && Replies.ReadList(body, Replies.Json.ImmutableArrayVmSummary).IsEmpty && !Replies.ReadList(all, Replies.Json.ImmutableArrayVmSummary).IsEmpty)
+        if (session.IsText && body.Value.IsEmpty && !all.Value.IsEmpty)
         {
             session.Out.WriteLine("No VM matches. All VMs: kctl get vms");
             return ExitCode.Done;
         }
 
-        session.PrintList(body, Replies.Json.ImmutableArrayVmSummary, (_, list) => Write(session, list), v => v.Name);
+        session.PrintList(body, (_, list) => Write(session, list), v => v.Name);
         return ExitCode.Done;
     }
 
@@ -99,11 +97,8 @@ internal static class VmViews
             return ExitCode.Done;
         }
 
-        byte[] body = session.Client.Get(Paths.Vm(name));
-        _ = Replies.Read(body, Replies.Json.VmDetail);
-        using JsonDocument document = JsonText.Parse(body);
-        byte[] summary = Encoding.UTF8.GetBytes(document.RootElement.GetProperty("summary").GetRawText());
-        session.Print(summary, Replies.Json.VmSummary, (_, vm) => Write(session, [vm]), v => v.Name);
+        Reply<VmSummary> summary = session.Client.GetVm(name).Member("summary", Replies.Json.VmSummary);
+        session.Print(summary, (_, vm) => Write(session, [vm]), v => v.Name);
         return ExitCode.Done;
     }
 

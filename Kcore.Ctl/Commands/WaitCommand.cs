@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
@@ -19,13 +19,17 @@ internal static class WaitCommand
 
     public static Command Build(Func<ParseResult, Session> open) => new("wait", "Wait until a VM, network, node or NIC reaches a state.")
     {
-        Build(open, "vm", [.. VmSelection.States], "kctl wait vm web-01", (client, name) => Replies.ReadList(client.Get(Routes.Vms), Replies.Json.ImmutableArrayVmSummary).Where(v => v.Name == name).Select(v => v.State)),
-        Build(open, "nic", [.. _networkStates, "PendingAddress", "Prepared"], "kctl wait nic web", (client, name) => Replies.ReadList(client.Get(Routes.Nics), Replies.Json.ImmutableArrayNicInfo).Where(n => n.Name == name).Select(n => n.State)),
-        Build(open, "node", ["alive", "suspect", "dead", "left"], "kctl wait node node-b", (client, name) => Replies.ReadList(client.Get(Routes.Nodes), Replies.Json.ImmutableArrayNodeSummary).Where(n => n.Name == name || n.Id == name).Select(n => n.Status)),
+        Build(open, "vm", [.. VmSelection.States], "kctl wait vm web-01",
+            (client, name) => client.ListVms().Value.Where(v => v.Name == name).Select(v => v.State)),
+        Build(open, "nic", [.. _networkStates, "PendingAddress", "Prepared"], "kctl wait nic web",
+            (client, name) => client.ListNics().Value.Where(n => n.Name == name).Select(n => n.State)),
+        Build(open, "node", ["alive", "suspect", "dead", "left"], "kctl wait node node-b",
+            (client, name) => client.ListNodes().Value.Where(n => n.Name == name || n.Id == name).Select(n => n.Status)),
         Build(open, "network", _networkStates, "kctl wait network private", NetworkStates),
     };
 
-    private static Command Build(Func<ParseResult, Session> open, string kind, string[] known, string example, Func<DaemonClient, string, IEnumerable<string>> states)
+    private static Command Build(
+        Func<ParseResult, Session> open, string kind, string[] known, string example, Func<KcoreClient, string, IEnumerable<string>> states)
     {
         string noun = kind is "vm" or "nic" ? kind.ToUpperInvariant() : kind;
         Argument<string?> name = NameArgument.Create($"the {noun}");
@@ -87,25 +91,25 @@ internal static class WaitCommand
     }
 
     /// <summary>Returns the states of the objects with this name. The daemon may restart meanwhile.</summary>
-    private static IEnumerable<string> Now(Session session, string name, Func<DaemonClient, string, IEnumerable<string>> states)
+    private static IEnumerable<string> Now(Session session, string name, Func<KcoreClient, string, IEnumerable<string>> states)
     {
         try
         {
             return [.. states(session.Client, name)];
         }
-        catch (CommandFailure failure) when (failure.ExitCode is ExitCode.NotReachable or ExitCode.Unavailable)
+        catch (ProblemException failure) when (failure.ExitCode is ExitCode.NotReachable or ExitCode.Unavailable)
         {
             return ["Unknown"];
         }
     }
 
-    private static IEnumerable<string> NetworkStates(DaemonClient client, string name)
+    private static IEnumerable<string> NetworkStates(KcoreClient client, string name)
     {
         try
         {
-            return Replies.Read(client.Get(Paths.Network(name)), Replies.Json.NetworkDetail).Nodes.OrEmpty().Where(n => n.Health is "alive" or "suspect").Select(n => n.State);
+            return client.GetNetwork(name).Value.Nodes.OrEmpty().Where(n => n.Health is "alive" or "suspect").Select(n => n.State);
         }
-        catch (CommandFailure failure) when (failure.ExitCode == ExitCode.NotFound)
+        catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotFound)
         {
             return [];
         }

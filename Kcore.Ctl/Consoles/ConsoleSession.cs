@@ -1,6 +1,6 @@
-using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Text;
+using Kcore.Client;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Ctl.Consoles;
@@ -16,7 +16,7 @@ internal enum ConsoleEnd
 }
 
 /// <summary>Connects the terminal or the pipes of kctl to the serial port of a VM.</summary>
-internal sealed class ConsoleSession(Surroundings surroundings, Socket socket)
+internal sealed class ConsoleSession(Surroundings surroundings, ApiStream console)
 {
     private const byte Leave = 0x1d;
     private const int PieceBytes = 16 * 1024;
@@ -60,22 +60,23 @@ internal sealed class ConsoleSession(Surroundings surroundings, Socket socket)
         char[] text = new char[PieceBytes];
         Decoder decoder = Encoding.UTF8.GetDecoder();
         long? over = null;
+        Task<int> reading = ReadAsync(piece);
         while (true)
         {
             if (_isInputOver)
             {
                 over ??= surroundings.Time.GetTimestamp();
-                if (!socket.Poll(Silence, SelectMode.SelectRead) || surroundings.Time.GetElapsedTime(over.Value) > AnswerMax)
+                if (Task.WaitAny([reading], Silence) < 0 || surroundings.Time.GetElapsedTime(over.Value) > AnswerMax)
                 {
                     return ConsoleEnd.Left;
                 }
             }
-            else if (!socket.Poll(Look, SelectMode.SelectRead))
+            else if (Task.WaitAny([reading], Look) < 0)
             {
                 continue;
             }
 
-            int read = socket.Receive(piece);
+            int read = reading.GetAwaiter().GetResult();
             if (read == 0)
             {
                 return _hasLeft ? ConsoleEnd.Left : ConsoleEnd.Closed;
@@ -90,6 +91,21 @@ internal sealed class ConsoleSession(Surroundings surroundings, Socket socket)
             {
                 throw new OperationCanceledException("nobody reads the output any more", e);
             }
+
+            reading = ReadAsync(piece);
+        }
+    }
+
+    /// <returns>Zero at the end of the connection.</returns>
+    private async Task<int> ReadAsync(byte[] piece)
+    {
+        try
+        {
+            return await console.ReadAsync(piece);
+        }
+        catch (Exception e) when (_hasLeft && e is IOException or ObjectDisposedException)
+        {
+            return 0;
         }
     }
 
@@ -105,7 +121,7 @@ internal sealed class ConsoleSession(Surroundings surroundings, Socket socket)
             while (input.Read(piece) is > 0 and var read)
             {
                 int leave = surroundings.IsInputTerminal ? piece.AsSpan(0, read).IndexOf(Leave) : -1;
-                Send(piece.AsSpan(0, leave < 0 ? read : leave));
+                console.Write(piece.AsSpan(0, leave < 0 ? read : leave));
                 if (leave >= 0)
                 {
                     End();
@@ -115,31 +131,16 @@ internal sealed class ConsoleSession(Surroundings surroundings, Socket socket)
 
             _isInputOver = true;
         }
-        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
+        catch (Exception e) when (e is IOException or ObjectDisposedException)
         {
             // The terminal or the connection was closed.
             End();
         }
     }
 
-    private void Send(ReadOnlySpan<byte> input)
-    {
-        while (!input.IsEmpty)
-        {
-            input = input[socket.Send(input)..];
-        }
-    }
-
     private void End()
     {
         _hasLeft = true;
-        try
-        {
-            socket.Shutdown(SocketShutdown.Both);
-        }
-        catch (Exception e) when (e is SocketException or ObjectDisposedException)
-        {
-            // The connection is already closed.
-        }
+        console.Abort();
     }
 }

@@ -1,12 +1,12 @@
 using System.Collections.Immutable;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Commands;
 
 namespace Kcore.Ctl.Containers;
 
 /// <summary>Attaches and detaches the NICs of containers, for the plugins of all container runtimes.</summary>
-internal sealed class ContainerNics(DaemonClient client)
+internal sealed class ContainerNics(KcoreClient client)
 {
     /// <summary>Time after the end of a container until another one can get its address.</summary>
     private const string DefaultReuse = "1m";
@@ -21,7 +21,7 @@ internal sealed class ContainerNics(DaemonClient client)
     public static readonly TimeSpan EndPatience = TimeSpan.FromSeconds(6);
 
     /// <summary>Parses the setting <c>reuseAfter</c> of a network.</summary>
-    /// <exception cref="CommandFailure">The text is not a duration.</exception>
+    /// <exception cref="ProblemException">The text is not a duration.</exception>
     public static int ReuseAfterSeconds(string? text) => (int)Durations.Parse(text ?? DefaultReuse).TotalSeconds;
 
     /// <summary>
@@ -41,12 +41,12 @@ internal sealed class ContainerNics(DaemonClient client)
             {
                 return Post(named);
             }
-            catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.AlreadyExists)
+            catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.AlreadyExists)
             {
                 return Post(named with { Name = $"{NameOf(name, NameMax - IdDigits - 1)}-{part}" });
             }
         }
-        catch (CommandFailure) when (nic.Device is null)
+        catch (ProblemException) when (nic.Device is null)
         {
             Detach(nic.Owner ?? "");
             throw;
@@ -58,7 +58,7 @@ internal sealed class ContainerNics(DaemonClient client)
 
     /// <param name="owner">The beginning of the owner.</param>
     public ImmutableArray<NicInfo> StartingWith(string owner) =>
-        Replies.ReadList(client.Get(Paths.With(Routes.Nics, "owner", owner)), Replies.Json.ImmutableArrayNicInfo);
+        client.ListNics(owner: owner).Value;
 
     /// <summary>
     /// Detaches the NICs with this owner. Succeeds if kcored does not run or hangs, because it detaches a NIC by itself when the namespace of the container is
@@ -74,7 +74,7 @@ internal sealed class ContainerNics(DaemonClient client)
                 hasty.Detach(nic);
             }
         }
-        catch (CommandFailure failure) when (failure.ExitCode is ExitCode.NotReachable or ExitCode.Unavailable)
+        catch (ProblemException failure) when (failure.ExitCode is ExitCode.NotReachable or ExitCode.Unavailable)
         {
             // Do not keep the container because of this.
         }
@@ -84,16 +84,16 @@ internal sealed class ContainerNics(DaemonClient client)
     {
         try
         {
-            client.Delete(Paths.Nic(nic.Network, nic.Name));
+            client.DetachNic(nic.Network, nic.Name);
         }
-        catch (CommandFailure failure) when (failure.Problem.Code == ErrorCode.NotFound)
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
         {
             // Another call has detached it.
         }
     }
 
     private NicInfo Post(AttachNicRequest nic) =>
-        Replies.Read(client.Post(Routes.Nics, nic, Replies.Json.AttachNicRequest), Replies.Json.NicInfo);
+        client.AttachNic(nic).Value;
 
     /// <summary>Replaces the characters that a NIC name cannot have.</summary>
     private static string NameOf(string text, int length)

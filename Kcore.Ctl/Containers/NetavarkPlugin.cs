@@ -1,8 +1,9 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
+using Kcore.Transfers.Programs;
 using static Kcore.Ctl.Containers.PluginInput;
 
 namespace Kcore.Ctl.Containers;
@@ -12,7 +13,7 @@ namespace Kcore.Ctl.Containers;
 /// network, and netavark calls <c>setup</c> and <c>teardown</c> for each container. The file name of the plugin is the name of the driver, so it is the
 /// same as for CNI.
 /// </summary>
-internal sealed class NetavarkPlugin(DaemonClient client, PublishedPorts ports)
+internal sealed class NetavarkPlugin(KcoreClient client, PublishedPorts ports)
 {
     private const string NetworkOption = "network";
     private const string ReuseOption = "reuseAfter";
@@ -28,11 +29,11 @@ internal sealed class NetavarkPlugin(DaemonClient client, PublishedPorts ports)
         try
         {
             string socket = surroundings.Variable("KCORE_SOCKET") is { Length: > 0 } other ? other : Routes.DefaultSocket;
-            var plugin = new NetavarkPlugin(new DaemonClient(socket, surroundings.Interrupted), new PublishedPorts(surroundings.Run));
+            var plugin = new NetavarkPlugin(new KcoreClient(new SocketEndpoint(socket), surroundings.Interrupted), new PublishedPorts(surroundings.Run));
             Write(surroundings, plugin.Answer(surroundings, arguments));
             return 0;
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             Write(surroundings, new JsonObject { ["error"] = PluginError.TextOf(failure.Problem) });
             return 1;
@@ -138,7 +139,7 @@ internal sealed class NetavarkPlugin(DaemonClient client, PublishedPorts ports)
         {
             ports.Open(container.PodmanNetwork, container.Id, netns, container.Interface, nic.Address ?? "", container.Ports);
         }
-        catch (CommandFailure)
+        catch (ProblemException)
         {
             // The container does not start, and netavark does not call teardown.
             _nics.Detach(container.Owner);
@@ -179,7 +180,7 @@ internal sealed class NetavarkPlugin(DaemonClient client, PublishedPorts ports)
         }
     }
 
-    private NetworkDetail Of(string network) => Replies.Read(client.Get(Paths.Network(network)), Replies.Json.NetworkDetail);
+    private NetworkDetail Of(string network) => client.GetNetwork(network).Value;
 
     /// <summary>Returns the network of Kcore that belongs to a network of podman. By default both have the same name.</summary>
     private static string NetworkOf(JsonNode? network) => Option(network, NetworkOption) ?? Required(network, "name");

@@ -1,18 +1,19 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 
 namespace Kcore.Ctl.Containers;
 
 /// <summary>Reads the JSON that container runtimes send to their plugins.</summary>
 internal static class PluginInput
 {
-    private const int MaxBytes = 1 << 20;
+    public const int MaxBytes = 1 << 20;
 
     // A JsonObject with a duplicate member fails only when it is used.
     private static readonly JsonDocumentOptions _options = new() { AllowDuplicateProperties = false };
 
     /// <returns>An empty object for an empty input.</returns>
-    /// <exception cref="CommandFailure">The input is too large, or not a JSON object.</exception>
+    /// <exception cref="ProblemException">The input is too large, or not a JSON object.</exception>
     public static JsonObject Read(Stream input)
     {
         byte[] bytes = new byte[MaxBytes + 1];

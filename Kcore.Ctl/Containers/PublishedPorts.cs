@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Containers;
@@ -89,7 +90,7 @@ internal sealed class PublishedPorts(Func<ProgramCall, int> run)
             answer.Position = 0;
             return PluginInput.TextOf(PluginInput.Read(answer)["msg"]);
         }
-        catch (CommandFailure)
+        catch (ProblemException)
         {
             return null;
         }

@@ -1,4 +1,5 @@
-using Kcore.Contracts;
+using Kcore.Client;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl.Containers;
 
@@ -15,7 +16,7 @@ internal static class StandardPlugins
 
     /// <param name="path">The directories to search, separated by colons.</param>
     /// <param name="purpose">What needs the plugin, for the error.</param>
-    /// <exception cref="CommandFailure">The plugin is not installed.</exception>
+    /// <exception cref="ProblemException">The plugin is not installed.</exception>
     public static string Find(string name, string path, string purpose) =>
         ProgramPath.Find(name, path)
         ?? throw CommandFailure.Invalid(

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Containers;
 using static Kcore.Ctl.Containers.PluginInput;
@@ -76,7 +77,7 @@ internal sealed class ContainerNames
                         TextsOf(Member(network, "Aliases")));
                     _endpoints.Change(endpoint, e => e with { NeedsName = false });
                 }
-                catch (CommandFailure)
+                catch (ProblemException)
                 {
                     // kcored is starting, or this host is drained.
                 }

@@ -1,14 +1,16 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Kcore.Ctl.Client;
+using Kcore.Client;
 
 namespace Kcore.Ctl.Docker;
 
 /// <summary>The requests of the plugin to Docker. Docker does not answer while it starts, because it first starts its containers.</summary>
-/// <param name="client">A client for Docker's socket.</param>
-internal sealed class DockerApi(DaemonClient client)
+/// <param name="docker">Leads to Docker's socket.</param>
+internal sealed class DockerApi(ApiConnection docker)
 {
     private static readonly TimeSpan PingPatience = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     public bool IsServing
     {
@@ -16,10 +18,10 @@ internal sealed class DockerApi(DaemonClient client)
         {
             try
             {
-                _ = client.Within(PingPatience).Get("/_ping");
+                _ = docker.Exchange(HttpMethod.Get, "/_ping", content: null, PingPatience);
                 return true;
             }
-            catch (Exception e) when (e is CommandFailure or OperationCanceledException)
+            catch (Exception e) when (e is ProblemException or OperationCanceledException)
             {
                 return false;
             }
@@ -31,9 +33,9 @@ internal sealed class DockerApi(DaemonClient client)
     {
         try
         {
-            return JsonNode.Parse(client.Get(path));
+            return JsonNode.Parse(docker.Exchange(HttpMethod.Get, path, content: null, ReadTimeout));
         }
-        catch (Exception e) when (e is CommandFailure or JsonException or OperationCanceledException)
+        catch (Exception e) when (e is ProblemException or JsonException or OperationCanceledException)
         {
             return null;
         }
@@ -44,9 +46,9 @@ internal sealed class DockerApi(DaemonClient client)
     {
         try
         {
-            _ = client.Post($"/containers/{container}/start");
+            _ = docker.Exchange(HttpMethod.Post, $"/containers/{container}/start", content: [], StartTimeout);
         }
-        catch (Exception e) when (e is CommandFailure or OperationCanceledException)
+        catch (Exception e) when (e is ProblemException or OperationCanceledException)
         {
             // The plugin notices if kcored was the reason.
         }

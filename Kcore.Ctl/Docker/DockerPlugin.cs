@@ -3,8 +3,8 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Containers;
 using static Kcore.Ctl.Containers.PluginInput;
 
@@ -15,7 +15,7 @@ namespace Kcore.Ctl.Docker;
 /// Without kcored, it answers everything that dockerd asks when it starts, and when a container ends.
 /// </summary>
 internal sealed class DockerPlugin(
-    DaemonClient client, DockerApi docker, EndpointStore endpoints, EndpointDevices devices, PublishedPorts ports, ContainerNames names, MissedStarts missed)
+    KcoreClient client, DockerApi docker, EndpointStore endpoints, EndpointDevices devices, PublishedPorts ports, ContainerNames names, MissedStarts missed)
 {
     /// <summary>The file name under which kctl is this plugin.</summary>
     public const string FileName = "kcore-docker";
@@ -53,10 +53,10 @@ internal sealed class DockerPlugin(
     /// <param name="directory">For the endpoints of this host.</param>
     public static void Serve(Socket listener, string kcored, string docker, string directory, Surroundings surroundings)
     {
-        var client = new DaemonClient(kcored, CancellationToken.None);
+        var client = new KcoreClient(new SocketEndpoint(kcored), CancellationToken.None);
         var nics = new ContainerNics(client);
         var endpoints = new EndpointStore(directory);
-        var api = new DockerApi(new DaemonClient(docker, surroundings.Interrupted));
+        var api = new DockerApi(new ApiConnection(new SocketEndpoint(docker), surroundings.Interrupted));
         var names = new ContainerNames(api, nics, endpoints, surroundings.Interrupted);
         var missed = new MissedStarts(client, api, surroundings.Interrupted);
         var devices = new EndpointDevices(nics, surroundings.Run, surroundings.Pause);
@@ -74,7 +74,7 @@ internal sealed class DockerPlugin(
         {
             return Answer(method, Read(body));
         }
-        catch (CommandFailure failure)
+        catch (ProblemException failure)
         {
             string text = PluginError.TextOf(failure.Problem);
             log.WriteLine($"{method}: {text}");
@@ -251,13 +251,13 @@ internal sealed class DockerPlugin(
         : "kctl create network private --type vxlan --gateway-ip 10.250.0.1";
 
     /// <summary>Returns the networks that containers can use.</summary>
-    private IEnumerable<NetworkDetail> Networks() => Replies.ReadList(client.Get(Routes.Networks), Replies.Json.ImmutableArrayNetworkSummary)
+    private IEnumerable<NetworkDetail> Networks() => client.ListNetworks().Value
         .Where(n => n.Type is "vxlan" or "nat")
         .Select(n => Of(n.Name));
 
     private NetworkDetail Of(string network) => Of(network, client);
 
-    private static NetworkDetail Of(string network, DaemonClient client) => Replies.Read(client.Get(Paths.Network(network)), Replies.Json.NetworkDetail);
+    private static NetworkDetail Of(string network, KcoreClient client) => client.GetNetwork(network).Value;
 
     /// <summary>Docker does not serve before its containers have started. So a kcored that hangs must not delay them for long.</summary>
     private NetworkDetail SoonOf(string network)
@@ -266,7 +266,7 @@ internal sealed class DockerPlugin(
         {
             return Of(network, client.Within(BootPatience));
         }
-        catch (CommandFailure failure) when (failure.ExitCode == ExitCode.NotReachable && docker.IsServing)
+        catch (ProblemException failure) when (failure.ExitCode == ExitCode.NotReachable && docker.IsServing)
         {
             return Of(network);
         }
@@ -274,7 +274,7 @@ internal sealed class DockerPlugin(
 
     private DockerEndpoint EndpointOf(JsonObject request) => endpoints.Of(TextOf(request["EndpointID"]) ?? "") ?? throw Unknown();
 
-    private static CommandFailure Unknown() =>
+    private static ProblemException Unknown() =>
         CommandFailure.Invalid("Kcore does not know this endpoint of Docker", next: null, "starting the container again creates it anew");
 
     private static void Refuse(string option, bool isRefused, string reason)

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Docker;
 
@@ -63,7 +62,8 @@ internal sealed class DockerSocket(Func<string, Stream, JsonObject?> answer)
         {
             using var network = new NetworkStream(connection, ownsSocket: true);
             using var buffered = new BufferedStream(network, 16 * 1024);
-            (string path, Stream body) = HttpReply.ReadRequest(buffered);
+            (string path, byte[] content) = DockerRequest.Read(buffered);
+            using var body = new MemoryStream(content);
             JsonObject? answered = answer(path.TrimStart('/'), body);
             string status = answered is null ? "404 Not Found" : "200 OK";
             byte[] text = Encoding.UTF8.GetBytes((answered ?? new JsonObject { ["Err"] = $"{path} is unknown" }).ToJsonString());
@@ -71,7 +71,7 @@ internal sealed class DockerSocket(Func<string, Stream, JsonObject?> answer)
                 $"HTTP/1.1 {status}\r\nContent-Type: {ContentType}\r\nContent-Length: {text.Length}\r\nConnection: close\r\n\r\n"));
             network.Write(text);
         }
-        catch (Exception e) when (e is IOException or CommandFailure)
+        catch (Exception e) when (e is IOException or InvalidDataException)
         {
             // dockerd has closed the connection. It repeats a request that was not answered.
         }

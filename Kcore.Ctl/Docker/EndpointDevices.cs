@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Containers;
 
@@ -46,7 +47,7 @@ internal sealed class EndpointDevices(ContainerNics nics, Func<ProgramCall, int>
                 id);
             return new DockerEndpoint(network.Name, nic.Address ?? "", nic.Gateway, nic.Mac, device, peer, owner);
         }
-        catch (CommandFailure)
+        catch (ProblemException)
         {
             Delete(device, owner);
             throw;
@@ -67,7 +68,7 @@ internal sealed class EndpointDevices(ContainerNics nics, Func<ProgramCall, int>
         {
             nics.Detach(owner);
         }
-        catch (CommandFailure)
+        catch (ProblemException)
         {
             // kcored notices that the device is gone.
         }

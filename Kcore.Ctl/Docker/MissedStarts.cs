@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
-using Kcore.Contracts;
-using Kcore.Ctl.Client;
+using Kcore.Client;
 using static Kcore.Ctl.Containers.PluginInput;
 
 namespace Kcore.Ctl.Docker;
@@ -14,15 +13,15 @@ internal sealed class MissedStarts
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     /// <summary>Parts of the errors of a start without kcored. The second one is that of a kcored that ended during the start.</summary>
-    private static readonly string[] Signs = [DaemonSocket.StatusCommand(), CommandFailure.WentAway().Problem.Message];
+    private static readonly string[] Signs = [SocketEndpoint.StatusCommand(), ProblemException.WentAway().Problem.Message];
 
-    private readonly DaemonClient _kcored;
+    private readonly KcoreClient _kcored;
     private readonly DockerApi _docker;
     private readonly BackgroundWork _work;
     private volatile bool _isMissed;
 
     /// <param name="stopping">Cancelled when the program ends.</param>
-    public MissedStarts(DaemonClient kcored, DockerApi docker, CancellationToken stopping)
+    public MissedStarts(KcoreClient kcored, DockerApi docker, CancellationToken stopping)
     {
         (_kcored, _docker) = (kcored.Within(Patience), docker);
         _work = new BackgroundWork(() => _isMissed, StartAll, stopping);
@@ -42,9 +41,9 @@ internal sealed class MissedStarts
     {
         try
         {
-            _ = _kcored.Get(Routes.Networks);
+            _ = _kcored.ListNetworks();
         }
-        catch (CommandFailure)
+        catch (ProblemException)
         {
             return;
         }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
 
 namespace Kcore.Ctl.Output;
@@ -6,7 +7,7 @@ namespace Kcore.Ctl.Output;
 /// <summary>Writes an error to standard error, either as text or, with <c>-o json</c>, as one JSON object.</summary>
 internal static class ErrorText
 {
-    public static void Write(TextWriter error, CommandFailure failure, OutputFormat format, bool colour)
+    public static void Write(TextWriter error, ProblemException failure, OutputFormat format, bool colour)
     {
         Problem problem = failure.Problem;
         if (format == OutputFormat.Json)
@@ -24,7 +25,7 @@ internal static class ErrorText
 
         if (!string.IsNullOrEmpty(problem.Next))
         {
-            error.WriteLine($"{(failure.IsSuggestion ? "Did you mean" : "Next")}: {Printable.Of(problem.Next)}");
+            error.WriteLine($"{(failure is CommandFailure { IsSuggestion: true } ? "Did you mean" : "Next")}: {Printable.Of(problem.Next)}");
         }
     }
 

@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Output;
 

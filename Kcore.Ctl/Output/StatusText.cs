@@ -1,12 +1,12 @@
 using System.Collections.Immutable;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Output;
 
 internal static class StatusText
 {
-    public static void Write(TextWriter output, StatusReport status)
+    public static void Write(TextWriter output, StatusReport status, DateTimeOffset now)
     {
         ConsensusStatus raft = status.Consensus;
         DataplaneStatus kernel = status.Dataplane;
@@ -29,6 +29,11 @@ internal static class StatusText
             lines.Add("VMs", string.Join(", ", vms.Select(v => $"{v.Count} {v.State?.ToLowerInvariant()}").Prepend($"{vms.Sum(v => (long)v.Count)}")));
         }
 
+        if (status.Schedules?.Where(s => s is not null).Select(s => AgesOf(s, now)).ToArray() is [var first, .. var others])
+        {
+            lines.Add("Backups", first).Indent(others);
+        }
+
         lines
             .Add("Consensus", $"{raft.Role}, leader {raft.Leader ?? "unknown"}, quorum {(raft.Quorum ? "yes" : "NO")}{Margin(raft)}")
             .Indent($"term {raft.Term}, commit {raft.Commit}, applied {raft.Applied}, voters {string.Join(", ", raft.Voters.OrEmpty())}")
@@ -40,6 +45,12 @@ internal static class StatusText
             .Indent(status.DigestDiffers.OrEmpty())
             .Write(output);
         NextLine.Write(output, status.Next);
+    }
+
+    private static string AgesOf(ScheduleStatus schedule, DateTimeOffset now)
+    {
+        string Age(string what, DateTimeOffset? time) => time is { } last ? $"last {what} {TimeText.Age(now - last)} ago" : $"no {what} of all VMs yet";
+        return $"{schedule.Name}: {Age("backup", schedule.LastSuccess)}{(schedule.HasCopy ? $", {Age("copy", schedule.LastCopy)}" : "")}";
     }
 
     private static string StateOf(MemberLine member) =>

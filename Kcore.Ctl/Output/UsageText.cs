@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Output;
 

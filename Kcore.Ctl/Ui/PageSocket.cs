@@ -1,8 +1,7 @@
 using System.Net;
-using System.Net.Sockets;
 using System.Net.WebSockets;
-using Kcore.Contracts;
-using Kcore.Ctl.Client;
+using Kcore.Client;
+using Kcore.Web;
 
 namespace Kcore.Ctl.Ui;
 
@@ -12,22 +11,26 @@ namespace Kcore.Ctl.Ui;
 /// </summary>
 internal static class PageSocket
 {
+    private static readonly TimeSpan UpgradeLimit = TimeSpan.FromSeconds(10);
+
     /// <param name="path">Path and query below the address of the page.</param>
-    public static async Task RunAsync(HttpListenerContext context, string path, string daemon, CancellationToken stopping)
+    public static async Task RunAsync(HttpListenerContext context, string path, ApiEndpoint daemon, CancellationToken stopping)
     {
         using WebSocket page = (await context.AcceptWebSocketAsync(subProtocol: null)).WebSocket;
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        var client = new DaemonClient(daemon, ended.Token);
+        var client = new ApiConnection(daemon, ended.Token);
+        void Show(byte[] line) =>
+            page.SendAsync(new ArraySegment<byte>(line), WebSocketMessageType.Text, endOfMessage: true, ended.Token).GetAwaiter().GetResult();
         string reason = "the connection was closed";
         try
         {
             await (PageStreams.VmLineOf(path) is var (route, protocol)
-                ? OnThread(() => client.Upgrade(route, protocol, vm => PageStreams.JoinAsync(page, new NetworkStream(vm), ended.Token).Wait(ended.Token)))
+                ? OnThread(() => client.Upgrade(route, protocol, UpgradeLimit, vm => PageStreams.JoinAsync(page, vm, ended.Token).Wait(ended.Token)))
                 : Task.WhenAny(
-                    OnThread(() => client.Stream("/" + path, endless: true, line => page.SendAsync(new ArraySegment<byte>(line), WebSocketMessageType.Text, endOfMessage: true, ended.Token).GetAwaiter().GetResult())),
+                    OnThread(() => client.Lines(HttpMethod.Get, "/" + path, content: null, Timeout.InfiniteTimeSpan, Show)),
                     PageStreams.ReceiveAsync(page, Stream.Null, ended.Token)).Unwrap());
         }
-        catch (CommandFailure e)
+        catch (ProblemException e)
         {
             reason = e.Problem.Message;
         }
@@ -40,6 +43,6 @@ internal static class PageSocket
         await PageStreams.CloseAsync(page, reason, CancellationToken.None);
     }
 
-    /// <summary>DaemonClient blocks, so it needs a thread of its own.</summary>
+    /// <summary>ApiConnection blocks, so it needs a thread of its own.</summary>
     private static Task OnThread(Action work) => Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 }

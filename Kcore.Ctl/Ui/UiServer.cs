@@ -1,10 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Reflection;
 using System.Text;
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
+using Kcore.Web;
 
 namespace Kcore.Ctl.Ui;
 
@@ -15,12 +15,18 @@ internal sealed class UiServer : IDisposable
 
     private readonly HttpListener _listener;
     private readonly HttpClient _daemon;
-    private readonly string _socket;
+    private readonly ApiEndpoint _endpoint;
 
-    private UiServer(HttpListener listener, int port, string socket, UiSecrets secrets, string view)
+    private UiServer(HttpListener listener, int port, ApiEndpoint endpoint, UiSecrets secrets, string view)
     {
-        (_listener, _socket, Access) = (listener, socket, new UiAccess(port, secrets) { View = view });
-        _daemon = new HttpClient(new SocketsHttpHandler { ConnectCallback = (_, _) => new ValueTask<Stream>(new NetworkStream(DaemonSocket.Connect(socket), ownsSocket: true)), UseProxy = false, UseCookies = false })
+        (_listener, _endpoint, Access) = (listener, endpoint, new UiAccess(port, secrets) { View = view });
+        _daemon = new HttpClient(new SocketsHttpHandler
+        {
+            ConnectCallback = (_, token) => new ValueTask<Stream>(endpoint.Connect(token)),
+            AllowAutoRedirect = false,
+            UseProxy = false,
+            UseCookies = false,
+        })
         {
             Timeout = Timeout.InfiniteTimeSpan,
         };
@@ -28,18 +34,18 @@ internal sealed class UiServer : IDisposable
         // The daemon records in its events that a change came from the page.
         _daemon.DefaultRequestHeaders.UserAgent.ParseAdd("kctl-ui");
 
-        // HttpsHost adds the token only to the first request of a connection.
+        // The handler would silently repeat a change if a connection that it reuses has been closed.
         _daemon.DefaultRequestHeaders.ConnectionClose = true;
+        endpoint.Address(_daemon.DefaultRequestHeaders);
     }
 
     public UiAccess Access { get; }
 
     /// <param name="port">0 selects a free port.</param>
-    /// <param name="socket">The socket of the daemon.</param>
     /// <param name="secrets">The random parts of address and cookie.</param>
     /// <param name="view">As <see cref="UiAccess.View"/>.</param>
-    /// <exception cref="CommandFailure">The port is in use.</exception>
-    public static UiServer Start(int port, string socket, UiSecrets secrets, string view = "")
+    /// <exception cref="ProblemException">The port is in use.</exception>
+    public static UiServer Start(int port, ApiEndpoint endpoint, UiSecrets secrets, string view = "")
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -51,7 +57,7 @@ internal sealed class UiServer : IDisposable
             try
             {
                 listener.Start();
-                return new UiServer(listener, chosen, socket, secrets, view);
+                return new UiServer(listener, chosen, endpoint, secrets, view);
             }
             catch (HttpListenerException e)
             {
@@ -116,7 +122,7 @@ internal sealed class UiServer : IDisposable
             }
             else if (context.Request.IsWebSocketRequest)
             {
-                await PageSocket.RunAsync(context, path + context.Request.Url?.Query, _socket, stopping);
+                await PageSocket.RunAsync(context, path + context.Request.Url?.Query, _endpoint, stopping);
                 return;
             }
             else if (path.StartsWith("v1/", StringComparison.Ordinal))
@@ -153,9 +159,10 @@ internal sealed class UiServer : IDisposable
         {
             answer = await _daemon.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, stopping);
         }
-        catch (Exception e) when (e is HttpRequestException or CommandFailure)
+        catch (Exception e) when (e is HttpRequestException or ProblemException)
         {
-            Problem problem = (e as CommandFailure ?? e.InnerException as CommandFailure ?? DaemonSocket.Lost(_socket, "the connection to kcored broke off")).Problem;
+            Problem problem = (e as ProblemException ?? e.InnerException as ProblemException
+                ?? _endpoint.Lost("the connection to kcored broke off")).Problem;
             await TextAsync(context.Response, HttpStatusCode.BadGateway, JsonSerializer.Serialize(problem, Replies.Json.Problem));
             return;
         }
@@ -178,7 +185,7 @@ internal sealed class UiServer : IDisposable
 
     private static async Task FileAsync(HttpListenerResponse response, string name)
     {
-        await using Stream? file = PageFiles.Open(Assembly.GetExecutingAssembly(), name);
+        await using Stream? file = PageFiles.Open(name);
         if (file is null)
         {
             await TextAsync(response, HttpStatusCode.NotFound, "There is no such page.");

@@ -1,4 +1,5 @@
 using System.Text;
+using Kcore.Client;
 
 namespace Kcore.Ctl.Upgrades;
 
@@ -6,7 +7,7 @@ namespace Kcore.Ctl.Upgrades;
 /// <param name="Architecture">As dpkg names it, such as <c>amd64</c>.</param>
 internal sealed record DebianPackage(string Path, string Version, string Architecture)
 {
-    /// <exception cref="CommandFailure">The file is not a package of Kcore.</exception>
+    /// <exception cref="ProblemException">The file is not a package of Kcore.</exception>
     public static DebianPackage Read(string path, Surroundings around)
     {
         Open(path).Dispose();
@@ -17,7 +18,7 @@ internal sealed record DebianPackage(string Path, string Version, string Archite
             : throw CommandFailure.Invalid($"{path} is not a Debian package of Kcore");
     }
 
-    /// <exception cref="CommandFailure">The file cannot be read.</exception>
+    /// <exception cref="ProblemException">The file cannot be read.</exception>
     public static Stream Open(string path)
     {
         try

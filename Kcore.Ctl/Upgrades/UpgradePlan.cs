@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 
 namespace Kcore.Ctl.Upgrades;
 
@@ -23,7 +23,7 @@ internal sealed record UpgradePlan(ImmutableArray<DebianPackage> Packages, Immut
     public string Version => Packages[0].Version;
 
     /// <param name="servingNode">The id of the node that answers kctl. It comes last, unless an earlier run has left it drained.</param>
-    /// <exception cref="CommandFailure">The packages do not fit each other or the hosts.</exception>
+    /// <exception cref="ProblemException">The packages do not fit each other or the hosts.</exception>
     public static UpgradePlan Of(ImmutableArray<UpgradeHost> hosts, ImmutableArray<DebianPackage> packages, string servingNode, bool reboots)
     {
         string version = packages[0].Version;

@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms.Records;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
@@ -19,6 +20,9 @@ internal sealed record ApiCaller(uint UserId, uint GroupId)
 
     /// <summary>What the token of the request proves. Null without a valid token, and after forwarding.</summary>
     public Grant? Grant { get; private init; }
+
+    /// <summary>Set if the caller is a worker of this daemon.</summary>
+    public JobGrant? Job { get; private init; }
 
     /// <summary>True if the request needs a valid token, and has none.</summary>
     public bool IsAnonymous { get; private init; }
@@ -41,6 +45,8 @@ internal sealed record ApiCaller(uint UserId, uint GroupId)
     /// <summary>An admin acts as root on all hosts, and everybody else as <see cref="Nobody"/>.</summary>
     public static ApiCaller WithToken(Grant? grant) =>
         grant is { Account.Role: Role.Admin } ? new(Root, Root) { Grant = grant } : new(Nobody, Nobody) { Grant = grant, IsAnonymous = grant is null };
+
+    public static ApiCaller WithJob(JobGrant job) => new(job.Owner.User, job.Owner.Group) { Job = job };
 
     /// <summary>
     /// Identifies the caller of a request. A forwarded request carries an <see cref="ApiCaller"/> among the features of its connection. Only this process can

@@ -132,14 +132,11 @@ internal static partial class ApiServer
         catch (OperationCanceledException) when (ended.IsCancellationRequested && !gone.IsCancellationRequested)
         {
             context.RequestAborted = gone;
-            await WriteAsync(context, Stopped().Problem);
+            await WriteAsync(context, RefusedException.Stopped().Problem);
         }
     }
 
     internal static RefusedException NoSuchResource() => new(ErrorCode.NotFound, "there is no such resource", [$"GET {Routes.OpenApi} lists the routes"]);
-
-    internal static RefusedException Stopped() => new(
-        ErrorCode.Unavailable, "kcored stops before the request is complete", ["the command can be repeated when kcored runs again: nothing is done twice"]);
 
     private static async Task WriteAsync(HttpContext context, Problem problem)
     {

@@ -12,11 +12,12 @@ using Microsoft.AspNetCore.Routing;
 namespace Kcore.Daemon.Api;
 
 /// <summary>
-/// Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>), and the route of <c>kctl failover vm</c>.
+/// Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>), and the routes that take a VM from
+/// a failed node.
 /// </summary>
 internal sealed class CopyEndpoints(
     LocalNode self, CopyIntake intake, CopyStore store, ReplicaConfirmations confirmations, ProtectionEnd end, VmOwnership ownership, VmFailover failover,
-    VmRoutes vmRoutes) : IApiEndpoints
+    VmAbandonment abandonment, VmRoutes vmRoutes) : IApiEndpoints
 {
     public const string Announcement = "/announcement";
     public const string Report = "/report";
@@ -55,6 +56,8 @@ internal sealed class CopyEndpoints(
     public void Map(IEndpointRouteBuilder routes)
     {
         vmRoutes.Map(routes.MapPost, Routes.Failover, FailOverAsync, failover.Locate);
+        routes.MapPost(Routes.Vms + "/{name}" + Routes.Abandon, ApiMessage.Serve(ApiJson.Default.ChangeReceipt, (context, token) =>
+            abandonment.RunAsync(ApiMessage.Value(context, "name"), context.Flag("dryRun"), token)));
         NodeRoutes.Map(routes.MapPost, OfNode, Confirmations, MaxConfirmations, async (context, _) =>
         {
             ReplicaReport[] reports = await ApiMessage.Body(context, CopyJson.Default.ReplicaReportArray);

@@ -1,27 +1,46 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
-using Kcore.Daemon.Vms.Schedules;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Seed;
 using Kcore.Gossip;
+using Kcore.Transfers.Clones;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 
 namespace Kcore.Daemon.Api;
 
-/// <summary>
-/// Copies a VM for clients that cannot transfer disks, such as the web page. The node of the new VM runs <c>kctl create vm --from</c> as a task.
-/// </summary>
+/// <summary>Clones a VM, in a task of the node that gets the clone.</summary>
 internal sealed class CopyVmEndpoints(
-    LocalNode self, CatalogHub catalog, VmReports reports, TargetNode target, NodeProxy proxy, TaskBoard tasks, OwnKctl kctl) : IApiEndpoints
+    LocalNode self, CatalogHub catalog, VmReports reports, TargetNode target, NodeProxy proxy, TaskBoard tasks, TransferWorkers workers) : IApiEndpoints
 {
-    /// <summary>The first feature level whose nodes have this route.</summary>
-    private const int Level = 13;
+    /// <summary>The first feature level whose nodes have this route, and the first whose nodes accept other settings.</summary>
+    private const int Level = 13, SettingsLevel = 15;
 
     public void Map(IEndpointRouteBuilder routes) => routes.MapPost(Routes.Vms + "/{name}" + Routes.Copy, CopyAsync);
+
+    /// <exception cref="RefusedException">InvalidArgument or PermissionDenied.</exception>
+    private static CreateVmRequest SettingsOf(CopyVmRequest request, string name, PathCaller? caller)
+    {
+        CreateVmRequest settings = request.Settings ?? new CreateVmRequest { Name = name };
+        if (settings.Name?.Trim() != name || settings is not { TargetNode: null, AnyNode: null, Disks: null })
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "the settings of a clone must have its name, and neither a node nor disks");
+        }
+
+        // The worker of such a caller runs as root.
+        if (caller is null && (settings.Isos ?? []).Any(iso => iso.Image?.StartsWith('/') == true))
+        {
+            throw new RefusedException(ErrorCode.PermissionDenied, "only root can use a file of another node as the ISO file of a clone");
+        }
+
+        return GuestPassword.Hashed(settings) with { Name = name, DesiredState = request.Stopped == true ? "stopped" : settings.DesiredState };
+    }
 
     private async Task CopyAsync(HttpContext context)
     {
@@ -32,22 +51,24 @@ internal sealed class CopyVmEndpoints(
         NodeId node = string.IsNullOrWhiteSpace(request.TargetNode) ? home : target.Other(request.TargetNode) ?? self.Id;
         if (node != self.Id)
         {
-            CheckVersion(node, name, source);
+            CheckVersion(node, request is { Settings: null, AllowSpoofing: null } ? Level : SettingsLevel, name, source);
             await proxy.ForwardAsync(context, node, $"VM '{name}'", request with { TargetNode = node.ToString() }, ApiJson.Default.CopyVmRequest);
             return;
         }
 
-        string[] command = ["create", "vm", name, $"--from={source}", .. request.Stopped == true ? ["--stopped"] : Array.Empty<string>()];
+        PathCaller? caller = ApiCaller.Of(context)?.ForPaths;
+        var order = new WorkerOrder { Cloning = new CloneJob(source, SettingsOf(request, name, caller)) { AllowSpoofing = request.AllowSpoofing } };
+        var grant = new JobGrant(EventActors.Current, [original, name]) { Owner = caller is var (user, group) ? (user, group) : default };
         await ProgressLines.FollowAsync(context, tasks.Start(new TaskPlan("copy", name, $"copy VM {source} to {name}", async (task, token) =>
         {
             task.Report(new VmProgress { State = "Copying" });
-            task.Keep(new VmProgress { Vm = (await kctl.RunAsync(command, cleansUp: true, token)).Read(ApiJson.Default.VmReceipt) });
+            task.Keep(new VmProgress { Vm = (await workers.RunAsync(order, grant, task, token)).Vm });
         })));
     }
 
-    private void CheckVersion(NodeId node, string name, string source)
+    private void CheckVersion(NodeId node, int level, string name, string source)
     {
-        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { Level: < Level } older)
+        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { } older && older.Level < level)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,

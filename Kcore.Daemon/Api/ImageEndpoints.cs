@@ -1,7 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Daemon.Vms.Records;

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tasks;
 using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Api;

@@ -4,13 +4,12 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage.Events;
-using Kcore.Daemon.Vms.Schedules;
 using Microsoft.AspNetCore.Http;
 
 namespace Kcore.Daemon.Api;
 
 /// <summary>Lets the events that a request causes name its user.</summary>
-internal sealed class RequestActors(LocalNode self, EventLog events, OwnKctl kctl)
+internal sealed class RequestActors(LocalNode self, EventLog events)
 {
     /// <summary>The login id of a process that descends from no login, such as a service (proc(5)).</summary>
     private const uint NoLogin = uint.MaxValue;
@@ -53,7 +52,7 @@ internal sealed class RequestActors(LocalNode self, EventLog events, OwnKctl kct
         _ => [],
     };
 
-    private EventActor Local(ApiCaller caller, string client) => kctl.ActorOf(caller.ProcessId) ?? new(
+    private EventActor Local(ApiCaller caller, string client) => caller.Job?.Actor ?? new(
         caller.Grant?.Account.Name ?? SystemUser.NameOf(caller.UserId),
         caller.ProcessId is { } pid && LoginOf(pid) is not NoLogin and var login && login != caller.UserId ? SystemUser.NameOf(login) : null,
         self.Name,

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Api;
 

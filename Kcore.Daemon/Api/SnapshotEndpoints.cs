@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Records;

@@ -9,6 +9,7 @@ using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Replication;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
 using Kcore.Raft;
 
@@ -25,6 +26,7 @@ internal sealed class StatusReports(
     AttachmentTable attachments,
     DataplaneReports kernel,
     NodeFindings findings,
+    BackupReports backups,
     TimeProvider time)
 {
     private static readonly TimeSpan DigestWait = TimeSpan.FromSeconds(30);
@@ -64,6 +66,7 @@ internal sealed class StatusReports(
             Findings = all,
             Next = FindingOrder.MostUrgent(all)?.Next,
             Vms = [.. CountVms(now)],
+            Schedules = backups.Status(),
         };
     }
 

@@ -15,4 +15,7 @@ internal class RefusedException(ErrorCode code, string message, ImmutableArray<s
 
     /// <summary>A request that needs a quorum has waited for it until its time was up.</summary>
     public override bool NeedsPause => Problem.Code != ErrorCode.Unavailable;
+
+    public static RefusedException Stopped() => new(
+        ErrorCode.Unavailable, "kcored stops before the request is complete", ["the command can be repeated when kcored runs again: nothing is done twice"]);
 }

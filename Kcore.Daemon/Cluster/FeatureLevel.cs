@@ -28,12 +28,16 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>14</term><description>
 /// Flushes that reach replicas; streams for replicas; confirmations of all replicas in one request; failover on the node of the replica.
 /// </description></item>
+/// <item><term>15</term><description>
+/// Identities of VMs in the catalog; schedules with several times, a time zone and a copy at another site; clones with other settings; VMs of dead nodes
+/// that are given up for a restore.
+/// </description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 14;
+    public const int Current = 15;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>

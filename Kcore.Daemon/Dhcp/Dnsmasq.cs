@@ -1,5 +1,5 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Programs;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Dhcp;
 

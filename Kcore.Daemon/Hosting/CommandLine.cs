@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
-using Kcore.Contracts;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Hosting;
 

@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using Microsoft.Extensions.Configuration;
 using YamlDotNet.RepresentationModel;
 

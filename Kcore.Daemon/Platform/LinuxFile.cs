@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Platform;

@@ -2,10 +2,10 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Cryptography;
-using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Kcore.Netlink.Virtualization;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Platform;
 

@@ -2,10 +2,10 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.ComponentModel;
 using System.Diagnostics;
-using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
 using Kcore.Netlink.Namespaces;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Programs;
 

@@ -12,6 +12,9 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
 
     private static readonly TimeSpan _shutdownLook = TimeSpan.FromSeconds(5);
 
+    /// <summary>The limit of systemctl itself. A shorter one would repeat a slow reload for ever, because each reload begins from the start.</summary>
+    public static readonly TimeSpan ReloadLimit = TimeSpan.FromMinutes(3);
+
     private readonly UnitCommands _commands = new(time, directory);
 
     /// <summary>True after a reload without a result. The files are written already, so the next call would otherwise see no reason for a reload.</summary>
@@ -103,7 +106,7 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
         {
             if (programs.Select(files.Remove).ToList().Contains(true))
             {
-                string? notReloaded = await _commands.RunAsync("systemctl", ["daemon-reload"], token);
+                string? notReloaded = await _commands.RunAsync("systemctl", ["daemon-reload"], token, ReloadLimit);
                 failure ??= notReloaded;
             }
         }
@@ -146,7 +149,7 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
         _isReloadDue = false;
         try
         {
-            return await SystemctlAsync(["daemon-reload"], token);
+            return (await _commands.AnswerAsync("systemctl", ["daemon-reload"], token, ReloadLimit)).Failure;
         }
         catch (LateAnswerException)
         {

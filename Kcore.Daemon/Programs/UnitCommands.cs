@@ -1,8 +1,8 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Programs;
 

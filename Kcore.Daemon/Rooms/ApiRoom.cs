@@ -15,6 +15,8 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
+using Kcore.Daemon.Vms;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -63,8 +65,12 @@ internal static class ApiRoom
             .AddSingleton<TargetChoice>()
             .AddAccess()
             .AddSingleton(Tasks)
+            .AddSingleton(WorkerProgram.Own)
+            .AddSingleton<TransferWorkers>()
             .AddLoop<TaskBoard>((tasks, token) => tasks.RunAsync(token))
             .AddSingleton<IVmMover, MoveTasks>()
+            .AddSingleton<NetworkChanges>()
+            .AddSingleton<IVmReferences, VmReferences>()
             .AddSingleton<DrainTasks>()
             .AddSingleton<IApiEndpoints, TaskEndpoints>()
             .AddSingleton<ArrivalEndpoints>()

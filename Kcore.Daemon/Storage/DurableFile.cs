@@ -1,4 +1,4 @@
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Storage;
 

@@ -3,10 +3,12 @@ using System.Runtime.InteropServices;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 
@@ -58,7 +60,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                     await programs.ShutdownAsync(request.Name, int.TryParse(main, NumberStyles.None, CultureInfo.InvariantCulture, out int pid) && pid > 0 ? pid : null, token);
                     break;
                 case UnitCommandLine.Guard:
-                    await Protection.VmGuard.RunAsync(directories, request.Name, TimeProvider.System, token);
+                    await VmGuard.RunAsync(directories, request.Name, TimeProvider.System, token);
                     break;
                 default:
                     throw new VmStartException($"there is no '{request.Verb} {request.Kind}'");
@@ -77,9 +79,22 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
     public Task EnsureNetworkAsync(string network, CancellationToken token) =>
         UntilThereAsync([DerivedNames.Bridge(network)], $"network '{network}'", $"kctl describe network {network}", token);
 
-    /// <summary>Waits until the daemon has created the devices of a VM's NICs and attached them to their bridges.</summary>
-    public Task EnsureNicsAsync(string vm, CancellationToken token) =>
-        UntilThereAsync(VmStart.Read(directories.Of(vm).Start).Devices, $"VM '{vm}'", "kctl get nics", token);
+    /// <summary>Waits until the daemon has created the devices of a VM's NICs and attached them to their bridges, and then for its gate.</summary>
+    public async Task EnsureNicsAsync(string vm, CancellationToken token)
+    {
+        await UntilThereAsync(VmStart.Read(directories.Of(vm).Start).Devices, $"VM '{vm}'", "kctl get nics", token);
+        await PassGateAsync(token);
+    }
+
+    /// <summary>Waits for a limited time while the daemon reads the log (<see cref="StartGate"/>).</summary>
+    public async Task PassGateAsync(CancellationToken token)
+    {
+        long begun = time.GetTimestamp();
+        while (Host.Files.Exists(directories.StartsWait) && time.GetElapsedTime(begun) < StartGate.UnitLimit)
+        {
+            await Task.Delay(Look, time, token);
+        }
+    }
 
     /// <summary>Runs as root before the hypervisor starts. Reports why a start would fail, and gives the hypervisor what belongs to its VM.</summary>
     /// <param name="storages">The directories of the storages.</param>

@@ -14,8 +14,15 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Refuses requests that cannot succeed on this node, and changes to NICs that belong to a VM.</summary>
-internal sealed class VmAdmission(LocalNode self, NodeIdentity identity, ICatalog catalog, IQuorum quorum, VmNics nics, VmTable table)
+internal sealed class VmAdmission(
+    LocalNode self, NodeIdentity identity, ICatalog catalog, IConfirmedCatalog log, IQuorum quorum, VmNics nics, VmTable table)
 {
+    /// <summary>Reads the log if another node seems to have a name, because that VM may just have been given up (<see cref="VmAbandonment"/>).</summary>
+    public Task RefreshAsync(string name, CancellationToken token) =>
+        catalog.Current.Current.View.Vms.Any(v => v.Node != self.Id && v.Fact.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
+            ? log.ReadAsync(ConfirmedCatalog.Patience, token)
+            : Task.CompletedTask;
+
     /// <summary>Checks everything that can be known in advance, so that a refused request creates nothing.</summary>
     /// <exception cref="RefusedException">The request cannot succeed. The error has the cause and a remedy.</exception>
     public void Check(VmRequest request)

@@ -68,6 +68,7 @@ internal sealed class VmFacts(
         Description = vm.Description,
         Labels = vm.Labels,
         After = vm.After?.Vm,
+        Instance = FactText.Shortened(nics.InstanceOf(vm)),
         StartedAt = Math.Max(0, status.StartedAt?.ToUnixTimeSeconds() ?? 0),
         Cover = protection.Describe(vm) switch { null => VmCover.None, { IsComplete: true } => VmCover.Complete, _ => VmCover.Incomplete },
     };

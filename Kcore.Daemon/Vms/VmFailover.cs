@@ -33,7 +33,10 @@ internal sealed class VmFailover(
 
         // The survivors may never have received the facts of the owner.
         (string name, NodeId node) = rows is [var only] && reports.PlaceOf(only.Name, only.Owner) is null ? (only.Name, only.Owner) : reports.Locate(text);
-        return !IsSilent(node) ? (name, node) : rows.FirstOrDefault(r => r.Owner == node) is { } row ? (name, row.Copy) : throw WithoutCopy(name);
+        return !IsSilent(node) ? (name, node) : rows.FirstOrDefault(r => r.Owner == node) is { } row ? (name, row.Copy) : throw WithoutCopy(name, Restore());
+
+        string? Restore() =>
+            now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now.View) : null;
     }
 
     /// <param name="name">A VM of this node, or one whose replica is here.</param>
@@ -55,8 +58,8 @@ internal sealed class VmFailover(
         ["a backup can replace its disks"],
         "kctl restore vm --help");
 
-    private static RefusedException WithoutCopy(string vm) =>
-        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no copy on another node", ["a backup can replace its disks"], "kctl restore vm --help");
+    private static RefusedException WithoutCopy(string vm, string? next = null) =>
+        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no copy on another node", ["a backup can replace its disks"], next ?? "kctl restore vm --help");
 
     private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
     {

@@ -33,7 +33,12 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
     {
         CatalogSnapshot now = catalog.Current.Current;
         IEnumerable<(NodeId Node, VmSummary Vm)> own = table.Current.Current.Records.Values.Where(v => v.IsHere)
-            .Select(v => (self.Id, Summarise(v) with { Protected = protection.Describe(v)?.IsComplete, StartedAt = locals.Of(v).Status.Current.StartedAt }));
+            .Select(v => (self.Id, Summarise(v) with
+            {
+                Protected = protection.Describe(v)?.IsComplete,
+                StartedAt = locals.Of(v).Status.Current.StartedAt,
+                InstanceId = nics.InstanceOf(v),
+            }));
         var byAttachment = now.View.Nics.ToDictionary(n => n.Fact.AttachmentId, n => n.Fact);
         IEnumerable<(NodeId Node, VmSummary Vm)> others = now.View.Vms.Where(v => v.Node != self.Id).Select(v => (v.Node, Summarise(v, now, byAttachment)));
         return
@@ -115,7 +120,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             Warnings = OrderWarning(vm) is { } order ? WarningsOf(vm).Add(order) : WarningsOf(vm),
             Progress = status.Progress,
             Spec = vm.Phase == VmPhase.Unreadable ? null : VmRequest.Of(vm, self.Name, vm.Protection is { IsChosen: true, Peer: { } copy } ? catalog.Current.Current.NameOf(copy) : null),
-            InstanceId = vm.InstanceId ?? nics.Of(vm).FirstOrDefault()?.AttachmentId,
+            InstanceId = nics.InstanceOf(vm),
             Uuid = vm.Identity?.Uuid.ToString(),
             GenerationId = vm.Identity?.Generation.ToString(),
             Copy = copyInfo,
@@ -278,7 +283,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         return new VmSummary(
             "vm-" + vm.Fact.Id.ToString("x32", CultureInfo.InvariantCulture)[..8], vm.Fact.Name, vm.Fact.Cpus, vm.Fact.MemoryBytes, vm.Fact.DiskBytes,
             isHeard ? vm.Fact.State.ToString() : nameof(VmState.Unknown),
-            isHeard ? vm.Fact.Reason : FailoverText.Of(vm, now),
+            isHeard ? vm.Fact.Reason : FailoverText.Of(vm, now, RestoreAdvice.CommandFor(vm.Fact, now.View)),
             now.NameOf(vm.Node), nics is [var first, ..] ? first?.Address?.ToString() : null)
         {
             Ipv6Address = nics is [{ HasIpv6: true, Address: { } own } nic, ..] && now.View.NetworksByUid.GetValueOrDefault(nic.Network)?.Prefix6 is { } prefix ? Ipv6.AddressOf(prefix, own).ToString() : null,
@@ -286,6 +291,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(vm.Fact.CreatedAt),
             Networks = [.. nics.Select(n => n is null ? null : now.View.NetworksByUid.GetValueOrDefault(n.Network)?.Name).OfType<string>()],
             UntilRestart = vm.Fact.UntilRestart,
+            InstanceId = vm.Fact.Instance,
             Description = vm.Fact.Description,
             Labels = VmNotes.LabelsIn(vm.Fact.Labels),
             Protected = vm.Fact.Cover == VmCover.None ? null : isHeard && vm.Fact.Cover == VmCover.Complete,

@@ -32,6 +32,7 @@ internal sealed class VmService(
         // Only QEMU has a screen, CD drives, BIOS and Secure Boot.
         HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor ?? (request is { Os: null, Firmware: null or VmFirmware.Uefi } ? null : HypervisorChoice.Qemu));
         HardwareChoice.Check(request, choice.Kind, host);
+        await admission.RefreshAsync(request.Name, token);
         admission.Check(request);
         disks.CheckMounted(table.Current.Current);
         ImmutableArray<string> keys = request.SshKeys ?? (request is { UserData: null, Hardware: null } ? SshKeys.OfNode() : []);

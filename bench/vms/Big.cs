@@ -22,11 +22,11 @@ internal sealed class Big(VmLab lab, int gibibytes)
 
     private LanNode B => lab.Nodes[1];
 
-    /// <param name="parts">Any of backups, moves, protection and empty. None is all.</param>
+    /// <param name="parts">Any of backups, offsite, moves, protection and empty. None is all.</param>
     /// <returns>The number of disks with wrong data.</returns>
     public async Task<int> RunAsync(IReadOnlyCollection<string> parts)
     {
-        if (Wants("backups") || Wants("moves") || Wants("protection"))
+        if (Wants("backups") || Wants("offsite") || Wants("moves") || Wants("protection"))
         {
             string size = string.Create(CultureInfo.InvariantCulture, $"{gibibytes * 10}G");
             TestVm vm = await TestVm.CreateAsync(A, Vm, VmLab.Network, lab.Image, "--disk", size, "--stopped");
@@ -37,6 +37,7 @@ internal sealed class Big(VmLab lab, int gibibytes)
             await (Wants("backups") ? BackUpAsync(vm) : Task.CompletedTask);
             await (Wants("moves") ? MoveAsync(vm) : Task.CompletedTask);
             await (Wants("protection") ? ProtectAsync(vm) : Task.CompletedTask);
+            await (Wants("offsite") ? CopyAsync() : Task.CompletedTask);
             await vm.DeleteAsync();
         }
 
@@ -48,12 +49,14 @@ internal sealed class Big(VmLab lab, int gibibytes)
 
     private static string DiskOf(LanNode node, string vm) => Path.Combine(node.VmDirectory, "vms", vm, "disk0.raw");
 
+    private static long BytesIn(string directory) => new DirectoryInfo(directory).EnumerateFiles("*", SearchOption.AllDirectories).Sum(f => f.Length);
+
     private static async Task KctlAsync(LanNode node, params string[] words) => (await node.KctlAsync(words, _limit)).OrThrow();
 
-    /// <summary>Reads past the page cache and flushes the result, as Kcore does.</summary>
+    /// <summary>Reads past the page cache, uses several processors (-W) and flushes the result, as Kcore does.</summary>
     private static async Task ConvertAsync(params string[] words)
     {
-        (await Command.RunAsync("qemu-img", ["convert", "-U", "-T", "none", .. words], limit: _limit)).OrThrow();
+        (await Command.RunAsync("qemu-img", ["convert", "-U", "-W", "-T", "none", .. words], limit: _limit)).OrThrow();
         (await Command.RunAsync("sync", [words[^1]], limit: _limit)).OrThrow();
     }
 
@@ -71,7 +74,7 @@ internal sealed class Big(VmLab lab, int gibibytes)
         File.Delete(raw);
 
         await _meter.MeasureAsync("first backup", () => KctlAsync(A, "backup", "vm", Vm, "--to", share, "--new"), packed);
-        long bytes = new DirectoryInfo(share).EnumerateFiles("*", SearchOption.AllDirectories).Sum(f => f.Length);
+        long bytes = BytesIn(share);
         Console.WriteLine($"    its files have {bytes >> 20} MiB, {(double)bytes / plainBytes:0.00} of the peer's");
         await _meter.MeasureAsync("restore", () => KctlAsync(A, "restore", "vm", Vm, "--from", share, "--as", "restored", "--stopped"), unpacked);
         Compare(A, "restored");
@@ -83,6 +86,30 @@ internal sealed class Big(VmLab lab, int gibibytes)
         await KctlAsync(A, "start", "vm", Vm);
         await vm.ServesAsync(lab.Guest, _limit);
         await _meter.MeasureAsync("the next one, after a restart", () => KctlAsync(B, "backup", "vm", Vm, "--to", share));
+    }
+
+    /// <summary>Each backup after the first is merged into the base. The growth of a local repository is what another site would receive.</summary>
+    private async Task CopyAsync()
+    {
+        string repository = Path.Combine(lab.Directory, "repository"), password = Path.Combine(lab.Directory, "password");
+        await File.WriteAllTextAsync(password, Guid.NewGuid().ToString());
+        string[] backup =
+            ["backup", "vm", Vm, "--to", NewShare(), "--new", "--keep-last", "1", "--copy-to", $"local:{repository}", "--password-file", password];
+        await KctlAsync(A, "stop", "vm", Vm);
+        await _meter.MeasureAsync("first backup and its copy", () => KctlAsync(A, backup));
+        foreach (int kibibytes in (int[])[64, 4096])
+        {
+            long before = BytesIn(repository);
+            _sum = BigData.Change(DiskOf(A, Vm), _bytes, kibibytes << 10);
+            await _meter.MeasureAsync($"1 % changed in runs of {kibibytes} KiB, merged, copied", () => KctlAsync(A, backup));
+            long added = BytesIn(repository) - before;
+            Console.WriteLine($"    the repository has {added >> 20} MiB more, {100.0 * added / _bytes:0.0} % of the data");
+        }
+
+        await _meter.MeasureAsync("restore from the repository", () =>
+            KctlAsync(A, "restore", "vm", Vm, "--from", $"local:{repository}", "--password-file", password, "--as", "restored", "--stopped"));
+        Compare(A, "restored");
+        await KctlAsync(A, "delete", "vm", "restored", "--force");
     }
 
     private async Task MoveAsync(TestVm vm)

@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Bench.Vms;
@@ -26,6 +26,25 @@ internal static class BigData
                 RandomNumberGenerator.Fill(random);
                 ReadOnlySpan<byte> piece = i % 3 == 0 ? random : (i % 3 == 1 ? text : programs).AsSpan(i / 3 % Pieces * PieceBytes, PieceBytes);
                 RandomAccess.Write(file, piece, Start + ((long)i * PieceBytes));
+            }
+
+            FileSync.Flush(file);
+        }
+
+        return SumOf(disk, bytes);
+    }
+
+    /// <summary>Overwrites a hundredth of the data with random bytes, in runs that lie evenly apart. The VM must be off.</summary>
+    /// <inheritdoc cref="Write" path="/returns"/>
+    public static string Change(string disk, long bytes, int runBytes)
+    {
+        byte[] run = new byte[runBytes];
+        using (SafeFileHandle file = File.OpenHandle(disk, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            for (long at = 0; at + runBytes <= bytes; at += 100L * runBytes)
+            {
+                RandomNumberGenerator.Fill(run);
+                RandomAccess.Write(file, run, Start + at);
             }
 
             FileSync.Flush(file);

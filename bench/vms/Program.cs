@@ -24,7 +24,7 @@ Dictionary<string, int> numbers = new(StringComparer.Ordinal) { ["--rounds"] = 1
 numbers["--rounds"] = args.Contains("writes") ? 3 : numbers["--rounds"];
 for (int i = 0; i < args.Length; i++)
 {
-    if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm" or "big" or "protection" or "empty" or "import"
+    if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm" or "big" or "protection" or "empty" or "import" or "offsite"
         or "protect" or "writes")
     {
         words.Add(args[i]);
@@ -40,7 +40,7 @@ for (int i = 0; i < args.Length; i++)
         Console.Error.WriteLine("       vms protect [--cuts N] [--site-cuts N] [--cost-rounds N] [--lans N]    (0 skips a part)");
         Console.Error.WriteLine("       vms writes [--rounds N] [--seconds N]");
         Console.Error.WriteLine("       vms storm [--minutes N] [--seed N]");
-        Console.Error.WriteLine("       vms big [backups] [moves] [protection] [empty] [--gibibytes N]");
+        Console.Error.WriteLine("       vms big [backups] [moves] [protection] [offsite] [empty] [--gibibytes N]");
         Console.Error.WriteLine("       vms import [--gibibytes N]");
         return 2;
     }

@@ -1,10 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
-using Kcore.Ctl.Backups;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Commands;
-using Kcore.Ctl.Output;
+using Kcore.Transfers;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
 
@@ -19,7 +18,6 @@ public sealed class BackupChainTests : IDisposable
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-chain-");
     private readonly CancellationTokenSource _interrupt = new();
-    private readonly StringWriter _error = new();
 
     public void Dispose()
     {
@@ -50,20 +48,18 @@ public sealed class BackupChainTests : IDisposable
         {
             // Every attempt gets one program call further than the one before.
             int calls = kills / 2, isAfter = kills % 2;
-            using var chain = new BackupChain(Session(call =>
+            using var chain = new BackupChain(Context(call =>
             {
                 if (calls-- == 0)
                 {
                     // qemu-nbd would wait for its client for ever.
-                    if (call.Program != "qemu-nbd")
+                    if (JobRecorder.ProgramOf(call) != "qemu-nbd")
                     {
                         Kill(call, isAfter == 1 ? null : TimeSpan.FromMilliseconds(random.Next(10)));
                     }
 
                     throw new IOException("killed");
                 }
-
-                return ProgramCall.Start(call);
             }), _directory.FullName, Vm);
             try
             {
@@ -91,16 +87,17 @@ public sealed class BackupChainTests : IDisposable
         var random = new Random(4);
         DateTimeOffset first = new(2026, 12, 1, 1, 0, 0, TimeSpan.Zero);
         string last = Disk(first.AddDays(1), Disk(first, null, random), random), content = HashOf(last);
-        Session session = Session(call =>
+        var report = new JobRecorder
         {
-            if (call.Arguments.Contains("--discard=unmap"))
+            OnProgress = step =>
             {
-                _interrupt.Cancel();
-            }
-
-            return ProgramCall.Start(call);
-        });
-        using (var chain = new BackupChain(session, _directory.FullName, Vm))
+                if (step.What.StartsWith("merge", StringComparison.Ordinal))
+                {
+                    _interrupt.Cancel();
+                }
+            },
+        };
+        using (var chain = new BackupChain(report.Context(token: _interrupt.Token), _directory.FullName, Vm))
         {
             Assert.Throws<OperationCanceledException>(() => chain.Merge(_series, new Retention(1, 0, 0)));
         }
@@ -119,7 +116,7 @@ public sealed class BackupChainTests : IDisposable
         Run("qemu-img", "create", "-q", "-f", "qcow2", "-b", first, "-F", "qcow2", own);
         string before = HashOf(own);
 
-        using var chain = new BackupChain(Session(ProgramCall.Start), _directory.FullName, Vm);
+        using var chain = new BackupChain(Context(), _directory.FullName, Vm);
         chain.Merge(_series, new Retention(1, 0, 0));
 
         Assert.Single(chain.All);
@@ -150,7 +147,7 @@ public sealed class BackupChainTests : IDisposable
         Write(unused, BackupChain.Begin(unused), random);
         File.WriteAllText(BackupFolder.ManifestOf(killed), Manifest);
 
-        using var chain = new BackupChain(Session(ProgramCall.Start), _directory.FullName, Vm);
+        using var chain = new BackupChain(Context(), _directory.FullName, Vm);
         chain.Merge(_series, new Retention(2, 0, 0));
 
         Assert.Equal(2, chain.All.Count);
@@ -194,32 +191,30 @@ public sealed class BackupChainTests : IDisposable
     [Fact]
     public void A_second_command_waits_until_the_first_one_ends()
     {
-        var first = new BackupChain(Session(ProgramCall.Start), _directory.FullName, Vm);
+        var first = new BackupChain(Context(), _directory.FullName, Vm);
         int pauses = 0;
-        using var second = new BackupChain(
-            Session(ProgramCall.Start, () =>
+        TransferContext waiting = Context() with
+        {
+            Pause = _ =>
             {
                 if (++pauses == 3)
                 {
                     first.Dispose();
                 }
-            }),
-            _directory.FullName,
-            Vm);
+            },
+        };
+        using var second = new BackupChain(waiting, _directory.FullName, Vm);
 
         Assert.Equal(3, pauses);
-        Assert.Single(_error.ToString().Split('\n', StringSplitOptions.RemoveEmptyEntries));
     }
 
-    private Session Session(Func<ProgramCall, int> run, Action? onPause = null) => new(
-        new Surroundings(TextWriter.Null, _error, _ => null, TimeProvider.System, _ => onPause?.Invoke(), false, false, () => Stream.Null, _interrupt.Token) { Run = run },
-        OutputFormat.Table,
-        new DaemonClient("/nowhere", _interrupt.Token));
+    private TransferContext Context(Action<ProcessStartInfo>? before = null) =>
+        new JobRecorder().Context(token: _interrupt.Token) with { BeforeProgram = before };
 
     /// <summary>Runs a program and kills it after a time. Null lets it end.</summary>
-    private static void Kill(ProgramCall call, TimeSpan? after)
+    private static void Kill(ProcessStartInfo call, TimeSpan? after)
     {
-        using Process process = Process.Start(call.Program, call.Arguments);
+        using Process process = Process.Start(call)!;
         if (after is { } time)
         {
             process.WaitForExit(time);

@@ -1,10 +1,8 @@
 using System.Text;
-using Kcore.Contracts;
-using Kcore.Ctl.Backups;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Commands;
-using Kcore.Ctl.Output;
 using Kcore.TestKit.Processes;
+using Kcore.Transfers;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
 
@@ -90,11 +88,9 @@ public sealed partial class BackupCommandTests
 
         bool[] Damaged()
         {
-            var surroundings = new Surroundings(
-                TextWriter.Null, TextWriter.Null, _ => null, TimeProvider.System, _ => { }, false, false, () => Stream.Null, default);
-            var session = new Session(surroundings with { Run = ProgramCall.Start }, OutputFormat.Table, new DaemonClient("/nowhere", default));
+            TransferContext context = new JobRecorder().Context();
             var known = new BackupDamage();
-            return [.. ((string[])[first, second, third, fourth]).Select(backup => BackupContent.Check(session, backup, known) is not null)];
+            return [.. ((string[])[first, second, third, fourth]).Select(backup => BackupContent.Check(context, backup, known) is not null)];
         }
     }
 

@@ -1,8 +1,9 @@
+using System.Diagnostics;
 using System.Text;
 using System.Text.Json.Nodes;
-using Kcore.Contracts;
-using Kcore.Ctl.Backups;
 using Kcore.TestKit.Processes;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
 
@@ -23,6 +24,8 @@ public sealed partial class BackupCommandTests : IDisposable
 
     /// <summary>The content of the disks in each backup that a test has made.</summary>
     private readonly Dictionary<string, byte[][]> _content = [];
+
+    private Action<ProcessStartInfo>? _beforeProgram;
 
     private string Share => Directory.CreateDirectory(Path.Combine(_root.FullName, "backup")).FullName;
 
@@ -47,14 +50,12 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.Equal([office], Left);
     }
 
-    /// <summary>Another cluster has restored the VM, or a new VM has got the name of a deleted one.</summary>
-    [SkippableTheory]
-    [InlineData("c2", "i1")]
-    [InlineData("c1", "i2")]
-    public void Backups_of_another_cluster_or_an_earlier_VM_are_continued_but_not_merged(string cluster, string instance)
+    /// <summary>Another cluster has restored the VM.</summary>
+    [SkippableFact]
+    public void Backups_of_another_cluster_are_continued_but_not_merged()
     {
         string first = BackUp(0, "--keep-daily", "1").File;
-        (_daemon.Cluster, _daemon.Instance) = (cluster, instance);
+        _daemon.Cluster = "c2";
 
         Assert.Equal(first, BackUp(1, "--keep-daily", "1").BasedOn);
 
@@ -228,9 +229,9 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.All(expected, backup => Assert.True(_content[backup].Zip(Restore(backup)).All(disk => disk.First.AsSpan().SequenceEqual(disk.Second))));
     }
 
-    private byte[][] Restore(string from)
+    private byte[][] Restore(string from, string vm = Vm, params string[] options)
     {
-        (ExitCode code, _, string error) = Run(0, "restore", "vm", Vm, "--from", from);
+        (ExitCode code, _, string error) = Run(0, ["restore", "vm", vm, "--from", from, .. options]);
         Assert.True(code == ExitCode.Done, error);
         return [.. DiskDaemon.Disks.Select(disk => File.ReadAllBytes(_daemon.RestoredOf(disk)))];
     }
@@ -238,10 +239,12 @@ public sealed partial class BackupCommandTests : IDisposable
     /// <summary>Changes the disks of the VM, and backs it up.</summary>
     private Made BackUp(double day, params string[] options) => BackUp(Change((int)(day * 10)), day, options);
 
+    private Made BackUp(byte[][] content, double day, params string[] options) => BackUp(Vm, content, day, options);
+
     /// <param name="content">The present content of the disks.</param>
-    private Made BackUp(byte[][] content, double day, params string[] options)
+    private Made BackUp(string vm, byte[][] content, double day, params string[] options)
     {
-        (ExitCode code, string output, string error) = Run(day, ["backup", "vm", Vm, "--to", Share, "--new", "-o", "json", .. options]);
+        (ExitCode code, string output, string error) = Run(day, ["backup", "vm", vm, "--to", Share, "--new", "-o", "json", .. options]);
         Assert.True(code == ExitCode.Done, error);
         var made = new Made(JsonNode.Parse(output)![0]!, error);
         _content[made.File] = content;
@@ -263,10 +266,15 @@ public sealed partial class BackupCommandTests : IDisposable
 
     private (ExitCode Code, string Out, string Error) Run(double day, params string[] words)
     {
-        Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
-        using var kctl = new Kctl { OnRun = ProgramCall.Start, Time = new(_start.AddDays(day)) };
-        return (kctl.Invoke(_daemon.Path, words), kctl.Out, kctl.Error);
+        SkipWithoutQemu();
+        using var kctl = new Kctl { OnRun = ProgramCall.Start, BeforeProgram = _beforeProgram, Time = new(_start.AddDays(day)) };
+        _daemon.ListsVms = words[0] != "restore" || words.Contains("--replace");
+        ExitCode code = kctl.Invoke(_daemon.Path, words);
+        _daemon.ListsVms = false;
+        return (code, kctl.Out, kctl.Error);
     }
+
+    private static void SkipWithoutQemu() => Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
 
     /// <returns>The new length.</returns>
     private static long Truncate(string path, int lost)

@@ -77,9 +77,7 @@ public sealed class CorrectionTests
     [InlineData("get pod web-01 -o yaml", "get vms web-01 -o yaml")]
     [InlineData("get netwroks", "get networks")]
     [InlineData("get members", "get nodes")]
-    [InlineData("clone vm web-01 web-02", "create vm web-02 --from web-01")]
-    [InlineData("copy db/before", "create vm db-2 --from db/before")]
-    [InlineData("clone", "create vm web-01-2 --from web-01")]
+    [InlineData("copy db/before db-2", "clone vm db/before db-2")]
     [InlineData("get interfaces", "get nics")]
     [InlineData("get addresses", "get ips --network private")]
     [InlineData("get ips private", "get ips --network private")]
@@ -116,7 +114,7 @@ public sealed class CorrectionTests
     [InlineData("get", "  networks   List networks.\n", "Next: kctl get vms\n")]
     [InlineData("cluster", "  token", "Next: kctl cluster status\n")]
     [InlineData("delete", "  vm        Delete VMs", "Next: kctl help delete\n")]
-    [InlineData("create", "  network  Create a network for guests, on all nodes (--type vxlan) or on one (nat, bridge).\n", "Next: kctl create vm")]
+    [InlineData("create", "  network   Create a network for guests, on all nodes (--type vxlan) or on one (nat, bridge).\n", "Next: kctl create vm")]
     [InlineData("cluster set", "  encryption", "Next: kctl cluster set encryption wireguard\n")]
     [InlineData("frobnicate", "  get         List VMs, ", "Next: kctl create vm")]
     [InlineData("get frobnications", "  networks   List networks.\n", "Next: kctl get vms\n")]
@@ -232,7 +230,7 @@ public sealed class CorrectionTests
         foreach (Command command in Below(root).Prepend(root))
         {
             string[] examples = [.. Commands.CommandWithExamples.Of(command)];
-            Assert.InRange(examples.Length, 1, 3);
+            Assert.True(examples.Length is >= 1 and <= 3, $"{command.Name} has {examples.Length} examples: {string.Join("; ", examples)}");
             foreach (string example in examples)
             {
                 string line = example.Split('|', '>').Select(part => part.Trim()).First(part => part.StartsWith("kctl ", StringComparison.Ordinal));

@@ -5,11 +5,12 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Web;
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
 
-/// <summary>A daemon with one VM that has a data disk. qemu-nbd serves its disks, and receives those of a restored VM.</summary>
+/// <summary>A daemon whose VMs all have the same two disks. qemu-nbd serves these, and receives those of a restored VM.</summary>
 internal sealed class DiskDaemon : IDisposable
 {
     /// <summary>The network of the backups that a released version has written.</summary>
@@ -20,18 +21,39 @@ internal sealed class DiskDaemon : IDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-disks-");
     private readonly FakeDaemon _daemon;
     private readonly string _vm;
+    private readonly List<string> _refused = [];
 
     public DiskDaemon(string vm)
     {
         _vm = vm;
-        _daemon = new FakeDaemon(Answer) { AfterAnswer = Serve };
+        Instance = "i1";
+        _daemon = new FakeDaemon(OverrideOrAnswer) { AfterAnswer = Serve, IsConcurrent = true };
     }
 
     public string Path => _daemon.Path;
 
     public string Cluster { get; set; } = "c1";
 
-    public string Instance { get; set; } = "i1";
+    /// <summary>The identity of each VM, by its name.</summary>
+    public Dictionary<string, string> Vms { get; } = [];
+
+    /// <summary>The identity of the first VM.</summary>
+    public string Instance
+    {
+        get => Vms[_vm];
+        set => Vms[_vm] = value;
+    }
+
+    /// <summary>If false, the list of VMs is empty, so that a restore can create them.</summary>
+    public bool ListsVms { get; set; }
+
+    /// <summary>The name of the data disk.</summary>
+    public string DataDisk { get; set; } = Disks[1];
+
+    /// <summary>Returns another answer to a request, or null.</summary>
+    public Func<string, byte[]?>? Override { get; set; }
+
+    public List<string> Requests => _daemon.Requests;
 
     /// <summary>The raw file of a disk of the VM.</summary>
     public string FileOf(string disk) => System.IO.Path.Combine(_directory.FullName, disk);
@@ -45,26 +67,44 @@ internal sealed class DiskDaemon : IDisposable
         _directory.Delete(recursive: true);
     }
 
+    private byte[] OverrideOrAnswer(string request)
+    {
+        byte[]? other = Override?.Invoke(request);
+        if (other is not null && IsDisk(request))
+        {
+            _refused.Add(request);
+        }
+
+        return other ?? Answer(request);
+    }
+
     private byte[] Answer(string request) => request.Split('?')[0].Split(' ') switch
     {
         _ when IsDisk(request) => "HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray(),
         ["GET", Routes.Status] => Reply(Samples.Status().Replace("\"c1\"", $"\"{Cluster}\"", StringComparison.Ordinal)),
         ["GET", Routes.Networks] => Reply(Samples.Networks.Replace("\"nodes\":", $"\"spec\":{NetworkSpec},\"nodes\":", StringComparison.Ordinal)),
         ["GET", Routes.Groups or Routes.Backups or Routes.Nodes or Routes.Nics] => Reply("[]"),
-        ["GET", Routes.Vms] => Reply($"[{Samples.Vm(_vm)}]"),
-        ["GET", var path] when path == $"{Routes.Vms}/{_vm}" => Reply(Detail()),
+        ["GET", Routes.Vms] => Reply($"[{string.Join(',', Vms.Keys.Where(_ => ListsVms).Select(vm => Summary(vm).ToJsonString()))}]"),
+        ["GET", var path] when path.Split('/') is [_, _, "vms", var vm] && Vms.ContainsKey(vm) => Reply(Detail(vm)),
         ["POST", Routes.Vms] => Reply(Samples.VmCreated),
         ["POST", Routes.Groups or Routes.Networks or Routes.Networks + "/private"] =>
             Reply(JsonSerializer.Serialize(new ChangeReceipt("updated", "Network", "private", "node-a"), ApiJson.Default.ChangeReceipt)),
         _ => Reply(""),
     };
 
-    private string Detail()
+    private JsonNode Summary(string vm)
+    {
+        JsonNode summary = JsonNode.Parse(Samples.Vm(vm))!;
+        summary["instanceId"] = Vms[vm];
+        return summary;
+    }
+
+    private string Detail(string vm)
     {
         JsonNode detail = JsonNode.Parse(Samples.VmDetail)!;
-        detail["summary"]!["name"] = _vm;
-        detail["instanceId"] = Instance;
-        detail["spec"] = JsonNode.Parse($$"""{"name":"{{_vm}}","disks":[{"image":"debian-12"},{"name":"data","sizeBytes":1048576}]}""");
+        detail["summary"]!["name"] = vm;
+        detail["instanceId"] = Vms[vm];
+        detail["spec"] = JsonNode.Parse($$"""{"name":"{{vm}}","disks":[{"image":"debian-12"},{"name":"{{DataDisk}}","sizeBytes":1048576}]}""");
         return detail.ToJsonString();
     }
 
@@ -76,7 +116,7 @@ internal sealed class DiskDaemon : IDisposable
     {
         // The connection with the list of disks only holds the moment.
         NameValueCollection query = HttpUtility.ParseQueryString(request.Split('?')[^1]);
-        if (!IsDisk(request) || query["disks"] is not null)
+        if (!IsDisk(request) || _refused.Remove(request) || query["disks"] is not null)
         {
             return;
         }

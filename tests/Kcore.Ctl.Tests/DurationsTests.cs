@@ -1,5 +1,6 @@
 using FsCheck;
 using FsCheck.Fluent;
+using Kcore.Client;
 using Kcore.Ctl.Commands;
 using Kcore.Ctl.Output;
 
@@ -28,7 +29,7 @@ public sealed class DurationsTests
     [InlineData("31d")]
     [InlineData("1e3s")]
     [InlineData("NaN")]
-    public void Anything_else_is_refused(string text) => Assert.Throws<CommandFailure>(() => Durations.Parse(text, TimeSpan.FromDays(30)));
+    public void Anything_else_is_refused(string text) => Assert.Throws<ProblemException>(() => Durations.Parse(text, TimeSpan.FromDays(30)));
 
     [Fact]
     public void An_age_is_read_as_it_is_written() => Prop.ForAll<NonNegativeInt>(seconds =>

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Kcore.Client;
 using Kcore.Contracts;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
@@ -174,8 +175,8 @@ public sealed class ExitCodeTests
     public void A_daemon_that_says_nothing_is_6()
     {
         using var daemon = new FakeDaemon(_ => []) { HoldOpen = true };
-        var client = new Client.DaemonClient(daemon.Path, CancellationToken.None) { ReadTimeout = TimeSpan.FromMilliseconds(100) };
-        CommandFailure failure = Assert.Throws<CommandFailure>(() => client.Get("/v1/status"));
+        var client = new KcoreClient(new SocketEndpoint(daemon.Path), CancellationToken.None) { ReadTimeout = TimeSpan.FromMilliseconds(100) };
+        ProblemException failure = Assert.Throws<ProblemException>(client.GetStatus);
         Assert.Equal(ExitCode.NotReachable, failure.ExitCode);
         Assert.Contains("did not answer within 0.1 s", failure.Message, StringComparison.Ordinal);
     }

@@ -33,6 +33,9 @@ internal sealed class FakeDaemon : IDisposable
     /// <summary>Keeps connections open after the answer, as a followed stream does.</summary>
     public bool HoldOpen { get; init; }
 
+    /// <summary>Answers further requests while a connection is open.</summary>
+    public bool IsConcurrent { get; init; }
+
     /// <summary>Receives the request line and the connection after the answer, to continue with another protocol.</summary>
     public Action<string, Socket>? AfterAnswer { get; init; }
 
@@ -53,30 +56,50 @@ internal sealed class FakeDaemon : IDisposable
 
     private void Serve()
     {
+        List<Task> connections = [];
         try
         {
             while (true)
             {
-                using Socket client = _listener.Accept();
-                try
+                Socket client = _listener.Accept();
+                if (IsConcurrent)
                 {
-                    string line = ReadRequest(client);
-                    client.Send(_answer(line));
-                    AfterAnswer?.Invoke(line, client);
-                    if (HoldOpen)
-                    {
-                        _hold.Wait();
-                    }
+                    connections.Add(Task.Factory.StartNew(
+                        () => Serve(client), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
                 }
-                catch (SocketException)
+                else
                 {
-                    // The client closed the connection before it read the whole response. Some tests expect this.
+                    Serve(client);
                 }
             }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
             // The listener was disposed at the end of the test.
+        }
+
+        Task.WaitAll(connections);
+    }
+
+    private void Serve(Socket client)
+    {
+        try
+        {
+            string line = ReadRequest(client);
+            client.Send(_answer(line));
+            AfterAnswer?.Invoke(line, client);
+            if (HoldOpen)
+            {
+                _hold.Wait();
+            }
+        }
+        catch (SocketException)
+        {
+            // The client closed the connection before it read the whole response. Some tests expect this.
+        }
+        finally
+        {
+            client.Dispose();
         }
     }
 

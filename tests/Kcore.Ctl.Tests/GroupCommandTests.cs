@@ -1,4 +1,4 @@
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Manifests;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;

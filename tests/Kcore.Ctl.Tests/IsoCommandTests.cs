@@ -1,8 +1,9 @@
 using System.Net;
 using System.Net.WebSockets;
 using System.Text;
-using Kcore.Contracts;
+using Kcore.Client;
 using Kcore.Ctl.Ui;
+using Kcore.Web;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -45,8 +46,11 @@ public sealed class IsoCommandTests
     public void The_copy_of_a_VM_gets_the_ISO_file_that_was_given()
     {
         string original = Samples.VmDetail.Replace("[]}", """[],"spec":{"name":"web-01","disks":[{"image":"debian-12"}]}}""", StringComparison.Ordinal);
-        using var daemon = new FakeDaemon(line => line.StartsWith("POST", StringComparison.Ordinal) ? Reply(Samples.Problem("AlreadyExists"), 409) : Reply(line == "GET /v1/vms/web-01" ? original : ""));
-        Assert.Equal(ExitCode.Refused, Kctl.Run(daemon.Path, "create", "vm", "copy", "--from", "web-01", "--iso", "/srv/rescue.iso", "--boot", "iso").Code);
+        using var daemon = new FakeDaemon(line =>
+            line.StartsWith("GET", StringComparison.Ordinal) ? Reply(original) : Reply(Samples.Problem("AlreadyExists"), 409));
+        string[] command = ["create", "vm", "copy", "--from", "web-01", "--iso", "/srv/rescue.iso", "--boot", "iso", "--target-node", "node-b"];
+        Assert.Equal(ExitCode.Refused, Kctl.Run(daemon.Path, command).Code);
+        Assert.Equal("POST /v1/vms/web-01/copy", daemon.Requests[^1]);
         Assert.Contains(""","isos":[{"image":"/srv/rescue.iso"}],"boot":"iso"}""", daemon.LastBody, StringComparison.Ordinal);
     }
 
@@ -62,7 +66,7 @@ public sealed class IsoCommandTests
     public async Task The_page_gets_the_screen_through_a_web_socket()
     {
         using var daemon = new FakeDaemon(_ => Encoding.UTF8.GetBytes("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kcore-screen\r\n\r\nRFB 003.008\n")) { HoldOpen = true };
-        using var server = UiServer.Start(0, daemon.Path, UiSecrets.New(), "#/screen/win");
+        using var server = UiServer.Start(0, new SocketEndpoint(daemon.Path), UiSecrets.New(), "#/screen/win");
         using CancellationTokenSource end = new();
         Task running = server.RunAsync(end.Token);
         CookieContainer cookies = new();

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using Kcore.Ctl.Commands;
 using Kcore.TestKit;
 
@@ -26,6 +27,9 @@ internal sealed class Kctl : IDisposable
 
     /// <summary>Receives the programs that kctl starts.</summary>
     public Func<ProgramCall, int> OnRun { get; init; } = call => throw new InvalidOperationException($"{call.Program} was not expected");
+
+    /// <summary>Called before a job starts a program.</summary>
+    public Action<ProcessStartInfo>? BeforeProgram { get; init; }
 
     /// <summary>The value of KCORE_HOST.</summary>
     public string? Host { get; init; }
@@ -70,6 +74,7 @@ internal sealed class Kctl : IDisposable
         Interrupt.Token)
     {
         Run = OnRun,
+        BeforeProgram = BeforeProgram,
         Etc = Etc,
     };
 }

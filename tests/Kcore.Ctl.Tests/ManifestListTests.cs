@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Manifests;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -62,7 +63,7 @@ public sealed class ManifestListTests
             request => request.StartsWith("GET /v1/vms/", StringComparison.Ordinal) ? Reply("""{"code":"Unavailable","message":"node node-a does not answer","details":[]}""", 503) : Answer(request),
             "get", "vms", "-o", "yaml");
         Assert.Equal((ExitCode.Partial, "VM 'web-01' has no spec: node node-a does not answer\n"), (code, error));
-        Assert.Contains("spec is required", Assert.Throws<CommandFailure>(() => ManifestFile.Parse("f", text)).Problem.Message, StringComparison.Ordinal);
+        Assert.Contains("spec is required", Assert.Throws<ProblemException>(() => ManifestFile.Parse("f", text)).Problem.Message, StringComparison.Ordinal);
     }
 
     [Fact]

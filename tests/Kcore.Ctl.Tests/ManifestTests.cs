@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.Text;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Manifests;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -37,7 +38,10 @@ public sealed class ManifestTests : IDisposable
     {
         string text = $"kind: {kind}\nmetadata:\n  name: a\nspec:\n  {field}: {value}\n";
 
-        Assert.Contains($"spec.{field} has no entries", Assert.Throws<CommandFailure>(() => ManifestFile.Parse("f", text)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            $"spec.{field} has no entries",
+            Assert.Throws<ProblemException>(() => ManifestFile.Parse("f", text)).Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]
@@ -115,7 +119,7 @@ public sealed class ManifestTests : IDisposable
     [InlineData("# nothing\n---\n", "f holds no manifest", null)]
     public void What_is_not_understood_is_refused_with_its_place_058(string text, string message, string? next)
     {
-        Problem problem = Assert.Throws<CommandFailure>(() => ManifestFile.Parse("f", text)).Problem;
+        Problem problem = Assert.Throws<ProblemException>(() => ManifestFile.Parse("f", text)).Problem;
         Assert.Equal(ErrorCode.InvalidArgument, problem.Code);
         Assert.Contains(message, problem.Message, StringComparison.Ordinal);
         Assert.StartsWith(next ?? "", problem.Next ?? problem.Details.FirstOrDefault() ?? "", StringComparison.Ordinal);
@@ -168,9 +172,18 @@ public sealed class ManifestTests : IDisposable
     [Fact]
     public void A_file_of_brackets_or_without_an_end_is_refused()
     {
-        Assert.Contains("levels", Assert.Throws<CommandFailure>(() => ManifestFile.Parse("f", new string('[', 500_000))).Problem.Message, StringComparison.Ordinal);
-        Assert.Contains("larger than", Assert.Throws<CommandFailure>(() => ManifestFile.Read("/dev/zero", () => Stream.Null)).Problem.Message, StringComparison.Ordinal);
-        Assert.Contains("there is no file", Assert.Throws<CommandFailure>(() => ManifestFile.Read("/nowhere/at/all", () => Stream.Null)).Problem.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "levels",
+            Assert.Throws<ProblemException>(() => ManifestFile.Parse("f", new string('[', 500_000))).Problem.Message,
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "larger than",
+            Assert.Throws<ProblemException>(() => ManifestFile.Read("/dev/zero", () => Stream.Null)).Problem.Message,
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "there is no file",
+            Assert.Throws<ProblemException>(() => ManifestFile.Read("/nowhere/at/all", () => Stream.Null)).Problem.Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]
@@ -190,7 +203,7 @@ public sealed class ManifestTests : IDisposable
             {
                 ManifestFile.Parse("f", new string(text));
             }
-            catch (CommandFailure)
+            catch (ProblemException)
             {
                 // Most of the random files are refused, as expected.
             }

@@ -1,8 +1,9 @@
 using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Cryptography;
-using Kcore.Contracts;
-using Kcore.Ctl.Backups;
+using Kcore.Transfers.Disks;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Kcore.Contracts;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl.Tests;
 

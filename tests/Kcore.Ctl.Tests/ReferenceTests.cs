@@ -9,8 +9,8 @@ public sealed class ReferenceTests
 {
     [Theory]
     [InlineData("cre", "create")]
-    [InlineData("create|", "vm network backup group user token alert")]
-    [InlineData("help|create|", "vm network backup group user token alert")]
+    [InlineData("create|", "vm network schedule group user token alert")]
+    [InlineData("help|create|", "vm network schedule group user token alert")]
     [InlineData("ls|im", "images")]
     [InlineData("delete|vm|", "vm-a vm-b")]
     [InlineData("stop|vm|vm-b", "vm-b")]

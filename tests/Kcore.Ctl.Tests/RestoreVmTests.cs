@@ -1,8 +1,6 @@
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
-using Kcore.Ctl.Commands;
-using Kcore.Ctl.Output;
-using Kcore.Ctl.Restores;
+using Kcore.Transfers.Restores;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -15,9 +13,9 @@ public sealed class RestoreVmTests
         VmNicRequest first = new() { Network = "private", Model = "virtio", MacAddress = "52:54:00:00:00:01", Ip = "10.0.0.5" };
         VmNicRequest second = new() { Network = "dmz" };
 
-        Assert.Equal<VmNicRequest>([first, second], VmRestore.NicsOf([first, second], [], isCopy: false));
-        Assert.Equal<VmNicRequest>([first with { Network = "lab", Ip = null }], VmRestore.NicsOf([first, second], ["lab"], isCopy: false));
-        Assert.Equal<VmNicRequest>([first with { Ip = null, MacAddress = null }, second], VmRestore.NicsOf([first], ["private", "dmz"], isCopy: true));
+        Assert.Equal<VmNicRequest>([first, second], VmReturn.NicsOf([first, second], [], isClone: false));
+        Assert.Equal<VmNicRequest>([first with { Network = "lab", Ip = null }], VmReturn.NicsOf([first, second], ["lab"], isClone: false));
+        Assert.Equal<VmNicRequest>([first with { Ip = null, MacAddress = null }, second], VmReturn.NicsOf([first], ["private", "dmz"], isClone: true));
     }
 
     [Theory]
@@ -63,14 +61,15 @@ public sealed class RestoreVmTests
     public void A_VM_returns_with_as_much_protection_as_is_possible(int refusals, bool? protect, string? copyOn)
     {
         int left = refusals;
-        using var daemon = new FakeDaemon(_ => left-- > 0 ? Reply(Samples.Problem("FailedPrecondition"), 409) : Reply("{}"));
-        var session = new Session(
-            new Surroundings(TextWriter.Null, TextWriter.Null, _ => null, TimeProvider.System, _ => { }, false, false, () => Stream.Null, CancellationToken.None),
-            OutputFormat.Table,
-            new DaemonClient(daemon.Path, CancellationToken.None));
         var asked = new CreateVmRequest { Name = "db-01", Protect = true, CopyOn = "node-b" };
 
-        (CreateVmRequest possible, Problem? reason) = RestoreVm.Protectable(session, asked);
+        (CreateVmRequest possible, Problem? reason) = VmReturn.Protectable(asked, _ =>
+        {
+            if (left-- > 0)
+            {
+                throw new ProblemException(new Problem(ErrorCode.FailedPrecondition, "it is so", [], null));
+            }
+        });
 
         Assert.Equal(asked with { Protect = protect, CopyOn = copyOn }, possible);
         Assert.Equal(refusals == 0 ? null : "it is so", reason?.Message);

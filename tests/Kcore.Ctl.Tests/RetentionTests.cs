@@ -1,4 +1,4 @@
-using Kcore.Ctl.Backups;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
 

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
-using Kcore.Contracts;
-using Kcore.Ctl.Backups;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
 

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Manifests;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;

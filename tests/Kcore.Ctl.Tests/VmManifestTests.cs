@@ -1,5 +1,6 @@
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Manifests;
+using Kcore.Transfers.Manifests;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -108,7 +109,7 @@ public sealed class VmManifestTests
     public void What_is_not_understood_is_refused_with_its_place_058(string spec, string message, string? next)
     {
         string text = $"kind: VM\nmetadata: {{name: a}}\nspec: {(spec.StartsWith('{') ? spec : $"{{{spec}}}")}\n";
-        Problem problem = Assert.Throws<CommandFailure>(() => ManifestFile.Parse("f", text)).Problem;
+        Problem problem = Assert.Throws<ProblemException>(() => ManifestFile.Parse("f", text)).Problem;
         Assert.Equal(ErrorCode.InvalidArgument, problem.Code);
         Assert.Contains(message, problem.Message, StringComparison.Ordinal);
         Assert.StartsWith(next ?? "", problem.Next ?? problem.Details.FirstOrDefault() ?? "", StringComparison.Ordinal);

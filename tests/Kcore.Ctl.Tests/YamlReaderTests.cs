@@ -1,4 +1,4 @@
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using YamlDotNet.RepresentationModel;
 
 namespace Kcore.Ctl.Tests;

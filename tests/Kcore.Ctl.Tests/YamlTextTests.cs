@@ -1,7 +1,7 @@
 using System.Text.Json;
 using FsCheck;
 using FsCheck.Fluent;
-using Kcore.Ctl.Output;
+using Kcore.Transfers.Formats;
 using YamlDotNet.Serialization;
 
 namespace Kcore.Ctl.Tests;

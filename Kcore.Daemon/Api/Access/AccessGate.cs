@@ -1,8 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
-using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Vms.Schedules;
+using Kcore.Daemon.Tasks;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -12,7 +11,7 @@ namespace Kcore.Daemon.Api.Access;
 /// Checks each request that has a token or comes from the web process. The node that receives a request decides before it forwards anything, and filters the
 /// answer. Other nodes trust it, because a node has the cluster key anyway.
 /// </summary>
-internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode target, NodeProxy proxy, OwnKctl kctl, TimeProvider time)
+internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode target, NodeProxy proxy, TransferWorkers workers, TimeProvider time)
 {
     private const string Scheme = "Bearer";
     private const int LoginBytes = 1024;
@@ -23,7 +22,12 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
     /// <summary>Replaces the caller of the connection with the owner of the token, for this request.</summary>
     public Task IdentifyAsync(HttpContext context, RequestDelegate serve)
     {
-        if (context.Features.Get<WebConnection>() is not null || context.Request.Headers.Authorization.Count > 0)
+        bool isFromWeb = context.Features.Get<WebConnection>() is not null;
+        if (!isFromWeb && workers.GrantOf(TokenOf(context)) is { } job)
+        {
+            context.Features.Set(ApiCaller.WithJob(job));
+        }
+        else if (isFromWeb || context.Request.Headers.Authorization.Count > 0)
         {
             context.Features.Set(ApiCaller.WithToken(Verify(TokenOf(context), catalog.Current.Current)));
         }
@@ -37,9 +41,9 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
         ApiCaller? caller = ApiCaller.Of(context);
         if (caller is null or { Grant: null, IsAnonymous: false })
         {
-            if (kctl.ActorOf(caller?.ProcessId) is { IsLimited: true } actor)
+            if (caller?.Job is { Actor: { IsLimited: true } actor } job)
             {
-                AccessRules.CheckOwnKctl(actor.User, context.Request);
+                AccessRules.CheckJob(actor.User, job.Vms, context.Request);
             }
 
             return serve(context);

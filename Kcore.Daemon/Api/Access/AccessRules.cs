@@ -10,17 +10,22 @@ namespace Kcore.Daemon.Api.Access;
 internal sealed class AccessRules(Account account)
 {
     /// <summary>Whether the subject of such a task is a VM.</summary>
-    public static bool IsVmTask(string? kind) => kind is "move" or "copy" or "snapshot" or "rollback";
+    public static bool IsVmTask(string? kind) => kind is "move" or "copy" or "snapshot" or "rollback" or "restore";
 
-    /// <summary>Limits the kctl that the daemon runs as root for an operator. A restore would also bring back networks, ports and groups.</summary>
-    public static void CheckOwnKctl(string user, HttpRequest request)
+    /// <summary>Limits the worker of an operator's job to the VMs of this job. A restore would also bring back networks, ports and groups.</summary>
+    public static void CheckJob(string user, ImmutableArray<string> vms, HttpRequest request)
     {
-        if (!HttpMethods.IsGet(request.Method)
-            && !request.Path.StartsWithSegments(Routes.Vms, StringComparison.Ordinal)
-            && !request.Path.StartsWithSegments(Routes.Disks, StringComparison.Ordinal))
+        if (!request.Path.StartsWithSegments(Routes.Vms, StringComparison.Ordinal) && !request.Path.StartsWithSegments(Routes.Disks, StringComparison.Ordinal))
         {
-            throw new RefusedException(
-                ErrorCode.PermissionDenied, $"'{user}' may not restore networks, published ports, groups or schedules", ["this needs the role admin"]);
+            if (!HttpMethods.IsGet(request.Method))
+            {
+                throw new RefusedException(
+                    ErrorCode.PermissionDenied, $"'{user}' may not restore networks, published ports, groups or schedules", ["this needs the role admin"]);
+            }
+        }
+        else if (request.RouteValues["name"] is string vm && !vms.Contains(vm, StringComparer.Ordinal))
+        {
+            throw new RefusedException(ErrorCode.PermissionDenied, $"the backup belongs to VM '{vm}', which the request of '{user}' does not name");
         }
     }
 
@@ -67,7 +72,7 @@ internal sealed class AccessRules(Account account)
         }
     }
 
-    /// <summary>Such names become parts of paths, and arguments of a kctl that runs as root.</summary>
+    /// <summary>Such names become parts of paths for a worker that runs as root.</summary>
     private static void PlainName(string? name, string what)
     {
         if (!string.IsNullOrWhiteSpace(name))
@@ -98,6 +103,8 @@ internal sealed class AccessRules(Account account)
             case CopyVmRequest copy:
                 PlainName(copy.Name, "VM");
                 Vm(copy.Name);
+                OnlyAdmins(copy.AllowSpoofing == true, "allow spoofing");
+                Check(copy.Settings);
                 break;
             case AttachDiskRequest disk:
                 // The name does not prove the owner: shop-db-data can be the disk db-data of the VM shop.

@@ -1,6 +1,6 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Api.Alerts;
 

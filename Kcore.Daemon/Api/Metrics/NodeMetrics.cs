@@ -47,6 +47,12 @@ internal sealed class NodeMetrics(
             "kcore_backup_last_success_timestamp_seconds",
             "Each VM of a backup schedule has a backup that is at least as new; 0 if a VM has none.",
             backups.Current.Where(s => s.Present.Any()).Select(s => new Sample(s.LastSuccess?.ToUnixTimeSeconds() ?? 0, ("schedule", s.Schedule.Name))));
+        text.Gauge(
+            "kcore_backup_last_copy_timestamp_seconds",
+            "Each VM of a backup schedule has a backup at the other site that is at least as new; 0 if a VM has none there.",
+            from state in backups.Current
+            where state.Schedule.Repository is not null && state.Present.Any()
+            select new Sample(state.LastCopy?.ToUnixTimeSeconds() ?? 0, ("schedule", state.Schedule.Name)));
         guests.AddTo(text);
         AddCluster(text, now, known);
         AddLog(text, now.Consensus);

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tasks;
 
 namespace Kcore.Daemon.Api.Tasks;
 

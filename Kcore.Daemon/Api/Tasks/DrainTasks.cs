@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Departures;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;

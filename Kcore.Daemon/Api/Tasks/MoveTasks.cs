@@ -3,6 +3,7 @@ using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;

@@ -6,6 +6,7 @@ using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Web;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Extensions;
 using Microsoft.AspNetCore.Http.Features;

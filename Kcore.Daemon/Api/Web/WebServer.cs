@@ -5,6 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Hosting;
+using Kcore.Web;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -131,7 +132,7 @@ internal static class WebServer
 
     private static async Task FileAsync(HttpContext context, string name)
     {
-        await using Stream? file = context.Request.Method is "GET" or "HEAD" ? PageFiles.Open(typeof(WebServer).Assembly, name) : null;
+        await using Stream? file = context.Request.Method is "GET" or "HEAD" ? PageFiles.Open(name) : null;
         if (file is null)
         {
             await DaemonProxy.RefuseAsync(context, ErrorCode.NotFound, "there is no such page");

@@ -4,6 +4,9 @@ namespace Kcore.Daemon.Catalog.Facts;
 /// <param name="Node">Name of the node that publishes the fact. Schedules name their nodes too, so that a host that was installed again goes on.</param>
 internal sealed record BackupFact(string Schedule, string Vm, string Node)
 {
+    /// <summary>As <see cref="VmFact.Instance"/>. The fact belongs to this machine, whatever name it has now. Null from older nodes.</summary>
+    public string? Instance { get; init; }
+
     /// <summary>When a user of this node has requested a backup besides those of the schedule.</summary>
     public DateTimeOffset? Requested { get; init; }
 
@@ -26,4 +29,18 @@ internal sealed record BackupFact(string Schedule, string Vm, string Node)
 
     /// <summary>A command that helps on this node.</summary>
     public string? Remedy { get; init; }
+
+    /// <summary>When a user has cancelled the backup. No node makes it up.</summary>
+    public DateTimeOffset? Cancelled { get; init; }
+
+    /// <summary>The <see cref="Made"/> of the latest backup that this node has copied to another site.</summary>
+    public DateTimeOffset? Copied { get; init; }
+
+    /// <summary>Identifies the repository of <see cref="Copied"/> and <see cref="CopyFailed"/>.</summary>
+    public string? Repository { get; init; }
+
+    /// <summary>When the latest attempt to copy failed. Null if it succeeded.</summary>
+    public DateTimeOffset? CopyFailed { get; init; }
+
+    public string? CopyFailure { get; init; }
 }

@@ -180,6 +180,7 @@ internal static partial class FactCodec
             Cover = f.OptionalNumber(15, (ulong?)v?.Cover) switch { 0 => VmCover.None, (ulong)VmCover.Complete => VmCover.Complete, _ => VmCover.Incomplete },
             StartedAt = (long)f.OptionalNumber(16, (ulong?)v?.StartedAt, MaxUnixMilliseconds / 1000),
             After = f.OptionalText(17, v?.After),
+            Instance = f.OptionalText(18, v?.Instance),
         };
 
         // Validate the name, because nodes that the VM moves to use it in unit and file names.
@@ -196,6 +197,12 @@ internal static partial class FactCodec
         Failed = Time(ref f, 9, v?.Failed),
         Failure = f.OptionalText(10, v?.Failure),
         Remedy = f.OptionalText(11, v?.Remedy),
+        Instance = f.OptionalText(12, v?.Instance),
+        Cancelled = Time(ref f, 13, v?.Cancelled),
+        Copied = Time(ref f, 14, v?.Copied),
+        Repository = f.OptionalText(15, v?.Repository),
+        CopyFailed = Time(ref f, 16, v?.CopyFailed),
+        CopyFailure = f.OptionalText(17, v?.CopyFailure),
     };
 
     private static FindingFact Finding(ref MapFields f, FindingFact? v) => new(

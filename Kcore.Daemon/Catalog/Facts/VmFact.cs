@@ -63,11 +63,15 @@ internal sealed record VmFact(
     /// <summary>The name of the VM for which each start waits.</summary>
     public string? After { get; init; }
 
+    /// <summary>As <see cref="VmDetail.InstanceId"/>. Unlike <see cref="Id"/>, it outlasts a restore. Null from older nodes.</summary>
+    public string? Instance { get; init; }
+
     public bool Equals(VmFact? other) =>
         other is not null
         && (Id, Name, Cpus, MemoryBytes, DiskBytes, State, Reason, CreatedAt, DrainedFrom, UntilRestart)
             == (other.Id, other.Name, other.Cpus, other.MemoryBytes, other.DiskBytes, other.State, other.Reason, other.CreatedAt, other.DrainedFrom, other.UntilRestart)
-        && (Description, Labels, Cover, StartedAt, After) == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After)
+        && (Description, Labels, Cover, StartedAt, After, Instance)
+            == (other.Description, other.Labels, other.Cover, other.StartedAt, other.After, other.Instance)
         && Attachments.AsSpan().SequenceEqual(other.Attachments.AsSpan());
 
     public override int GetHashCode() => Id.GetHashCode();

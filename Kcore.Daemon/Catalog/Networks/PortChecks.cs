@@ -111,7 +111,10 @@ internal static class PortChecks
             return settled with { AtIpv6 = Known(settled) is not { AtIpv6: false } };
         }
 
-        PublishRule? Known(PublishRule rule) => present?.Ports.Rules.FirstOrDefault(r => r.ToString() == rule.ToString());
+        // A rule that only gets another target, as after the rename of a VM, keeps its host and its addresses.
+        PublishRule? Known(PublishRule rule) => present?.Ports.Rules
+            .Select(r => r.Nic is null || rule.Nic is null ? r : r with { Nic = rule.Nic })
+            .FirstOrDefault(r => r.ToString() == rule.ToString());
     }
 
     /// <summary>Returns the command that publishes what a request adds to an existing network.</summary>

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Storage;
 using Kcore.Gossip.Wire.Sealing;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Cluster.Trust;
 

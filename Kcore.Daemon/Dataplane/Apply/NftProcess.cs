@@ -2,11 +2,11 @@ using System.Collections.Immutable;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Dataplane.Apply;
 

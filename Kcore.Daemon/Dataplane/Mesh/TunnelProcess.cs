@@ -1,6 +1,6 @@
 using System.Globalization;
-using Kcore.Contracts;
 using Kcore.Daemon.Programs;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Dataplane.Mesh;
 

@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Storage.Events;
 /// <param name="Via"><c>kctl</c>, <c>page</c> or <c>api</c>, as the client says.</param>
 internal sealed record EventActor(string User, string? Login, string Node, string Via)
 {
-    /// <summary>True for a viewer or an operator. Programs that the daemon runs for this user may change only VMs.</summary>
+    /// <summary>True for a viewer or an operator. The jobs of this user may change only VMs.</summary>
     public bool IsLimited { get; init; }
 
     public string Name => Login is null ? User : $"{Login} as {User}";

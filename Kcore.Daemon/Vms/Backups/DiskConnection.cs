@@ -1,6 +1,6 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Platform;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Backups;
 

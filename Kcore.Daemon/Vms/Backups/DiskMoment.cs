@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Backups;
 

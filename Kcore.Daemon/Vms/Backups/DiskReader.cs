@@ -11,6 +11,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Backups;
 
@@ -80,7 +81,10 @@ internal sealed class DiskReader(
         if (vm.Phase != VmPhase.Ready)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"the disk of VM '{vm.Name}' cannot be read while it is {local.Status.Current.State}", ["the command can be repeated afterwards"], $"kctl get vm {vm.Name}");
+                ErrorCode.FailedPrecondition,
+                $"the disk of VM '{vm.Name}' cannot be read while it is {local.Status.Current.State}",
+                [Problem.Temporary],
+                $"kctl get vm {vm.Name}");
         }
 
         VmFiles files = directories.Of(vm.Name);
@@ -154,7 +158,8 @@ internal sealed class DiskReader(
             throw vm.Hypervisor == HypervisorKind.CloudHypervisor
                 ? new RefusedException(
                     ErrorCode.FailedPrecondition, $"the disk of VM '{vm.Name}' can be read only while the VM is off, because it does not run with QEMU", next: $"kctl stop vm {vm.Name}")
-                : new RefusedException(ErrorCode.FailedPrecondition, $"the hypervisor of VM '{vm.Name}' has just started", ["the command can be repeated in some seconds"], $"kctl get vm {vm.Name}");
+                : new RefusedException(
+                    ErrorCode.FailedPrecondition, $"the hypervisor of VM '{vm.Name}' has just started", [Problem.Temporary], $"kctl get vm {vm.Name}");
         }
 
         VmFiles files = directories.Of(vm.Name);
@@ -182,7 +187,7 @@ internal sealed class DiskReader(
         VmState present = local.Status.Current.State;
         if (present is not (VmState.Stopped or VmState.Failed))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {present}", ["the command can be repeated when it runs or is off"], $"kctl get vm {vm.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {present}", [Problem.Temporary], $"kctl get vm {vm.Name}");
         }
 
         // Without a lock, because the VM may start at any time. Its disks then change, so the connections end.

@@ -1,5 +1,5 @@
 using System.Text;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
 
@@ -18,7 +19,7 @@ internal enum CopyCommand : ushort
     Checkpoint = 0x4b43,
 
     /// <summary>
-    /// Not part of NBD. The request has a key. The reply has the <see cref="Contracts.BlockSum"/> of each block, counted from the start of the range.
+    /// Not part of NBD. The request has a key. The reply has the <see cref="BlockSum"/> of each block, counted from the start of the range.
     /// </summary>
     Sums = 0x4b53,
 }
@@ -33,7 +34,7 @@ internal readonly record struct CopyRequest(CopyCommand Command, ushort Flags, u
 
     /// <summary>The number of bytes that follow the header.</summary>
     public uint DataLength =>
-        Command is CopyCommand.Write or CopyCommand.Checkpoint ? Length : Command == CopyCommand.Sums ? Contracts.BlockSum.Bytes : 0u;
+        Command is CopyCommand.Write or CopyCommand.Checkpoint ? Length : Command == CopyCommand.Sums ? BlockSum.Bytes : 0u;
 
     /// <exception cref="InvalidDataException">The header is not one of a request, or the data is longer than <see cref="CopyProtocol.DataMax"/>.</exception>
     public static CopyRequest Read(ReadOnlySpan<byte> header)

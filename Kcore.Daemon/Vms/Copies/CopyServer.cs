@@ -2,10 +2,10 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
 

@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
 

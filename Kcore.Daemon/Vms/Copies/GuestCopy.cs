@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
 

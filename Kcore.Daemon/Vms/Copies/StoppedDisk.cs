@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Copies;
 

@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Disks;
 

@@ -1,6 +1,6 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Disks;
 

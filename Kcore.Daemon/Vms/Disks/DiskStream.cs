@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Disks;
 

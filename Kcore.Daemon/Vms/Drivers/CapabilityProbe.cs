@@ -1,10 +1,10 @@
 using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
-using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Netlink.Virtualization;
+using Kcore.Transfers.Programs;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Drivers;

@@ -2,6 +2,8 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Vms.Drivers;
 

@@ -108,6 +108,9 @@ internal sealed record VmDirectories(string Data, string Runtime)
     /// <summary>Directory with one directory for each VM.</summary>
     public string OfVms => Path.Combine(Data, "vms");
 
+    /// <summary>Exists while units must not start VMs (<see cref="Protection.StartGate"/>). Names of VMs have no dots.</summary>
+    public string StartsWait => Path.Combine(Runtime, "starts.wait");
+
     public VmFiles Of(string vm) => new(Path.Combine(OfVms, vm), Path.Combine(Runtime, vm));
 
     /// <summary>Returns the directory for the disks of a VM in a storage.</summary>

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using YamlDotNet.RepresentationModel;
 
 namespace Kcore.Daemon.Vms.Images;

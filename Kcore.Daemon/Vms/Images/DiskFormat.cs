@@ -3,6 +3,7 @@ using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Images;
 

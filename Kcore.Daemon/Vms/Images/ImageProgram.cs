@@ -2,9 +2,9 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Vms.Images;
 

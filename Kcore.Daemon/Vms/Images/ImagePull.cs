@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Images;

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Vms.Images;
 

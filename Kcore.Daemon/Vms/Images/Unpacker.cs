@@ -4,6 +4,8 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Vms.Files;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Programs;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Vms.Images;

@@ -8,6 +8,7 @@ using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.Gossip;
+using Kcore.Transfers.Formats;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Protection;

@@ -8,12 +8,13 @@ namespace Kcore.Daemon.Vms.Protection;
 /// <summary>Tells users what happens to a VM whose node does not answer.</summary>
 internal static class FailoverText
 {
-    public static string Of(HostedVm vm, CatalogSnapshot now)
+    /// <param name="restore">The command that restores a backup of the VM. Null if none is known.</param>
+    public static string Of(HostedVm vm, CatalogSnapshot now, string? restore = null)
     {
         string silent = $"node {now.NameOf(vm.Node)} does not answer";
         if (now.View.Protections.GetValueOrDefault(vm.Fact.Id) is not { Ending: CopyEnding.None } row)
         {
-            return silent;
+            return restore is null ? silent : $"{silent}; another node can restore its backup: {restore}";
         }
 
         string copy = now.NameOf(row.Copy), verb = vm.Fact.State == VmState.Stopped ? "moves to" : "starts on";
@@ -31,4 +32,10 @@ internal static class FailoverText
 
         bool Answers(NodeId node) => now.Gossip.Members.Find(node) is { Status: MemberStatus.Alive or MemberStatus.Suspect };
     }
+
+    /// <summary>Returns what has happened to a VM whose row is a tombstone, as the text after its name.</summary>
+    /// <param name="wasHere">Whether this node had the VM itself. The row does not distinguish a restore from a deletion after a failover.</param>
+    public static string EndOf(ProtectionFact row, CatalogSnapshot now, bool wasHere) => wasHere && row.Ending == CopyEnding.DeletedKeepingDisks
+        ? "was restored elsewhere or deleted while its node did not answer"
+        : $"was deleted on node {now.NameOf(row.Owner)}";
 }

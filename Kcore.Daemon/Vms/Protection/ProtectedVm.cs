@@ -122,7 +122,7 @@ internal sealed class ProtectedVm
 }
 
 /// <summary>The protected VMs of this node.</summary>
-internal sealed class ProtectedVms : IRunPermit
+internal sealed class ProtectedVms
 {
     /// <summary>
     /// While this host was off, a user may have failed a VM over although it was alone. So such a guest starts only when the log has named this node, or when
@@ -142,6 +142,7 @@ internal sealed class ProtectedVms : IRunPermit
 
     public ProtectedVm Of(VmRecord vm) => _vms.GetOrAdd(vm.Id, _ => new ProtectedVm());
 
+    /// <inheritdoc cref="IRunPermit.Obstacle"/>
     public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || MayRun(Of(vm), vm.Protection, hypervisor)
         ? null
         : "a copy of its disk is on another node, and the cluster's log has not confirmed yet that the VM may run here (kctl cluster status)";

@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
-using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Monitors;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Protection;
 

@@ -205,7 +205,7 @@ internal sealed class VmOwnership(
             }
         }
 
-        GiveUp(vm, local, row.Owner, row.IsDeleted ? $"was deleted on node {now.NameOf(row.Owner)}" : $"runs on node {now.NameOf(row.Owner)} by now");
+        GiveUp(vm, local, row.Owner, row.IsDeleted ? FailoverText.EndOf(row, now, wasHere: true) : $"runs on node {now.NameOf(row.Owner)} by now");
     }
 
     /// <param name="cause">The text after the name of the VM.</param>

@@ -237,7 +237,10 @@ internal sealed class VmStandby(
         switch (there.History)
         {
             case null when row is { IsDeleted: true }:
-                return await RemoveAsync(vm, row.Ending == CopyEnding.Deleted ? DiskWarrant.VmDeleted : null, $"the VM was deleted on node {name}");
+                // No move has taken the NICs of a VM that was given up for a restore.
+                await (row.Ending == CopyEnding.Deleted ? Task.CompletedTask : own.DetachAsync(vm, token));
+                string end = FailoverText.EndOf(row, confirmed.Snapshot, wasHere: _labels.Of(vm)?.Role == DiskRole.Disk);
+                return await RemoveAsync(vm, row.Ending == CopyEnding.Deleted ? DiskWarrant.VmDeleted : null, $"the VM {end}");
             case null when there.Phase is null:
                 return await RemoveAsync(vm, null, isRemoved ? "the node of the VM was removed from the cluster" : $"node {name} does not have the VM");
             case null:

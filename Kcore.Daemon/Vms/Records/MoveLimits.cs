@@ -1,5 +1,6 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Records;
 

@@ -3,10 +3,19 @@ using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
 
-/// <summary>Keeps a guest paused while another node may run its VM.</summary>
+/// <summary>Keeps a guest off or paused while another node may run its VM.</summary>
 internal interface IRunPermit
 {
     /// <summary>Returns why the guest may not run at the moment. Null if no other node can have started the VM.</summary>
     /// <param name="hypervisor">The process that has the guest.</param>
     string? Obstacle(VmRecord vm, RunningProcess? hypervisor);
+
+    /// <summary>Whether a start must wait, because the daemon has not read the log yet. The end of the wait wakes the VM.</summary>
+    bool IsWaiting(VmRecord vm);
+
+    /// <summary>Whether the row of the VM in the log is a tombstone. Such a VM never starts.</summary>
+    bool IsDeleted(VmRecord vm);
+
+    /// <summary>Returns the name of the node that has taken over a protected VM, or null.</summary>
+    string? NewOwnerOf(VmRecord vm);
 }

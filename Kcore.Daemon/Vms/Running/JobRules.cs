@@ -95,6 +95,6 @@ internal static class JobRules
             (Job.Restore, _) => $"VM '{vm}' is being restored already",
             _ => $"another command is changing the disks or the node of VM '{vm}'",
         },
-        ["the command can be repeated afterwards"],
+        [Problem.Temporary],
         running == Job.Snapshot ? $"kctl get snapshots {vm}" : $"kctl describe vm {vm}");
 }

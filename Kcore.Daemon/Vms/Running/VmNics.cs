@@ -102,6 +102,9 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
         return [.. vm.Nics.Select(n => present.FirstOrDefault(p => p.Network == n.Network))];
     }
 
+    /// <inheritdoc cref="VmDetail.InstanceId"/>
+    public string? InstanceOf(VmRecord vm) => vm.InstanceId ?? Of(vm).FirstOrDefault()?.AttachmentId;
+
     /// <summary>Returns what the hypervisor needs for the NICs that are attached.</summary>
     public IEnumerable<VmLaunchNic> LaunchOf(VmRecord vm) => vm.Nics.Zip(Of(vm)).Where(n => n.Second is not null).Select(n => LaunchOf(n.First, n.Second!));
 

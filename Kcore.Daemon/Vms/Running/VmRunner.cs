@@ -156,6 +156,19 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
         await RememberAsync(vm, token);
     }
 
+    /// <summary>Whether the next start is prepared, and <see cref="HoldAsync"/> does not prevent it.</summary>
+    public static bool IsStartable(VmFiles files)
+    {
+        try
+        {
+            return VmStart.Read(files.Start).Held is null;
+        }
+        catch (VmStartException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>Configures whether the host starts the VM at boot, which it should do only if the VM is supposed to run.</summary>
     /// <returns>Why the unit was not written, or null.</returns>
     public async Task<string?> RememberAsync(VmRecord vm, CancellationToken token) => Restarts ? await supervisor.InstallAsync([units.Vm(vm)], token) : null;

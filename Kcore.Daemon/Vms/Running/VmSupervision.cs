@@ -18,7 +18,7 @@ namespace Kcore.Daemon.Vms.Running;
 internal sealed partial class VmSupervision(
     LocalVm local, VmTable table,
     VmJobs jobs, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
-    IRunPermit protection, GuestPing ping, ICatalog catalog, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
+    IRunPermit protection, GuestPing ping, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
 
@@ -66,6 +66,11 @@ internal sealed partial class VmSupervision(
     {
         bool hasJob = HasJob(local.Watch.Read(jobs.Current, HasJob));
         VmRun run = await LookAsync(vm, token);
+        if (protection.IsDeleted(vm))
+        {
+            return await KeepOffAsync(vm, token);
+        }
+
         if (run.Process is not null && vm.IsWanted)
         {
             _startsSeen = vm.Starts;
@@ -101,6 +106,9 @@ internal sealed partial class VmSupervision(
 
         switch (step)
         {
+            case VmStep.Start when protection.IsWaiting(vm):
+                local.Report(s => s with { State = VmState.Starting, Reason = "it waits some seconds for the cluster's log" });
+                return GuestLook;
             case VmStep.Start when !await _delay.IsOverAsync(vm.After, token):
                 await RenewAsync(vm, token);
                 return GuestLook;
@@ -109,7 +117,7 @@ internal sealed partial class VmSupervision(
                 {
                     await StartAsync(vm, token);
                 }
-                catch (VmStartException) when (NewOwnerOf(vm) is { } owner)
+                catch (VmStartException) when (protection.NewOwnerOf(vm) is { } owner)
                 {
                     // This node has returned after a failover. It has already lost the NICs, and is about to give up the VM.
                     local.Report(s => s with { State = VmState.Starting, Reason = $"node {owner} has taken it over" });
@@ -270,13 +278,19 @@ internal sealed partial class VmSupervision(
         local.Report(s => s with { State = VmState.Starting, Reason = null, Progress = null });
     }
 
-    /// <summary>Returns the name of the node that has taken over a protected VM, or null.</summary>
-    private string? NewOwnerOf(VmRecord vm)
+    /// <summary>Ends a VM whose row is a tombstone. Giving it up needs a quorum, so the files for the next start must prevent it until then.</summary>
+    private async Task<TimeSpan> KeepOffAsync(VmRecord vm, CancellationToken token)
     {
-        CatalogSnapshot now = catalog.Current.Current;
-        return vm.Protection is { IsAlone: false } && now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Owner != self.Id
-            ? now.NameOf(row.Owner)
-            : null;
+        const string Reason = "the cluster has deleted it, or has restored it on another node";
+        if (VmRunner.IsStartable(_files))
+        {
+            await runner.HoldAsync(vm, _files, Reason, token);
+        }
+
+        await runner.KillAsync(vm, _files, token);
+        await ForgetAsync();
+        local.Report(s => s with { State = VmState.Stopped, Reason = Reason, Process = null, Prepared = null });
+        return GuestLook;
     }
 
     private async Task StopAsync(VmRecord vm, RunningProcess process, CancellationToken token)

@@ -1,27 +1,25 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Globalization;
-using System.Text.Json;
-using System.Text.Json.Nodes;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Reconciliation;
-using Kcore.Daemon.Storage.Events;
-using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Tasks;
 using Kcore.Gossip;
+using Kcore.Transfers.Restores;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Vms.Schedules;
 
 /// <summary>
-/// Makes the backups for which this node is responsible (<see cref="ScheduleState"/>), one VM after the other, with <c>kctl backup vm</c>. A failure is published, so
-/// that another node takes over. If the daemon ends during a backup, kctl loses its connection and ends too. The next one waits for it, because kctl locks the directory
-/// of the VM.
+/// Begins the work of schedules for which this node is responsible (<see cref="ScheduleState"/>). Each schedule has tasks of its own, so a directory or a
+/// repository that hangs holds up no other one.
 /// </summary>
 internal sealed class BackupLoop(
-    OwnKctl kctl, LocalNode self, ClusterLoop cluster, CatalogHub catalog, BackupSchedules schedules, EventLog events, TimeProvider time, ILogger logger)
+    LocalNode self, ClusterLoop cluster, CatalogHub catalog, BackupSchedules schedules, ScheduledBackups backups, ScheduledCopies copies, TaskBoard tasks,
+    TransferWorkers workers, TimeProvider time, ILogger logger)
     : Upkeep<BackupStep>("backups", time, logger)
 {
     /// <summary>The time of day and the end of another node send no notification.</summary>
@@ -29,6 +27,14 @@ internal sealed class BackupLoop(
 
     /// <summary>For how long the backups of a deleted VM are listed.</summary>
     private static readonly TimeSpan Memory = TimeSpan.FromDays(90);
+
+    /// <summary>A copy waits for the end of the backups, but not for ever if one run follows the other.</summary>
+    private static readonly TimeSpan CopyDelayMax = TimeSpan.FromHours(12);
+
+    /// <summary>The last survey of each schedule, and when it is repeated because it has failed.</summary>
+    private readonly ConcurrentDictionary<string, (BackupStep.Survey Survey, TimeSpan Until)> _surveys = new(StringComparer.Ordinal);
+
+    protected override int AtOnce => int.MaxValue;
 
     protected override IEnumerable<BackupStep> Due(Watch read)
     {
@@ -40,30 +46,43 @@ internal sealed class BackupLoop(
 
         read.Within(Look);
         ImmutableArray<ScheduleState> states = schedules.StatesOf(now);
-        DateTimeOffset oldest = Time.GetUtcNow() - Memory;
-        var listed = states.SelectMany(s => s.Vms.Where(v => v.Exists || v.Latest?.Made > oldest).Select(v => FactKeys.Backup(s.Schedule.Name, v.Vm))).ToHashSet(StringComparer.Ordinal);
+        HashSet<string> listed = [.. states.SelectMany(KeysOf)];
         return
         [
-            .. states.SelectMany(s => s.Vms.Where(v => v.Node == self.Name).Select(v => new BackupStep.Make(s.Schedule, v))),
+            .. states.SelectMany(state => StepsOf(state, now)),
             .. schedules.Own(now).Select(f => FactKeys.Backup(f.Schedule, f.Vm)).Where(key => !listed.Contains(key)).Select(key => new BackupStep.Forget(key)),
         ];
     }
 
-    protected override object KeyOf(BackupStep step) => step is BackupStep.Make make ? (make.Schedule.Name, make.State.Vm) : step;
+    protected override object KeyOf(BackupStep step) => step switch
+    {
+        BackupStep.BackUp(var schedule) => (schedule.Name, typeof(BackupStep.BackUp)),
+        BackupStep.Copy(var schedule) => (schedule.Name, typeof(BackupStep.Copy)),
+        _ => step,
+    };
 
     protected override async Task<StepFailure?> DoAsync(BackupStep step, CancellationToken token)
     {
         switch (step)
         {
-            case BackupStep.Make(var schedule, var state):
-                DateTimeOffset begun = Time.GetUtcNow();
-                KctlEnd end = await kctl.RunAsync(CommandOf(schedule, state), token);
+            case BackupStep.BackUp({ Name: var name, Spec.To: var to } schedule):
+                var run = new TaskPlan("backup", name, $"back up the VMs of schedule {name} to {to}", (task, t) => backups.RunAsync(name, task, t));
+                if (await IsCancelledAsync(run, schedule, s => s.Spec.To, token))
+                {
+                    await backups.SkipAsync(name, token);
+                }
 
-                // The result is published after the check. If the daemon ends meanwhile, the next one repeats both, and so removes the temporary VM.
-                KctlEnd? check = end.Code == 0 && CheckOf(schedule, state) is { } words ? await kctl.RunAsync(words, token) : null;
-                await schedules.UpdateAsync(schedule.Name, [state.Vm], ResultOf(end, begun, Time.GetUtcNow(), check), token);
-                string result = end.Code == 0 ? $"was backed up to {schedule.Spec.To}" : $"was not backed up: {end.Problem.Message}";
-                events.Add(end.Code == 0 ? "VmBackedUp" : "VmBackupFailed", $"VM {state.Vm} {result}", self.Id.ToString(), null, ("vm", state.Vm));
+                break;
+            case BackupStep.Copy({ Name: var name, Spec.CopyTo: var to } schedule):
+                var copy = new TaskPlan("offsite", name, $"copy the backups of schedule {name} to {to}", (task, t) => copies.RunAsync(name, task, t));
+                if (await IsCancelledAsync(copy, schedule, s => (s.Spec.To, s.Spec.CopyTo), token))
+                {
+                    await copies.PostponeAsync(name, token);
+                }
+
+                break;
+            case BackupStep.Survey survey:
+                _surveys[survey.Schedule] = (survey, await TrySurveyAsync(survey, token) ? TimeSpan.MaxValue : Now + ScheduleState.Retry);
                 break;
             case BackupStep.Forget(var key):
                 await cluster.PutAsync([LocalWrite.Remove(key, (ushort)FactKind.Backup)], token);
@@ -73,64 +92,86 @@ internal sealed class BackupLoop(
         return null;
     }
 
-    /// <summary>Returns the changes of the published fact that the result of kctl causes.</summary>
-    /// <param name="check">The result of <see cref="CheckOf"/>. Null if the schedule has no check.</param>
-    internal static Func<BackupFact, BackupFact> ResultOf(KctlEnd end, DateTimeOffset begun, DateTimeOffset ended, KctlEnd? check = null)
+    /// <summary>Returns the keys of the facts that are still needed. The latest ones of a renamed VM have its old name.</summary>
+    private IEnumerable<string> KeysOf(ScheduleState state) =>
+        from vm in state.Vms
+        where vm.Exists || vm.Latest?.Made > Time.GetUtcNow() - Memory
+        from name in (string[])[vm.Vm, vm.Latest?.Vm ?? vm.Vm, vm.Copy.Latest?.Vm ?? vm.Vm]
+        select FactKeys.Backup(state.Schedule.Name, name);
+
+    private IEnumerable<BackupStep> StepsOf(ScheduleState state, CatalogSnapshot now)
+    {
+        BackupSchedule schedule = state.Schedule;
+        bool isBackingUp = state.Vms.Any(vm => vm.Node == self.Name);
+        if (isBackingUp)
+        {
+            yield return new BackupStep.BackUp(schedule);
+        }
+
+        if (state.Vms.Any(vm => vm.Copy.Node == self.Name && (!isBackingUp || Time.GetUtcNow() - vm.Copy.Missing > CopyDelayMax)))
+        {
+            yield return new BackupStep.Copy(schedule);
+        }
+
+        var survey = new BackupStep.Survey(schedule.Name, schedule.Spec.To!, now.View.Removals.Count);
+        if (schedule.Nodes.FirstOrDefault(BackupSchedules.Live(now).Contains) == self.Name
+            && !(_surveys.TryGetValue(schedule.Name, out (BackupStep.Survey Survey, TimeSpan Until) last) && last.Survey == survey && Now < last.Until))
+        {
+            yield return survey;
+        }
+    }
+
+    /// <summary>Runs a task to its end. Ends it early if the schedule is deleted, leaves this node, or gets another place.</summary>
+    /// <returns>Whether a user has cancelled the task.</returns>
+    private async Task<bool> IsCancelledAsync<TPlace>(TaskPlan plan, BackupSchedule schedule, Func<BackupSchedule, TPlace> placeOf, CancellationToken token)
+    {
+        DaemonTask task = tasks.Start(plan);
+        using var watching = CancellationTokenSource.CreateLinkedTokenSource(token);
+        Task changed = catalog.Current.WhenAsync(IsObsolete, watching.Token);
+        await Task.WhenAny(task.EndedAsync(token), changed);
+        await watching.CancelAsync();
+        token.ThrowIfCancellationRequested();
+        if (!changed.IsCompletedSuccessfully)
+        {
+            return task.IsCancelled;
+        }
+
+        await task.CancelAsync(token);
+        return false;
+
+        bool IsObsolete(CatalogSnapshot now) => BackupSchedule.Find(now.View, schedule.Name) is not { } present
+            || !present.Nodes.Contains(self.Name) || !Equals(placeOf(present), placeOf(schedule));
+    }
+
+    /// <summary>Publishes the backups in the directory of which no node knows. Their node was removed, or belonged to another cluster.</summary>
+    /// <returns>False if the directory cannot be read. The next backup reports that.</returns>
+    private async Task<bool> TrySurveyAsync(BackupStep.Survey survey, CancellationToken token)
     {
         try
         {
-            if (end.Code == 0 && JsonNode.Parse(end.Output) is JsonArray and [JsonObject made])
-            {
-                Problem? failed = check is { Code: not 0 } ? check.Problem : null;
-                string? warning = failed is not null ? $"the backup was made, but its check has failed: {failed.Message}"
-                    : (string?)made["damaged"] is { } damaged ? $"the new backup is whole, but older ones are damaged: {damaged}"
-                    : (string?)made["notMerged"] is { } notMerged ? $"older backups are not merged yet: {notMerged}"
-                    : null;
-                return fact => fact with
-                {
-                    Made = begun,
-                    Bytes = (long?)made["bytes"] ?? 0,
-                    Count = (int?)made["backups"] ?? 0,
-                    TotalBytes = (long?)made["totalBytes"] ?? 0,
-                    Failed = warning is null ? null : ended,
-                    Failure = warning is null ? null : FactText.Shortened(warning),
-                    Remedy = RemedyOf(failed),
-                };
-            }
+            WorkerLine found = await workers.RunAsync(new WorkerOrder { Survey = new SurveyJob(survey.Directory) }, JobGrant.OfDaemon, task: null, token);
+            ScheduleState state = schedules.StateOf(survey.Schedule);
+            var machines = new Machines(catalog.Current.Current.View);
+            var unknown = (
+                from vm in found.Survey!.Value
+                let name = machines.NameOf(vm.Vm.Name, vm.Vm.Instance)
+                where name is not null && ObjectName.IsValid(name) && state.Schedule.Covers(name) && vm.Latest > Time.GetUtcNow() - Memory
+                where !state.Vms.Any(known => known.Vm == name && known.Latest is not null)
+                orderby vm.Latest descending
+                select vm with { Vm = vm.Vm with { Name = name } }).DistinctBy(vm => vm.Vm.Name).ToDictionary(vm => vm.Vm.Name, StringComparer.Ordinal);
+            await schedules.UpdateAsync(survey.Schedule, unknown.Values.Select(vm => vm.Vm), Adopt, token);
+            return true;
+
+            // This node may have made a backup meanwhile.
+            BackupFact Adopt(BackupFact fact) => fact.Made is null && unknown[fact.Vm] is var vm
+                ? fact with { Made = vm.Latest, Bytes = vm.Bytes, Count = vm.Backups, TotalBytes = vm.TotalBytes }
+                : fact;
         }
-        catch (JsonException)
+        catch (RefusedException)
         {
-            // Reported below, as every other unexpected answer.
+            return false;
         }
-
-        Problem problem = end.Problem;
-        return fact => fact with { Failed = ended, Failure = FactText.Shortened(problem.Message), Remedy = RemedyOf(problem) };
     }
-
-    /// <summary>Returns the command that follows a backup. Null if there is none.</summary>
-    internal static string[]? CheckOf(BackupSchedule schedule, VmBackupState state) => schedule.Spec.Check != true ? null
-        : ["backup", "check", state.Vm, "--from", schedule.Spec.To!, .. schedule.Spec.Boot == true ? ["--boot"] : Array.Empty<string>()];
-
-    /// <summary>
-    /// A backup by hand belongs to no series, so it neither merges others nor is merged. Users often request it when the guest is already broken.
-    /// </summary>
-    internal static string[] CommandOf(BackupSchedule schedule, VmBackupState state)
-    {
-        string[] command =
-            ["backup", "vm", state.Vm, "--to", schedule.Spec.To!, .. schedule.Spec.Limit is { } rate ? ["--limit", rate] : Array.Empty<string>()];
-        return state.IsByHand ? command :
-        [
-            .. command,
-            "--series", schedule.Name,
-            .. Keep("--keep-daily", schedule.Spec.KeepDaily),
-            .. Keep("--keep-weekly", schedule.Spec.KeepWeekly),
-            .. Keep("--keep-monthly", schedule.Spec.KeepMonthly),
-        ];
-    }
-
-    private static string? RemedyOf(Problem? problem) => problem?.Next is { Length: <= 120 } next ? next : null;
-
-    private static string[] Keep(string option, int? count) => count is { } number ? [option, number.ToString(CultureInfo.InvariantCulture)] : [];
 }
 
 internal abstract record BackupStep
@@ -139,7 +180,13 @@ internal abstract record BackupStep
     {
     }
 
-    internal sealed record Make(BackupSchedule Schedule, VmBackupState State) : BackupStep;
+    internal sealed record BackUp(BackupSchedule Schedule) : BackupStep;
+
+    internal sealed record Copy(BackupSchedule Schedule) : BackupStep;
+
+    /// <summary>Reads the directory.</summary>
+    /// <param name="Removals">The number of removed nodes. Their facts have gone with them.</param>
+    internal sealed record Survey(string Schedule, string Directory, int Removals) : BackupStep;
 
     /// <summary>Withdraws what this node has published about a schedule or a VM that is gone.</summary>
     internal sealed record Forget(string Key) : BackupStep;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -14,7 +15,13 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
 
     public IEnumerable<Finding> Findings => Finding.ClusterWide(schedules.Current.SelectMany(s => FindingsOf(s, self.Name, time.GetUtcNow())));
 
-    public ImmutableArray<BackupSummary> List() => [.. schedules.Current.Select(Summarise)];
+    public ImmutableArray<BackupSummary> List() =>
+        [.. schedules.Current.Select(s => Summarise(s) with { TimeZone = HostZone.TextOf(s.Schedule.ZoneOr(schedules.Zone), time.GetUtcNow()) })];
+
+    /// <returns>Null if there are no schedules.</returns>
+    public ImmutableArray<ScheduleStatus>? Status() => schedules.Current is { IsEmpty: false } states
+        ? [.. states.Select(s => new ScheduleStatus(s.Schedule.Name, s.LastSuccess, s.Schedule.Repository is not null, s.LastCopy))]
+        : null;
 
     internal static IEnumerable<Finding> FindingsOf(ScheduleState state, string self, DateTimeOffset now)
     {
@@ -27,20 +34,52 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return new Finding(
                 "backups",
                 state.Vms.Any(v => v.Missing is not null && node.Any(f => f.Vm == v.Vm)) ? Severity.Failure : Severity.Warning,
-                $"backup '{name}' of VM '{first.Vm}'{others} failed on node {node.Key}: {first.Failure}",
-                node.Key == self && first is { Remedy: { } next } ? next : $"kctl describe backup {name}");
+                $"schedule '{name}': the backup of VM '{first.Vm}'{others} failed on node {node.Key}: {first.Failure}",
+                node.Key == self && first is { Remedy: { } next } ? next : $"kctl describe schedule {name}");
         }
 
         VmBackupState[] missing = [.. state.Vms.Where(v => v.Missing is not null)];
         if (missing.Length > 0 && state.Failures.IsEmpty && missing.All(v => v.Node is null))
         {
-            yield return new Finding("backups", Severity.Warning, $"backup '{name}' is due, but none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}", "kctl get nodes");
+            yield return Warning($"schedule '{name}' is due, but none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}", next: "kctl get nodes");
         }
-        else if (missing.Where(v => now - v.Missing > Late).ToArray() is [var first, ..] late)
+
+        if (state.Vms.Where(v => now - v.Overdue > Late).ToArray() is [var oldest, ..] late)
         {
-            yield return new Finding("backups", Severity.Warning, $"backup '{name}' is late for {late.Length} of {state.Vms.Length} VMs, such as '{first.Vm}'", $"kctl describe backup {name}");
+            string age = oldest.Latest?.Made is { } made ? $"whose latest backup is of {TextOf(made)}" : "which has no backup";
+            yield return Warning(
+                $"schedule '{name}' is late for {late.Length} of {state.Vms.Count(v => v.Exists)} VMs, such as '{oldest.Vm}', {age}",
+                next: $"kctl describe schedule {name}");
+        }
+
+        if (state.Schedule.Spec.Vms is { } named && !state.Vms.Any(v => v.Exists && named.Contains(v.Vm)) && now - state.Schedule.Since > Late)
+        {
+            yield return Warning($"schedule '{name}' backs nothing up, because none of its VMs exists", next: $"kctl describe schedule {name}");
+        }
+
+        if (state.Schedule.Spec.TimeZone is { } zone && state.Schedule.Nodes.Contains(self) && HostZone.Find(zone) is null)
+        {
+            yield return Warning($"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}", next: "apt-get install tzdata");
+        }
+
+        if (CopyFindingOf(state, now) is { } copy)
+        {
+            yield return Warning($"schedule '{name}': {copy}", next: $"kctl describe schedule {name}");
         }
     }
+
+    private static string? CopyFindingOf(ScheduleState state, DateTimeOffset now)
+    {
+        string age = state.LastCopy is { } last ? $"the last complete copy is of {TextOf(last)}" : "there is no complete copy";
+        return state.Vms.Select(v => v.Copy.Failure).OfType<BackupFact>().FirstOrDefault() is { } failed
+            ? $"the copy to {state.Schedule.Spec.CopyTo} failed on node {failed.Node}, and {age}: {failed.CopyFailure}"
+            : state.Vms.Any(v => now - v.Copy.Missing > 2 * Late) ? $"the copy to {state.Schedule.Spec.CopyTo} is late, and {age}"
+            : null;
+    }
+
+    private static Finding Warning(string text, string next) => new("backups", Severity.Warning, text, next);
+
+    private static string TextOf(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd HH:mm 'UTC'", CultureInfo.InvariantCulture);
 
     internal static BackupSummary Summarise(ScheduleState state)
     {
@@ -51,7 +90,10 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             state.Next,
             state.LastSuccess,
             state.Schedule.Spec,
-            [.. state.Vms.Select(v => Summarise(v, failures.GetValueOrDefault(v.Vm)))]);
+            [.. state.Vms.Select(v => Summarise(v, failures.GetValueOrDefault(v.Vm)))])
+        {
+            LastCopy = state.LastCopy,
+        };
     }
 
     private static VmBackups Summarise(VmBackupState vm, BackupFact? failure) => new(
@@ -61,7 +103,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             { Exists: false } => "Deleted",
             { Missing: not null, Node: null } => "Failed",
             { Missing: not null } => "Running",
-            { Latest: null } => "Waiting",
+            { Latest: null } or { Overdue: not null } => "Waiting",
             _ => "Ready",
         },
         vm.Latest?.Made,
@@ -69,5 +111,9 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
         vm.Latest?.Count ?? 0,
         vm.Latest?.Bytes ?? 0,
         vm.Latest?.TotalBytes ?? 0,
-        failure is { Failed: { } failed, Remedy: var next } ? new BackupFailure(failure.Node, failed, failure.Failure ?? "unknown", next) : null);
+        failure is { Failed: { } failed, Remedy: var next } ? new BackupFailure(failure.Node, failed, failure.Failure ?? "unknown", next) : null)
+    {
+        Copied = vm.Copy.Copied,
+        CopyFailure = vm.Copy.Failure is { CopyFailed: { } at } copy ? new BackupFailure(copy.Node, at, copy.CopyFailure ?? "unknown", null) : null,
+    };
 }

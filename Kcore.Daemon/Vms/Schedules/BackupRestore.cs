@@ -1,60 +1,78 @@
 using System.Collections.Immutable;
-using System.Text.Json.Serialization.Metadata;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
+using Kcore.Transfers.Restores;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Daemon.Vms.Schedules;
 
-/// <summary>Lists and restores the backups of a schedule.</summary>
-internal sealed class BackupRestore(BackupSchedules schedules, OwnKctl kctl)
+/// <summary>Lists and restores the backups in a directory of this node. The directory decides what exists.</summary>
+internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, TransferWorkers workers)
 {
-    /// <summary>Returns the node that made the latest backup of a VM, and its directory there.</summary>
-    /// <exception cref="RefusedException">NotFound.</exception>
-    public (string Node, string Directory) Find(string schedule, string vm)
-    {
-        ScheduleState found = schedules.Current.FirstOrDefault(s => s.Schedule.Name == schedule)
-            ?? throw new RefusedException(ErrorCode.NotFound, $"backup '{schedule}' does not exist", next: "kctl get backups");
-        return found.Vms.FirstOrDefault(v => v.Vm == vm)?.Latest is { } latest
-            ? (latest.Node, found.Schedule.Spec.To!)
-            : throw new RefusedException(ErrorCode.NotFound, $"backup '{schedule}' has no VM '{vm}'", next: $"kctl describe backup {schedule}");
-    }
-
-    /// <summary>Returns the backups of a VM in a directory of this node.</summary>
-    /// <exception cref="RefusedException">The problem that kctl reports.</exception>
-    public Task<ImmutableArray<SingleBackup>> ListAsync(string directory, string vm, CancellationToken token) =>
-        RunAsync(["backup", "list", vm, "--from", directory], ApiJson.Default.ImmutableArraySingleBackup, token);
-
-    /// <summary>Restores a VM or a disk from a directory of this node.</summary>
-    /// <returns>The last line of the answer.</returns>
-    /// <exception cref="RefusedException">The problem that kctl reports.</exception>
-    public async Task<VmProgress> RunAsync(string directory, RestoreBackupRequest request, CancellationToken token) => request.Disk is null
-        ? new VmProgress { Vm = await RunAsync(CommandOf(directory, request), ApiJson.Default.VmReceipt, token) }
-        : new VmProgress { Disk = await RunAsync(CommandOf(directory, request), ApiJson.Default.DiskInfo, token) };
-
-    /// <summary>Each value is in one word with its option, so that kctl cannot take it for another option.</summary>
+    /// <summary>Checks a request, and returns its job.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
-    internal static string[] CommandOf(string directory, RestoreBackupRequest request)
+    public static WorkerOrder OrderOf(string directory, RestoreBackupRequest request)
     {
-        string from = request.Backup is { } backup ? Path.Combine(directory, request.Vm, ObjectName.Check(backup, "backup") + ".qcow2") : directory;
-        return
-        [
-            "restore", request.Disk is null ? "vm" : "disk", request.Vm, "--from", from,
-            .. Option("--as", request.As is { } name ? ObjectName.Check(name, "VM") : null),
-            .. Option("--target-node", request.TargetNode),
-            .. Option("--network", request.Network),
-            .. Option("--limit", request.Limit),
-            .. Option("--disk", request.Disk),
-            .. Option("--attach-to", request.AttachTo),
-            .. Flag("--stopped", request.Stopped),
-            .. Flag("--replace", request.Replace),
-            .. Flag("--force", request.Force),
-        ];
+        (string vm, BackupOrigin origin) = (ObjectName.Check(request.Vm, "VM"), new BackupOrigin(directory));
+        string? backup = Name(request.Backup, "backup"), clone = Name(request.As, "VM"), disk = Name(request.Disk, "disk");
+        string? node = Text(request.TargetNode), network = Text(request.Network), attachTo = Name(request.AttachTo, "VM");
+        long? limit = Text(request.Limit) is not { } text ? null : TransferRate.Read(text) is >= ByteSize.MiB and var rate ? rate
+            : throw new RefusedException(ErrorCode.InvalidArgument, $"the limit '{text}' is not a rate of at least 1 MiB/s", [TransferRate.Examples]);
+        bool?[] flags = [request.Stopped, request.Replace, request.Force, request.OtherMachine, request.OwnerIsOff];
+        if (disk is null ? attachTo is not null : (clone ?? node ?? network) is not null || flags.Contains(true))
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, disk is null ? "attachTo needs a disk" : "the restore of a single disk has only backup, attachTo and limit");
+        }
+
+        return disk is not null
+            ? new WorkerOrder { DiskRestore = new DiskRestoreJob(origin, vm) { Backup = backup, Disk = disk, AttachTo = attachTo, Limit = limit } }
+            : new WorkerOrder
+            {
+                Restore = new RestoreJob(origin, [vm])
+                {
+                    As = clone,
+                    Backup = backup,
+                    IsStopped = request.Stopped == true,
+                    TargetNode = node,
+                    Networks = network is null ? [] : [network],
+                    Limit = limit,
+                    Replaces = request.Replace == true,
+                    Forces = request.Force == true,
+                    AcceptsOtherMachine = request.OtherMachine == true,
+                    OwnerIsOff = request.OwnerIsOff == true,
+                },
+            };
     }
 
-    private static string[] Option(string name, string? value) => string.IsNullOrWhiteSpace(value) ? [] : [$"{name}={value.Trim()}"];
+    /// <exception cref="RefusedException">The directory cannot be read, or has no backup of the VM.</exception>
+    public async Task<ImmutableArray<SingleBackup>> ListAsync(string directory, string vm, CancellationToken token)
+    {
+        var identity = new VmIdentity(vm, new Machines(catalog.Current.Current.View).Find(vm)?.Instance);
+        var order = new WorkerOrder { List = new ListJob(new BackupOrigin(directory), [identity]) };
+        return (await workers.RunAsync(order, JobGrant.OfDaemon, task: null, token)).List!.Value;
+    }
 
-    private static string[] Flag(string name, bool? isSet) => isSet == true ? [name] : [];
+    /// <summary>Begins to restore a VM or a disk, on behalf of <see cref="EventActors.Current"/>.</summary>
+    /// <exception cref="RefusedException">InvalidArgument or ResourceExhausted.</exception>
+    public DaemonTask Start(string directory, RestoreBackupRequest request)
+    {
+        WorkerOrder order = OrderOf(directory, request);
+        string vm = request.Vm.Trim(), target = order.Restore?.As ?? order.DiskRestore?.AttachTo ?? vm;
+        string text = order.DiskRestore is { Disk: var disk } ? $"restore disk {disk} of VM {vm}" : $"restore VM {vm}{(target == vm ? "" : $" as {target}")}";
+        var grant = new JobGrant(EventActors.Current, [target]);
+        return tasks.Start(new TaskPlan("restore", target, text, async (task, token) =>
+        {
+            task.Keep(new VmProgress { State = "Restoring" });
+            WorkerLine result = await workers.RunAsync(order, grant, task, token);
+            task.Keep(new VmProgress { Vm = result.Vm, Disk = result.Disk });
+        }));
+    }
 
-    private async Task<T> RunAsync<T>(string[] words, JsonTypeInfo<T> type, CancellationToken token) => (await kctl.RunAsync(words, token)).Read(type);
+    private static string? Text(string? text) => string.IsNullOrWhiteSpace(text) ? null : text.Trim();
+
+    private static string? Name(string? text, string kind) => Text(text) is { } name ? ObjectName.Check(name, kind) : null;
 }

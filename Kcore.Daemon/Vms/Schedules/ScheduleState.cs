@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 
@@ -18,59 +17,119 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
     /// <summary>Each VM has a backup that is at least as new. Null if a VM has none, or if none is due yet.</summary>
     public DateTimeOffset? LastSuccess => Present.Any(v => v.Latest is null) ? null : Present.Min(v => v.Latest?.Made);
 
+    /// <summary>Each VM has a backup at the other site that is at least as new. Null if a VM has none there.</summary>
+    public DateTimeOffset? LastCopy => Present.Any(v => v.Copy.Copied is null) ? null : Present.Min(v => v.Copy.Copied);
+
     /// <summary>The VMs that should have a backup.</summary>
-    public IEnumerable<VmBackupState> Present => Vms.Where(v => v.Exists && (v.Latest is not null || v.Missing is not null));
+    public IEnumerable<VmBackupState> Present => Vms.Where(v => v.Exists && (v.Latest is not null || v.Missing is not null || v.Overdue is not null));
 
     /// <param name="live">Names of the nodes that are up and know schedules.</param>
     /// <param name="zone">The time zone of this host.</param>
     public static ScheduleState Of(BackupSchedule schedule, CatalogView view, IReadOnlySet<string> live, DateTimeOffset now, TimeZoneInfo zone)
     {
-        (DateTimeOffset last, DateTimeOffset next) = schedule.Around(now, zone);
-        BackupFact[] facts = [.. view.Backups.Where(b => b.Schedule == schedule.Name)];
-        ILookup<string, BackupFact> byVm = facts.ToLookup(b => b.Vm, StringComparer.Ordinal);
-        Dictionary<string, DateTimeOffset> created = view.Vms.GroupBy(v => v.Fact.Name, v => v.Fact.CreatedAt, StringComparer.Ordinal)
-            .ToDictionary(v => v.Key, v => DateTimeOffset.FromUnixTimeMilliseconds(v.Min()), StringComparer.Ordinal);
-        IEnumerable<string> covered = schedule.Spec.Vms ?? [.. created.Keys.Where(vm => !vm.StartsWith(BootCheckNames.Prefix, StringComparison.Ordinal))];
-        var scheduled = covered.ToHashSet(StringComparer.Ordinal);
+        var machines = new Machines(view);
+        ILookup<string, BackupFact> byVm = (
+            from fact in view.Backups
+            where fact.Schedule == schedule.Name
+            let name = machines.NameOf(fact.Vm, fact.Instance)
+            where name is not null
+            select (Name: name, Fact: fact)).ToLookup(f => f.Name, f => f.Fact, StringComparer.Ordinal);
+        HashSet<string> scheduled = [.. schedule.Spec.Vms ?? machines.Names.Where(schedule.Covers)];
+        DateTimeOffset? last = schedule.DueAt(now, zone);
         ImmutableArray<VmBackupState> vms = [.. scheduled.Union(byVm.Select(b => b.Key)).Order(StringComparer.Ordinal).Select(StateOf)];
-        Dictionary<string, DateTimeOffset?> latest = vms.ToDictionary(v => v.Vm, v => v.Latest?.Made, StringComparer.Ordinal);
-        Dictionary<string, DateTimeOffset?> byNode = facts.GroupBy(f => f.Node, StringComparer.Ordinal).ToDictionary(n => n.Key, n => n.Max(f => f.Made), StringComparer.Ordinal);
+        Dictionary<string, DateTimeOffset?> byNode = byVm.SelectMany(facts => facts)
+            .GroupBy(f => f.Node, StringComparer.Ordinal)
+            .ToDictionary(n => n.Key, n => n.Max(f => f.Made), StringComparer.Ordinal);
         return new ScheduleState(
             schedule,
-            next,
+            schedule.Around(now, zone).Next,
             vms,
-            [.. facts.Where(f => f.Failed is { } failed && created.ContainsKey(f.Vm) && schedule.Nodes.Contains(f.Node) && !(failed <= latest[f.Vm] && failed <= byNode[f.Node]))]);
+            [
+                .. from vm in vms
+                   from fact in byVm[vm.Vm]
+                   where fact.Failed is not null && vm.Exists && schedule.Nodes.Contains(fact.Node)
+                   where !(fact.Failed <= vm.Latest?.Made && fact.Failed <= byNode[fact.Node])
+                   select fact with { Vm = vm.Vm },
+            ]);
 
         VmBackupState StateOf(string vm)
         {
             // Until a wrong clock is right again, its backups would count as newer than all that are due.
             BackupFact? made = byVm[vm].Where(b => b.Made is not null).MaxBy(b => (b.Made <= now + ClockError, b.Made));
-            bool exists = created.TryGetValue(vm, out DateTimeOffset creation);
-            DateTimeOffset? regular = scheduled.Contains(vm) && last > schedule.Since && last > creation ? last : null;
+            if (machines.Find(vm) is not { } machine)
+            {
+                return new VmBackupState(vm, Exists: false, made, null, null) { Instance = made?.Instance, Copy = CopyOf(vm, made, null) };
+            }
+
+            DateTimeOffset creation = DateTimeOffset.FromUnixTimeMilliseconds(machine.CreatedAt);
+            DateTimeOffset? regular = scheduled.Contains(vm) && last > creation ? last : null;
 
             // A request from a node whose clock is ahead waits. Otherwise each backup would be older than the request, and would be repeated.
             DateTimeOffset? due = byVm[vm].Select(b => b.Requested).Where(r => r <= now).Append(regular).Max();
             bool IsMissing(DateTimeOffset? time) => time is not null && !(time <= made?.Made && made?.Made <= now + ClockError);
-            if (!exists || !IsMissing(due))
+            bool HasFailed(string node) => byVm[vm].Any(b => b.Node == node && b.Failed >= due && (now - b.Failed)?.Duration() < Retry);
+            bool isWanted = IsMissing(due) && !byVm[vm].Any(b => b.Cancelled >= due && b.Cancelled <= now + ClockError);
+            string? worker = isWanted ? schedule.Nodes.FirstOrDefault(node => live.Contains(node) && !HasFailed(node)) : null;
+            return new VmBackupState(vm, Exists: true, made, isWanted ? due : null, worker)
             {
-                return new VmBackupState(vm, exists, made, null, null);
+                Instance = machine.Instance,
+                IsByHand = isWanted && !IsMissing(regular),
+                Overdue = IsMissing(regular) ? FirstAfter(made?.Made ?? creation, regular!.Value) : null,
+                Copy = CopyOf(vm, made, creation),
+            };
+        }
+
+        // Returns the first time after a moment for which the schedule has wanted a backup. The present times say nothing about those before a change.
+        DateTimeOffset FirstAfter(DateTimeOffset moment, DateTimeOffset atMost) => moment < schedule.Owed
+            ? schedule.Owed.Value
+            : schedule.Around(moment > schedule.Since ? moment : schedule.Since, zone).Next is var next && next < atMost ? next : atMost;
+
+        // Facts have whole milliseconds. A time in the future comes from a wrong clock.
+        bool IsAfter(DateTimeOffset failed, DateTimeOffset change) => change.ToUnixTimeMilliseconds() > failed.ToUnixTimeMilliseconds() && change <= now;
+
+        VmCopyState CopyOf(string vm, BackupFact? made, DateTimeOffset? creation)
+        {
+            BackupFact[] facts = [.. byVm[vm].Where(f => f.Repository is not null && f.Repository == schedule.Repository)];
+            BackupFact? copy = facts.Where(f => f.Copied is not null).MaxBy(f => f.Copied);
+            if (schedule.Repository is null || creation is null || made?.Made is not { } time || time <= copy?.Copied)
+            {
+                return new VmCopyState(copy, null, null, null);
             }
 
-            bool HasFailed(string node) => byVm[vm].Any(b => b.Node == node && b.Failed >= due && (now - b.Failed)?.Duration() < Retry);
-            return new VmBackupState(vm, exists, made, due, schedule.Nodes.FirstOrDefault(node => live.Contains(node) && !HasFailed(node)))
-            {
-                IsByHand = !IsMissing(regular),
-            };
+            // The node that made the backup has it for certain. A new backup or a change of the schedule ends the pause after a failure.
+            BackupFact? failure = facts.Where(f => f.CopyFailed is not null && schedule.Nodes.Contains(f.Node)).MaxBy(f => f.CopyFailed);
+            bool rests = failure?.CopyFailed is { } failed && (now - failed).Duration() < Retry && !IsAfter(failed, schedule.Since) && !IsAfter(failed, time);
+            string? node = rests ? null : schedule.Nodes.Where(live.Contains).OrderBy(n => n != made.Node).FirstOrDefault();
+            return new VmCopyState(copy, FirstAfter(copy?.Copied ?? creation.Value, time > schedule.Since ? time : schedule.Since), node, failure);
         }
     }
 }
 
+/// <param name="Vm">The present name of the VM.</param>
 /// <param name="Exists">Whether the VM exists. Its backups remain after its deletion.</param>
 /// <param name="Latest">The latest backup of all nodes.</param>
-/// <param name="Missing">Since when another backup is due. Null if none is missing.</param>
+/// <param name="Missing">Since when another backup is due. Null if none is missing, or if a user has cancelled it.</param>
 /// <param name="Node">The node that makes the missing backup now. Null if no node can.</param>
 internal sealed record VmBackupState(string Vm, bool Exists, BackupFact? Latest, DateTimeOffset? Missing, string? Node)
 {
+    /// <inheritdoc cref="VmFact.Instance"/>
+    public string? Instance { get; init; }
+
     /// <summary>Whether the backup is missing only because a user has requested it.</summary>
     public bool IsByHand { get; init; }
+
+    /// <summary>The first time of the schedule after the latest backup, if it has passed. It does not depend on the cause.</summary>
+    public DateTimeOffset? Overdue { get; init; }
+
+    public VmCopyState Copy { get; init; } = new(null, null, null, null);
+}
+
+/// <summary>The copy of a VM's backups at the other site.</summary>
+/// <param name="Latest">The fact with the latest copy.</param>
+/// <param name="Missing">Since when the other site lacks a backup. Null if it has the latest one.</param>
+/// <param name="Node">The node that copies now. Null if no node should.</param>
+/// <param name="Failure">The fact with the latest attempt that has failed. Null if no copy is missing.</param>
+internal sealed record VmCopyState(BackupFact? Latest, DateTimeOffset? Missing, string? Node, BackupFact? Failure)
+{
+    public DateTimeOffset? Copied => Latest?.Copied;
 }

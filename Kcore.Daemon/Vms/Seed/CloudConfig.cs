@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using static Kcore.Daemon.Vms.Seed.YamlTokenKind;
 
 namespace Kcore.Daemon.Vms.Seed;

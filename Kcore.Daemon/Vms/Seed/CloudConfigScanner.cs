@@ -1,5 +1,5 @@
 using System.Buffers;
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Seed;
 

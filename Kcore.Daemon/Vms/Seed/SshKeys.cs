@@ -5,6 +5,7 @@ using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Seed;
 

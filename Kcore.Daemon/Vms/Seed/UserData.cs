@@ -1,6 +1,7 @@
 using System.Text;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Seed;
 

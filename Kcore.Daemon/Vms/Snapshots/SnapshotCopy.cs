@@ -8,6 +8,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Snapshots;
 

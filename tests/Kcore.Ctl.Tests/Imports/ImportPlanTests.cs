@@ -1,8 +1,10 @@
 using System.Text;
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Imports;
 using Kcore.TestKit.Imports;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Imports;
 
 namespace Kcore.Ctl.Tests.Imports;
 
@@ -109,7 +111,7 @@ public sealed class ImportPlanTests
     }
 
     private static void Refuses(string cause, string text) =>
-        Assert.Contains(cause, Assert.Throws<CommandFailure>(() => Plan(text)).Message, StringComparison.Ordinal);
+        Assert.Contains(cause, Assert.Throws<ProblemException>(() => Plan(text)).Message, StringComparison.Ordinal);
 
     private static void HasDisks(CreateVmRequest vm, params DiskHardware[] disks) => Assert.Equal(disks, vm.Hardware!.Disks!.Value.ToArray());
 

@@ -1,5 +1,6 @@
-using Kcore.Ctl.Imports;
+using Kcore.Client;
 using Kcore.TestKit.Imports;
+using Kcore.Transfers.Imports;
 
 namespace Kcore.Ctl.Tests.Imports;
 
@@ -80,7 +81,7 @@ public sealed class VmaReaderTests
         return disk;
     }
 
-    private static string Refusal(byte[] archive) => Assert.Throws<CommandFailure>(() => Read(archive)).Message;
+    private static string Refusal(byte[] archive) => Assert.Throws<ProblemException>(() => Read(archive)).Message;
 
     private static byte[][] Read(byte[] archive)
     {

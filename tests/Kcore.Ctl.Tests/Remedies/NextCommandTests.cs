@@ -15,13 +15,14 @@ public sealed partial class NextCommandTests
     private const string Sample = "sample";
 
     /// <summary>Methods that return a command. <see cref="The_daemon_writes_requests_with_options_that_exist"/> and the other tests check their results.</summary>
-    private static readonly string[] Composers = ["KctlCommand.Of", "CommandWithExamples.Of", "Example", "Corrected", "Correction.Find", "ToString"];
+    private static readonly string[] Composers =
+        ["KctlCommand.Of", "CommandWithExamples.Of", "Example", "Corrected", "Correction.Find", "ToString", "again", "instead"];
 
     /// <summary>Other programs whose commands errors may suggest.</summary>
     private static readonly ImmutableHashSet<string> Programs =
     [
         "7z", "apt-get", "bunzip2", "df", "docker", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls", "mkdir", "mount", "mv", "nft",
-        "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar", "ufw", "unzip",
+        "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar", "timedatectl", "ufw", "unzip",
     ];
 
     /// <summary>Values for interpolations whose place in the command does not accept every word.</summary>
@@ -30,7 +31,7 @@ public sealed partial class NextCommandTests
     [Fact]
     public void Every_error_suggests_one_complete_command()
     {
-        ImmutableArray<NextText> texts = NextText.In(Sources("Kcore.Contracts", "Kcore.Ctl", "Kcore.Daemon"), Composers);
+        ImmutableArray<NextText> texts = NextText.In(Sources("Kcore.Client", "Kcore.Contracts", "Kcore.Ctl", "Kcore.Daemon", "Kcore.Transfers"), Composers);
         string[] faults = [.. from text in texts let fault = text.Fault ?? FaultOf(text.Text) where fault is not null select $"{text.File}:{text.Line}: {fault}: {Shown(text.Text)}"];
 
         Assert.True(faults.Length == 0, string.Join('\n', faults));

@@ -18,11 +18,13 @@ internal sealed record NextText(string File, int Line, string Text, string? Faul
         var declared = new Declarations(
             read.SelectMany(f => f.Signatures()).ToLookup(s => s.Name, StringComparer.Ordinal),
             read.SelectMany(f => f.Methods()).ToLookup(m => m.Name, StringComparer.Ordinal),
+            read.SelectMany(f => f.Members()).ToLookup(m => m.Name, StringComparer.Ordinal),
             [.. composers]);
         return [.. read.SelectMany(f => f.Texts(declared)).Distinct()];
     }
 
-    private sealed record Declarations(ILookup<string, Signature> Signatures, ILookup<string, Method> Methods, ImmutableHashSet<string> Composers);
+    private sealed record Declarations(
+        ILookup<string, Signature> Signatures, ILookup<string, Method> Methods, ILookup<string, Member> Members, ImmutableHashSet<string> Composers);
 
     /// <summary>A method or constructor with a parameter that is called next.</summary>
     /// <param name="Position">Position of this parameter.</param>
@@ -33,6 +35,9 @@ internal sealed record NextText(string File, int Line, string Text, string? Faul
     /// <summary>A method that returns a string.</summary>
     /// <param name="Body">Position of its first token after the parameters.</param>
     private sealed record Method(string Name, SourceFile File, int Body);
+
+    /// <summary>A constant or a property of the type string.</summary>
+    private sealed record Member(string Name, SourceFile File);
 
     private sealed class SourceFile(string path, IReadOnlyList<SourceToken> tokens)
     {
@@ -57,6 +62,11 @@ internal sealed record NextText(string File, int Line, string Text, string? Faul
             let body = Closing(i) + 1
             where tokens[body].Is("=>") || tokens[body].Is("{")
             select new Method(tokens[i - 1].Value, this, body);
+
+        public IEnumerable<Member> Members() =>
+            from i in Enumerable.Range(2, Math.Max(0, tokens.Count - 3))
+            where tokens[i - 1].IsWord("string") && (tokens[i - 2].IsWord("const") || tokens[i + 1].Is("{"))
+            select new Member(tokens[i].Value, this);
 
         public IEnumerable<NextText> Texts(Declarations declared)
         {
@@ -202,6 +212,13 @@ internal sealed record NextText(string File, int Line, string Text, string? Faul
                 return [];
             }
 
+            Member[] members = call == 0 ? [.. declared.Members[tokens[last].Value]] : [];
+            if ((Array.Find(members, m => m.File == this) ?? (members is [var only] ? only : null)) is { } member
+                && member.File.ValuesOf(member, declared).ToList() is [_, ..] values)
+            {
+                return values;
+            }
+
             // A method has the same name as others in many files, so one of another file counts only if the call names its type, or if it is the only one.
             Method[] methods = [.. declared.Methods[name].Where(m => m.File == this)];
             methods = methods.Length > 0 ? methods : [.. declared.Methods[name].Where(m => m.File.Name == type)];
@@ -210,6 +227,15 @@ internal sealed record NextText(string File, int Line, string Text, string? Faul
                 ? method.File.ResultsOf(method, declared with { Composers = declared.Composers.Add(name) })
                 : [new NextText(path, token.Line, string.Concat(Within(first..(last + 1)).Select(t => t.Value)), "it is no string")];
         }
+
+        /// <summary>Returns the strings that the file of a member assigns to it.</summary>
+        private IEnumerable<NextText> ValuesOf(Member member, Declarations declared) =>
+            from i in Enumerable.Range(0, tokens.Count - 1)
+            where tokens[i].IsWord(member.Name)
+            let sign = tokens[i + 1].Is("{") ? Closing(i + 1) + 1 : i + 1
+            where tokens[sign].Is("=")
+            from text in Results(sign + 1, End(sign + 1), declared)
+            select text;
 
         private IEnumerable<NextText> ResultsOf(Method method, Declarations declared) => tokens[method.Body].Is("=>")
             ? Results(method.Body + 1, End(method.Body + 1), declared)

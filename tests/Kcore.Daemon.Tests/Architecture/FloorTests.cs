@@ -20,12 +20,12 @@ public sealed class FloorTests
     /// <summary>Types and members that only some floors or types may use. The analyzer for banned symbols knows only whole projects.</summary>
     public static TheoryData<string, string> BannedSymbols => new()
     {
-        // Use Host instead, so that the simulation can replace the operating system. UnitPrograms and OwnKctl belong to other processes.
+        // Use Host instead, so that the simulation can replace the operating system. UnitPrograms belongs to another process.
         {
             "File Directory FileInfo DirectoryInfo DriveInfo FileStream RandomAccess FileSync FileStatus DirectorySync DurableFile DirectIo Socket Process "
                 + "ImageProgram QemuImg UnitCommands ServiceWatchdog SystemUser.Find RunningProcess.Find HomeNamespace.HasDevice HostMemory "
                 + "BootTime HostBoot Stopwatch TimeProvider.get_System RandomNumberGenerator Guid.NewGuid",
-            "Images Drivers UnitPrograms OwnKctl"
+            "Images Drivers UnitPrograms"
         },
         { "QmpMonitor.ExecuteAsync QmpMonitor.TryAsync QmpMonitor.UntilAsync QmpMonitor.ExportAsync", "Monitors" },
 

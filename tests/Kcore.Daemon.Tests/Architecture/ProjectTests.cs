@@ -2,8 +2,8 @@ using System.Diagnostics;
 using System.Reflection;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
-using Kcore.Contracts;
 using Kcore.TestKit;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Tests.Architecture;
 
@@ -20,8 +20,11 @@ public sealed partial class ProjectTests
         { "Kcore.Gossip", [] },
         { "Kcore.Raft", [] },
         { "Kcore.Netlink", [] },
-        { "Kcore.Ctl", ["Kcore.Contracts"] },
-        { "Kcore.Daemon", ["Kcore.Contracts", "Kcore.Gossip", "Kcore.Netlink", "Kcore.Raft"] },
+        { "Kcore.Client", ["Kcore.Contracts"] },
+        { "Kcore.Web", ["Kcore.Contracts"] },
+        { "Kcore.Transfers", ["Kcore.Client"] },
+        { "Kcore.Ctl", ["Kcore.Transfers", "Kcore.Web"] },
+        { "Kcore.Daemon", ["Kcore.Gossip", "Kcore.Netlink", "Kcore.Raft", "Kcore.Transfers", "Kcore.Web"] },
     };
 
     [Theory]

@@ -14,7 +14,7 @@ public sealed partial class RoomTests
     private static readonly string[] BottomToTop =
     [
         "Reconciliation", "Storage", "Programs", "Platform", "Hosting", "Cluster", "Catalog", "Ledger", "Attachments", "Dataplane", "Nics", "Dhcp",
-        "Vms", "Api", "Rooms",
+        "Tasks", "Vms", "Api", "Rooms",
     ];
 
     private static readonly Assembly Assembly = typeof(DaemonOptions).Assembly;

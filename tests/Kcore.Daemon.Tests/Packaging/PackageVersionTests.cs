@@ -1,6 +1,6 @@
-using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Tests.Packaging;
 

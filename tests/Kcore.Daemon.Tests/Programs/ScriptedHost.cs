@@ -29,14 +29,14 @@ internal sealed class ScriptedHost : TimeProvider, IDisposable
     public void Advance(TimeSpan by) => _time.Advance(by);
 
     /// <summary>Waits for a call, and lets the time limit of each script that hangs pass.</summary>
-    public async Task<T> RunAsync<T>(Task<T> call)
+    public async Task<T> RunAsync<T>(Task<T> call, TimeSpan? hang = null)
     {
         while (await Task.WhenAny(call, Task.Delay(10)) != call)
         {
             if (File.Exists(PathOf("hangs")))
             {
                 File.Delete(PathOf("hangs"));
-                _time.Advance(UnitCommands.Patience);
+                _time.Advance(hang ?? UnitCommands.Patience);
             }
         }
 

@@ -27,12 +27,26 @@ public sealed class SystemdSupervisorTests : IDisposable
     }
 
     [Fact]
+    public async Task A_reload_that_takes_longer_than_other_commands_succeeds()
+    {
+        _host.Script("systemctl", "touch begun; until [ -e go ]; do sleep 0.01; done");
+
+        Task<string?> install = _host.Systemd().InstallAsync([Server with { Lifetime = UnitLifetime.StartsAtBoot }], CancellationToken.None);
+        await Until.SeenAsync("the reload has begun", () => Task.FromResult(File.Exists(_host.PathOf("begun")) ? null : "not yet"));
+        _host.Advance(4 * UnitCommands.Patience);
+        await File.WriteAllTextAsync(_host.PathOf("go"), "");
+
+        Assert.Null(await install);
+    }
+
+    [Fact]
     public async Task A_reload_without_an_answer_is_repeated()
     {
         ProgramDescription[] units = [Server with { Lifetime = UnitLifetime.StartsAtBoot }];
         SystemdSupervisor systemd = _host.Systemd();
         _host.Script("systemctl", "hang");
-        await Assert.ThrowsAsync<LateAnswerException>(() => _host.RunAsync(systemd.InstallAsync(units, CancellationToken.None)));
+        await Assert.ThrowsAsync<LateAnswerException>(() =>
+            _host.RunAsync(systemd.InstallAsync(units, CancellationToken.None), SystemdSupervisor.ReloadLimit));
 
         _host.Script("systemctl", "");
         Assert.Null(await systemd.InstallAsync(units, CancellationToken.None));

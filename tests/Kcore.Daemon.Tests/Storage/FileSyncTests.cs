@@ -1,4 +1,4 @@
-using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Daemon.Tests.Storage;

@@ -1,14 +1,17 @@
 using System.Security.Cryptography;
-using Kcore.Contracts;
-using Kcore.Ctl.Backups;
+using System.Text;
+using Kcore.Client;
 using Kcore.Fuzz.Mutators;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Fuzz.Targets;
 
-/// <summary>The checksums of a backup, and those that a node sends.</summary>
+/// <summary>The checksums and the manifest of a backup, the checksums that a node sends, and the settings of an off-site repository.</summary>
 internal static class BackupTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Stored, Sent];
+    public static readonly Func<FuzzTarget>[] All = [Stored, Sent, Records, Secrets, Repositories];
 
     /// <summary>The input lacks the SHA-256 at its end, because no changed file would get past it.</summary>
     private static FuzzTarget Stored()
@@ -39,6 +42,59 @@ internal static class BackupTargets
         })
     {
         IsRefusal = exception => exception is InvalidDataException or EndOfStreamException,
+    };
+
+    /// <summary>A damaged manifest has a fault as its result, so no exception is a refusal.</summary>
+    private static FuzzTarget Records() => new(
+        "backup-record",
+        new ByteMutator(isBigEndian: true),
+        [
+            """
+            - {kind: Network, metadata: {name: private}, spec: {type: vxlan}}
+            - kind: VM
+              metadata:
+                name: web-01
+              node: node-a
+              instanceId: 00000000000000a1
+              checksums: disk0, data
+              clusterVms: web-01=00000000000000a1,db
+              withGroupsAndSchedules: true
+            """u8.ToArray(),
+        ],
+        bytes => BackupRecord.Parse(Encoding.UTF8.GetString(bytes)) is { Fault: null } record ? record : null)
+    {
+        // YamlDotNet keeps a mark and a node for every token.
+        AllocationBase = 512 * 1024,
+        AllocationPerByte = 2048,
+        Cost = 4,
+    };
+
+    private static FuzzTarget Secrets() => new(
+        "repository-secret",
+        new ByteMutator(isBigEndian: true),
+        ["correct horse\n"u8.ToArray(), "# far\nexport RESTIC_PASSWORD='a b'\r\naws_access_key_id = \"KEY\"\nRESTIC_REST_USERNAME=me\n"u8.ToArray()],
+        bytes =>
+        {
+            var secret = RepositorySecret.Parse(Encoding.UTF8.GetString(bytes));
+            bool isSafe = secret.Variables.All(v => v.Key.All(c => char.IsAsciiLetterOrDigit(c) || c == '_') && !v.Value.AsSpan().ContainsAny('\0', '\n'));
+            return isSafe && secret.Variables["RESTIC_PASSWORD"].Length > 0 ? secret : throw new FuzzFailureException("The environment is invalid.", bytes);
+        })
+    {
+        IsRefusal = exception => exception is ProblemException,
+    };
+
+    private static FuzzTarget Repositories() => new(
+        "restic-repository",
+        new ByteMutator(isBigEndian: true),
+        [
+            "sftp:backup@far.example:/srv/kcore"u8.ToArray(), "S3:https://s3.example/bucket"u8.ToArray(), "rest:https://me@far.example:8000/a"u8.ToArray(),
+            "rclone:far:kcore"u8.ToArray(), "/mnt/usb"u8.ToArray(),
+        ],
+        bytes => ResticRepository.Check(Encoding.UTF8.GetString(bytes)) is var address && ResticRepository.Check(address) == address
+            ? address
+            : throw new FuzzFailureException("The usual form changes when it is checked again.", bytes))
+    {
+        IsRefusal = exception => exception is ProblemException,
     };
 
     private static byte[] SentSums()

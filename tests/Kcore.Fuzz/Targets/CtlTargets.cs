@@ -2,13 +2,10 @@ using System.Buffers.Binary;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl;
-using Kcore.Ctl.Backups;
-using Kcore.Ctl.Client;
 using Kcore.Ctl.Containers;
-using Kcore.Ctl.Manifests;
-using Kcore.Ctl.Output;
+using Kcore.Ctl.Docker;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -16,6 +13,8 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Fuzz.Mutators;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Fuzz.Targets;
 
@@ -57,7 +56,7 @@ internal static class CtlTargets
         ],
         bytes => ManifestFile.Parse("f", TextDecoder.Decode(bytes)))
     {
-        IsRefusal = exception => exception is CommandFailure or FormatException,
+        IsRefusal = exception => exception is ProblemException or FormatException,
         // YamlDotNet keeps a mark and a node for every token.
         AllocationBase = 512 * 1024,
         AllocationPerByte = 2048,
@@ -130,7 +129,7 @@ internal static class CtlTargets
         Cost = 8,
 
         // No image has the name of a placeholder, but only the image store knows this.
-        IsRefusal = exception => exception is JsonException or RefusedException or FormatException or CommandFailure,
+        IsRefusal = exception => exception is JsonException or RefusedException or FormatException or ProblemException,
     };
 
     /// <summary>What dockerd sends to the socket of the plugin.</summary>
@@ -139,18 +138,18 @@ internal static class CtlTargets
         new ByteMutator(isBigEndian: true),
         [
             "POST /IpamDriver.RequestAddress HTTP/1.1\r\nHost: x\r\nContent-Length: 46\r\n\r\n{\"PoolID\":\"private\",\"Address\":\"\",\"Options\":{}}"u8.ToArray(),
-            "POST /Plugin.Activate HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n"u8.ToArray(),
+            "POST /Plugin.Activate HTTP/1.1\r\nContent-Length: 0\r\n\r\n"u8.ToArray(),
         ],
         bytes =>
         {
-            using var connection = new BufferedStream(new MemoryStream(bytes));
-            return PluginInput.Read(HttpReply.ReadRequest(connection).Body);
+            using var connection = new MemoryStream(bytes);
+            return PluginInput.Read(new MemoryStream(DockerRequest.Read(connection).Body));
         })
     {
-        IsRefusal = exception => exception is CommandFailure,
+        IsRefusal = exception => exception is ProblemException or InvalidDataException or EndOfStreamException,
 
-        // The largest input that is accepted.
-        AllocationBase = 2 * 1024 * 1024,
+        // The largest input that is accepted, as the body and as the input of the parser.
+        AllocationBase = 3 * 1024 * 1024,
         Cost = 8,
     };
 
@@ -183,7 +182,7 @@ internal static class CtlTargets
         {
             return ManifestFile.Parse("f", text)[0];
         }
-        catch (CommandFailure failure) when (!failure.Message.Contains("is a placeholder", StringComparison.Ordinal))
+        catch (ProblemException failure) when (!failure.Message.Contains("is a placeholder", StringComparison.Ordinal))
         {
             throw new FuzzFailureException($"{failure.Message}\n{text}", Encoding.UTF8.GetBytes(text));
         }

@@ -1,8 +1,8 @@
 using System.Text;
-using Kcore.Ctl.Imports;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Fuzz.Mutators;
+using Kcore.Transfers.Imports;
 
 namespace Kcore.Fuzz.Targets;
 

@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using System.Formats.Tar;
 using System.Text;
 using System.Text.Json;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Fuzz.Mutators;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Fuzz.Targets;
 

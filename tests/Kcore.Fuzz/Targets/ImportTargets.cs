@@ -1,9 +1,9 @@
 using System.Text;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl;
-using Kcore.Ctl.Imports;
 using Kcore.Fuzz.Mutators;
 using Kcore.TestKit.Imports;
+using Kcore.Transfers.Imports;
 
 namespace Kcore.Fuzz.Targets;
 
@@ -29,7 +29,7 @@ internal static class ImportTargets
     private static FuzzTarget Target(string name, byte[] sample, Func<byte[], object?> read) =>
         new(name, new ByteMutator(isBigEndian: true, lengthMax: 24 * 1024), [sample], read)
         {
-            IsRefusal = exception => exception is CommandFailure,
+            IsRefusal = exception => exception is ProblemException,
 
             // The header of a backup and a piece of a disk have up to 1 MiB each.
             AllocationBase = 3 << 20,

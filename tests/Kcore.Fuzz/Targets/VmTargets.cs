@@ -14,6 +14,7 @@ using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.Fuzz.Mutators;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Fuzz.Targets;
@@ -146,7 +147,7 @@ internal static class VmTargets
         // The open file remains usable after it is deleted.
         File.Delete(path);
         byte[] flags = [0, 0, 0, 3], go = [.. "IHAVEOPT"u8, 0, 0, 0, 7, 0, 0, 0, 10, 0, 0, 0, 4, .. "copy"u8, 0, 0];
-        byte[] key = Contracts.BlockSum.BytesOf(7);
+        byte[] key = BlockSum.BytesOf(7);
         return new FuzzTarget(
             "vm-copy",
             new ByteMutator(isBigEndian: true),

@@ -26,6 +26,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         """;
 
     private const string Life = "OrdinaryLifeTests runs it", Internet = "needs the internet", Interactive = "needs a terminal or a guest with an SSH server";
+    private const string OtherSite = "needs a server at another site: BackupDrills";
 
     /// <summary>Whether a command waits for the guest of a VM. Otherwise, the image is a boot sector.</summary>
     public bool NeedsLinux { get; init; }
@@ -126,8 +127,18 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         new("docs/kctl.md", Private, "kctl create vm web-01 --network private --image debian-12 --stopped") { Skipped = [("export KCORE_HOST", "RemoteControlTests does it")], After = "userdel anna; rm -r /home/anna" },
         new("docs/backup.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192", "mkdir -p /mnt/backup", "mount -t tmpfs none /mnt/backup")
         {
-            Between = [("kctl delete backup", 1, "until kctl get backups -o json | jq -e '.[0].state == \"Ready\"'; do sleep 0.5; done")],
-            After = "rm -f /root/web-01.qcow2; umount /mnt/backup",
+            After = "umount /mnt/backup",
+        },
+        new("docs/snapshots.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192") { After = "rm -f /root/web-01.qcow2" },
+        new("docs/offsite.md")
+        {
+            Skipped =
+            [
+                ("kctl set schedule", OtherSite),
+                ("kctl restore vm --all", OtherSite),
+                ("restic", "needs a server at another site"),
+                ("kctl restore vm web-01", "needs the files that restic has restored"),
+            ],
         },
         new("docs/restore.md",
             Private,
@@ -136,7 +147,11 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             "mount -t tmpfs none /mnt/backup",
             "kctl backup vm web-01 --to /mnt/backup")
         {
-            Skipped = [("kctl backup check web-01", "needs a guest that boots: RestoreCommandTests")],
+            Skipped =
+            [
+                ("kctl backup check web-01", "needs a guest that boots: RestoreCommandTests"),
+                ("kctl restore vm db-01", "needs a dead host: BackupDrills"),
+            ],
             After = "kctl delete disk web-01-restored; umount /mnt/backup",
         },
         new("docs/maintenance.md",

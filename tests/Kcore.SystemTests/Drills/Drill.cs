@@ -29,6 +29,9 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     private GuestWatch? _watch;
     private string? _bootId;
 
+    /// <summary>The last record that the guest had flushed before its backup. Null if it has none.</summary>
+    private long? _backedUp;
+
     /// <summary>The founder. It is the only voter of two hosts.</summary>
     public LanNode A => lan.Nodes[0];
 
@@ -59,6 +62,17 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
         await (replica is null ? Task.CompletedTask : ProtectedCluster.ProtectedAsync(node, Vm));
         _watch = await GuestWatch.StartAsync(observer.Namespace, vm.Address);
         _bootId = (await _watch.AskAsync()).BootId;
+    }
+
+    /// <summary>Creates a schedule for a share, and lets the first of its nodes back up the guest. Later records may be lost.</summary>
+    public async Task BackUpAsync(params LanNode[] nodes)
+    {
+        string share = Directory.CreateDirectory(Path.Combine(lan.Directory, "share")).FullName;
+        string[] makers = [.. nodes.SelectMany(node => (string[])["--node", node.Name])];
+        (await nodes[0].KctlAsync(["create", "schedule", "nightly", "--to", share, "--new", .. makers])).OrThrow();
+        _backedUp = _watch?.Record;
+        (await nodes[0].KctlAsync(["backup", "vm", Vm, "--schedule", "nightly", "--wait"], _patience)).OrThrow();
+        await NodeLan.OneClusterAsync(lan.Nodes, _patience);
     }
 
     public Task<Guest> AttachAsync(LanNode node, string name) => lan.AttachAsync(node, Network, name);
@@ -154,7 +168,7 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
         GuestWatch watch = _watch ?? throw new InvalidOperationException("the drill has no guest");
 
         // A guest that has booted writes again only after it was asked.
-        long flushed = watch.Record;
+        long flushed = _backedUp ?? watch.Record;
         GuestAnswer? answer = null;
         await Until.SeenAsync(_patience, "the guest answers", async () =>
         {

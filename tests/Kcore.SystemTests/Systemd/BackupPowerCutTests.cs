@@ -15,13 +15,13 @@ public sealed class BackupPowerCutTests
     private const string Vm = "db-01";
     private const string Folder = "/srv/backup";
 
-    /// <summary>Takes the place of qemu-nbd. If /run/hold exists, it holds the backup whose new file has just been opened.</summary>
+    /// <summary>Takes the place of qemu-nbd. If /run/hold exists, it holds the backup whose new file has just been created.</summary>
     private const string Holder = """
         #!/bin/sh
-        /usr/bin/qemu-nbd.real "$@" || exit
-        case $* in *--read-only*) exit 0 ;; esac
+        case $* in *--read-only*) exec /usr/bin/qemu-nbd.real "$@" ;; esac
         mv /run/hold /run/held 2> /dev/null
         while [ -e /run/held ]; do sleep 0.02; done
+        exec /usr/bin/qemu-nbd.real "$@"
         """;
 
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);

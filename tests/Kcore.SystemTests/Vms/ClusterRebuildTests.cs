@@ -11,7 +11,7 @@ public sealed class ClusterRebuildTests
     private static readonly TimeSpan _forms = TimeSpan.FromSeconds(60);
 
     [SkippableFact]
-    public async Task All_VMs_and_networks_return_after_the_loss_of_all_hosts()
+    public async Task The_VMs_that_existed_last_return_after_the_loss_of_all_hosts_and_are_spread_over_the_new_ones()
     {
         RequiresVms.Hypervisor();
         DirectoryInfo backups = Directory.CreateTempSubdirectory("kcore-backups-");
@@ -23,15 +23,20 @@ public sealed class ClusterRebuildTests
                 LanNode node = lost.Nodes[0];
                 string image = BootSector.WriteImage(Path.Combine(lost.Directory, "sector.raw"));
                 (await node.KctlAsync("create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.98.0.1/24", "--wait")).OrThrow();
-                await TestVm.CreateAsync(node, "web-01", "private", image, "--target-node", lost.Nodes[1].Name);
+                await TestVm.CreateAsync(node, "web-01", "private", image);
                 await TestVm.CreateAsync(node, "db-01", "private", image, "--stopped");
+                TestVm deleted = await TestVm.CreateAsync(node, "alpha", "private", image, "--stopped", "--target-node", lost.Nodes[1].Name);
+                (await node.KctlAsync("backup", "vm", deleted.Name, "--to", backups.FullName, "--new")).OrThrow();
+                await deleted.DeleteAsync();
                 addresses = await AddressesAsync(node);
-                (await node.KctlAsync("backup", "vm", "--all", "--to", backups.FullName, "--new")).OrThrow();
+                (await node.KctlAsync("backup", "vm", "--all", "--to", backups.FullName)).OrThrow();
             }
 
             await using NodeLan made = await StartAsync();
-            (await made.Nodes[0].KctlAsync("restore", "vm", "--all", "--from", backups.FullName)).OrThrow();
+            KctlResult restore = (await made.Nodes[0].KctlAsync("restore", "vm", "--all", "--from", backups.FullName)).OrThrow();
             Assert.Equal(addresses, await AddressesAsync(made.Nodes[0]));
+            Assert.Equal(made.Nodes.Select(n => n.Name), (await made.Nodes[0].VmsAsync()).Select(vm => vm.Node).Order(StringComparer.Ordinal));
+            Assert.Contains("VM 'alpha' was deleted", restore.Stderr, StringComparison.Ordinal);
         }
         finally
         {

@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
-using Kcore.Contracts;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
+using Kcore.Transfers.Formats;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.TestKit.Faults;

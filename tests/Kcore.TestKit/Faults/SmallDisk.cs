@@ -1,6 +1,7 @@
 using System.Globalization;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.TestKit.Faults;
 
@@ -72,7 +73,7 @@ public sealed class SmallDisk : IAsyncDisposable
             }
 
             // Without a flush, the file system may not have allocated all the space yet.
-            Contracts.FileSync.Flush(file);
+            FileSync.Flush(file);
         }
         catch (IOException)
         {

@@ -35,6 +35,9 @@ public sealed record DaemonSettings
     public ImmutableArray<string> Extra { get; init; } = [];
 
     public string LogLevel { get; init; } = "Information";
+
+    /// <summary>Further variables of the daemon and of <see cref="LanNode.KctlOnHostAsync"/>.</summary>
+    public ImmutableDictionary<string, string> Variables { get; init; } = [];
 }
 
 /// <summary>One host of the lab: a network namespace, a state directory and a daemon.</summary>
@@ -129,7 +132,7 @@ public sealed class LanNode : IAsyncDisposable
             command = AbsentFiles.For(Settings.Absent, scratch, arguments);
         }
 
-        _daemon = BackgroundProcess.Start("ip", ["netns", "exec", Namespace, .. command], LogPath);
+        _daemon = BackgroundProcess.Start("ip", ["netns", "exec", Namespace, .. command], LogPath, Settings.Variables);
     }
 
     public void Pause() => _daemon!.Signal(Signal.Stop);
@@ -166,6 +169,13 @@ public sealed class LanNode : IAsyncDisposable
         new Dictionary<string, string>(StringComparer.Ordinal) { ["KCORE_SOCKET"] = Socket, ["NO_COLOR"] = "1" },
         limit: limit));
 
+    /// <summary>Runs kctl in the namespace of the node, for commands that connect to other hosts themselves.</summary>
+    public async Task<KctlResult> KctlOnHostAsync(params IReadOnlyList<string> arguments) => new(await Command.RunAsync(
+        "ip",
+        ["netns", "exec", Namespace, Binaries.Ctl, .. arguments],
+        Settings.Variables.Add("KCORE_SOCKET", Socket).Add("NO_COLOR", "1"),
+        limit: 3 * Until.Patience));
+
     // Nearly every wait repeats these calls, so they use the API directly. A kctl process for each call would use more processor time than the daemons.
     public Task<StatusReport> StatusAsync() => AskAsync(api => api.StatusAsync());
 
@@ -180,6 +190,11 @@ public sealed class LanNode : IAsyncDisposable
     public Task<VmDetail> VmAsync(string name) => AskAsync(api => api.VmAsync(name));
 
     public Task<ImmutableArray<NicInfo>> NicsAsync(string network) => AskAsync(api => api.NicsAsync(network));
+
+    public Task<ImmutableArray<BackupSummary>> SchedulesAsync() => AskAsync(api => api.SchedulesAsync());
+
+    /// <summary>The tasks of all nodes that answer, the oldest one first.</summary>
+    public async Task<ImmutableArray<TaskInfo>> TasksAsync() => (await AskAsync(api => api.TasksAsync())).Tasks;
 
     public async Task<NetworkDetail> DescribeNetworkAsync(string network) =>
         (await KctlAsync("describe", "network", network, "-o", "json")).OrThrow().Read(ApiJson.Default.NetworkDetail);

@@ -68,6 +68,11 @@ public sealed class NodeApi : IDisposable
 
     public async Task<ClusterReport> ClusterAsync() => (await _client.GetFromJsonAsync(Routes.Cluster, ApiJson.Default.ClusterReport))!;
 
+    public async Task<ImmutableArray<BackupSummary>> SchedulesAsync() =>
+        await _client.GetFromJsonAsync(Routes.Backups, ApiJson.Default.ImmutableArrayBackupSummary);
+
+    public async Task<TaskReport> TasksAsync() => (await _client.GetFromJsonAsync(Routes.Tasks, ApiJson.Default.TaskReport))!;
+
     /// <summary>Returns the events that this node has recorded after the given sequence number.</summary>
     public async Task<ImmutableArray<EventInfo>> EventsAsync(long after) =>
     [

@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+
 namespace Kcore.TestKit.Vms;
 
 /// <summary>
@@ -170,6 +172,14 @@ public static class BootSector
         using FileStream file = File.Create(path);
         file.Write(sector ?? ObeysPowerButton);
         file.SetLength(1 << 20);
+        return path;
+    }
+
+    /// <summary>Writes an image of <see cref="ObeysPowerButton"/> that ends with random data, which no backup can skip or compress.</summary>
+    /// <returns>The path.</returns>
+    public static string WriteFilledImage(string path, int mebibytes)
+    {
+        File.AppendAllBytes(WriteImage(path), RandomNumberGenerator.GetBytes(mebibytes << 20));
         return path;
     }
 

@@ -118,6 +118,7 @@ internal sealed class SimulatedSystemd(Machine machine) : IProgramSupervisor
 
         // The unit waits for that of its network devices.
         await machine.Scheduler.UntilAsync(() => machine.Devices.Length > 0, 60);
+        await new UnitPrograms(Machine.Directories, _init, TextWriter.Null).PassGateAsync(CancellationToken.None);
         await _init.PauseAsync();
         if (ReferenceEquals(unit.State, starting))
         {

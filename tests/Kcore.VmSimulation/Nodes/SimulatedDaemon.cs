@@ -53,6 +53,7 @@ internal sealed class SimulatedDaemon : ILogger
             .AddSingleton(Machine.Directories).AddSingleton(new VmUnits("/usr/sbin/kcored", Machine.Directories)).AddSingleton(HomeNamespace.OfProcess)
             .AddSingleton<ICatalog>(View).AddSingleton<IConfirmedCatalog>(View).AddSingleton<IProposals>(View).AddSingleton<IQuorum>(View)
             .AddSingleton<IOwnFacts>(View).AddSingleton<IVmDestination>(peers).AddSingleton<ICopyHost>(peers)
+            .AddSingleton<IVmReferences, NoReferences>()
             .AddSingleton<IDiskPrograms>(programs).AddSingleton<ICapabilityProbe>(programs)
             .AddSingleton((IProgramSupervisor?)node.Machine.Systemd ?? new SimulatedChildren(Process))
             .AddSingleton(node.Cluster.ComparesOften ? ComparisonRules.Usual with { Interval = TimeSpan.FromSeconds(30) } : ComparisonRules.Usual)
@@ -90,7 +91,8 @@ internal sealed class SimulatedDaemon : ILogger
 
         // The endpoints need these. They remove unfinished files or note the time when they are created.
         _ = (Get<VmSnapshots>(), Get<DiskWriter>(), Get<VmFailover>());
-        IUpkeep[] upkeeps = [Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(), Get<VmFacts>()];
+        IUpkeep[] upkeeps =
+            [Get<StartGate>(), Get<SimulatedNics>(), Get<NicLoop>(), Get<VmLoop>(), Get<ProtectionLoop>(), Get<ComparisonLoop>(), Get<VmFacts>()];
         Task[] loops = [NoteRecordsAsync(), .. upkeeps.Select(upkeep => upkeep.RunAsync(_stopping.Token))];
         _loops = Task.WhenAll(loops);
         await await Task.WhenAny(loops);
@@ -143,5 +145,11 @@ internal sealed class SimulatedDaemon : ILogger
 
         static string Describe(VmRecord vm) => $"stores {vm.Name} {vm.Phase}{(vm.Move is { } move ? $" {move.Stage}" : "")}{(vm.IsWanted ? "" : ", off")}"
             + (vm.Protection is not { } p ? "" : p.IsAlone ? ", alone" : vm.IsHere ? ", bound" : p.FlushedSinceBoot is null ? ", unsound" : ", sound");
+    }
+
+    /// <summary>The simulated users create no groups, ports, schedules or start orders.</summary>
+    private sealed class NoReferences : IVmReferences
+    {
+        public Task RenameAsync(VmRecord vm, CancellationToken token) => Task.CompletedTask;
     }
 }

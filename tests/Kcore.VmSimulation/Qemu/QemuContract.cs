@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using Kcore.Contracts;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -12,6 +11,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Runtime;
 

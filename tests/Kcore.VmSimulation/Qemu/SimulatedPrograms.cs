@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Machines;
 
 namespace Kcore.VmSimulation.Qemu;

@@ -1,8 +1,8 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Transfers.Formats;
 using Kcore.VmSimulation.Checks;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Nodes;

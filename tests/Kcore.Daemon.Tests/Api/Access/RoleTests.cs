@@ -22,7 +22,7 @@ public sealed class RoleTests
     private const string Operating = """
         createVm setVm deleteVm startVm stopVm restartVm renameVm copyVm moveVm failOverVm attachVmNic detachVmNic openConsole openScreen getVmLog
         attachDisk setDisk detachDisk createSnapshot deleteSnapshot rollBackVm readDisk getUefiVariables getTpm readSnapshotDisk getSnapshotUefiVariables
-        getSnapshotTpm runSchedule restoreBackup followTask cancelTask
+        getSnapshotTpm abandonVm runSchedule restoreBackup followTask cancelTask
         """;
 
     private const string ViewingAll = "getPlan getMetrics", OperatingAll = "deleteKeptDisk createGroup deleteGroup";
@@ -52,6 +52,7 @@ public sealed class RoleTests
         POST /v1/vms/shop-1/rename {'name':'bank-2'}
         POST /v1/vms/shop-1/copy {'name':'bank-2'}
         POST /v1/vms/bank/copy {'name':'shop-2'}
+        POST /v1/vms/bank/abandon
         POST /v1/vms/bank/snapshots/first/rollback {}
         POST /v1/vms/shop-1/disks {'from':'bank-data'}
         DELETE /v1/kept-disks/bank-data
@@ -161,7 +162,18 @@ public sealed class RoleTests
     {
         var context = new DefaultHttpContext { Request = { Method = method, Path = path } };
 
-        Assert.Equal(isRefused, Record.Exception(() => AccessRules.CheckOwnKctl("shop", context.Request)) is RefusedException);
+        Assert.Equal(isRefused, Record.Exception(() => AccessRules.CheckJob("shop", ["shop-1"], context.Request)) is RefusedException);
+    }
+
+    [Theory]
+    [InlineData("GET", Routes.Vms, "db", true)]
+    [InlineData("POST", Routes.Disks, "db", true)]
+    [InlineData("POST", Routes.Disks, "shop-1", false)]
+    public void The_job_of_an_operator_uses_only_the_VMs_of_its_request(string method, string route, string vm, bool isRefused)
+    {
+        var context = new DefaultHttpContext { Request = { Method = method, Path = $"{route}/{vm}", RouteValues = { ["name"] = vm } } };
+
+        Assert.Equal(isRefused, Record.Exception(() => AccessRules.CheckJob("shop", ["shop-1"], context.Request)) is RefusedException);
     }
 
     private static string Filled(string route, string name) => string.Join('/', route.Split('/').Select(part => part.StartsWith('{') ? name : part));

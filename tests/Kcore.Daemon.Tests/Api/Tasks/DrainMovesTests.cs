@@ -3,6 +3,7 @@ using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Api.Tasks;

@@ -1,7 +1,7 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Tasks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Api.Tasks;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Tests.Vms.Monitors;
 using Kcore.Daemon.Vms.Disks;
@@ -10,6 +9,7 @@ using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit.Vms;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Backups;
 

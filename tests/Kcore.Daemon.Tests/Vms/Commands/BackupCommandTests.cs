@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 

@@ -1,10 +1,10 @@
 using System.Security.Cryptography;
 using Kcore.Contracts;
-using Kcore.Ctl.Imports;
 using Kcore.Daemon.Tests.Dataplane;
 using Kcore.TestKit.Imports;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
+using Kcore.Transfers.Imports;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 

@@ -1,6 +1,12 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Groups;
+using Kcore.Daemon.Storage;
+using Kcore.Daemon.Vms.Records;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -37,12 +43,13 @@ public sealed class RenameCommandTests
     }
 
     [SkippableFact]
-    public async Task A_rename_refuses_what_is_in_use_and_warns_with_commands_that_work()
+    public async Task A_rename_refuses_what_is_in_use_and_its_references_follow()
     {
         await using VmBench bench = await VmBench.StartAsync();
         await bench.CreateAsync("db");
-        await bench.CreateAsync("web", "--stopped");
+        await bench.CreateAsync("web", "--stopped --after db --after-timeout 7s");
         await bench.RunAsync("create group stores --member db --allow none");
+        await bench.RunAsync("create group shops --member sh*");
         await bench.RunAsync("publish 8443:db:443");
         Directory.CreateDirectory(bench.Directories.Of("lost").Directory);
         await File.WriteAllTextAsync(bench.Directories.Of("lost").Disk, "data");
@@ -53,16 +60,62 @@ public sealed class RenameCommandTests
         await RefusedAsync("lost", "has files of an earlier VM 'lost'");
         await RefusedAsync("../x", "InvalidArgument");
         KctlResult renamed = await bench.RunAsync("rename vm db shop");
-        foreach (string command in renamed.Stderr.Split('\n').SelectMany(line => line.Split("kctl ").Skip(1)))
-        {
-            await bench.RunAsync(command.Split(',')[0]);
-        }
 
+        Assert.Contains("group 'shops' apply to the VM from now on", Assert.Single(renamed.Stderr.Trim().Split('\n')), StringComparison.Ordinal);
         VmDetail shop = await bench.DescribeAsync("shop");
-        Assert.Equal(("stores", "8443:shop:443/tcp"), (Assert.Single(shop.Groups!.Value).Name, Assert.Single(shop.Published!.Value).Rule));
+        Assert.Equal(["shops", "stores"], shop.Groups!.Value.Select(group => group.Name));
+        Assert.Equal("8443:shop:443/tcp", Assert.Single(shop.Published!.Value).Rule);
+        CreateVmRequest web = (await bench.DescribeAsync("web")).Spec!;
+        Assert.Equal(("shop", 7), (web.After, web.AfterTimeoutSeconds));
+
+        // A new VM with the old name inherits nothing.
+        VmDetail successor = await bench.CreateAsync("db", "--stopped");
+        Assert.Empty(successor.Groups!.Value);
+        Assert.Empty(successor.Published!.Value);
 
         async Task RefusedAsync(string name, string cause) =>
             Assert.Contains(cause, (await bench.TryAsync($"rename vm db {name}")).Stderr, StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task The_references_follow_after_a_crash_too()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db", "--stopped");
+        await bench.RunAsync("create group stores --member db --allow none");
+        await bench.RunAsync("publish 8443:db:443");
+        string database = Directory.GetFiles(bench.PathOf(""), "state.db", SearchOption.AllDirectories).Single();
+
+        await bench.RestartAsync(() =>
+        {
+            using var state = StateDatabase.Open(database);
+            new VmTable(state).Change(vms => vms.Find("db")! with { Phase = VmPhase.Renaming, NewName = "shop" });
+        });
+
+        await Until.SeenAsync("the VM has its new name", async () =>
+            (await bench.RunAsync("get vms -o name")).Stdout is not "shop\n" and var vms ? vms : null);
+        VmDetail shop = await bench.DescribeAsync("shop");
+        Assert.Equal(("stores", "8443:shop:443/tcp"), (Assert.Single(shop.Groups!.Value).Name, Assert.Single(shop.Published!.Value).Rule));
+    }
+
+    [SkippableFact]
+    public async Task A_refused_change_of_a_reference_is_a_warning()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db", "--stopped");
+
+        // The group has no room for a longer name.
+        var full = new CreateGroupRequest { Name = "full", Members = ["db"] };
+        while (Group.Of(full).Text.Length < SettingFact.ValueBytesMax - 40)
+        {
+            full = full with { Members = full.Members!.Value.Add($"another-guest-with-number-{full.Members.Value.Length}") };
+        }
+
+        await bench.Services.GetRequiredService<GroupService>().CreateAsync(full, updates: false, isDry: false, default);
+        string name = new('x', 50);
+
+        Assert.Contains($"kctl set group full --member {name}", (await bench.RunAsync($"rename vm db {name}")).Stderr, StringComparison.Ordinal);
+        Assert.Equal($"{name}\n", (await bench.RunAsync("get vms -o name")).Stdout);
     }
 
     [SkippableFact]

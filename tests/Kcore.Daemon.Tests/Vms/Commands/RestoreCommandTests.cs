@@ -1,8 +1,7 @@
 using System.Collections.Immutable;
-using System.Net.Sockets;
 using System.Text;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl.Client;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
@@ -43,26 +42,26 @@ public sealed class RestoreCommandTests
         string folder = bench.Directories.Of("db").Directory;
         string[] Files() => [.. Directory.GetFiles(folder, "snapshot-*"), .. Directory.GetFiles(folder, "*.part")];
         const string Path = "/v1/vms/db/transfers/1", Boot = "?disk=disk0&bytes=16777216&data=0";
-        var client = new DaemonClient(bench.Socket, CancellationToken.None);
+        var client = new ApiConnection(new SocketEndpoint(bench.Socket), CancellationToken.None);
 
         foreach (string plan in (string[])[Boot + "&disk=data&bytes=8388608&data=0", Boot + "&keepAs=restored"])
         {
             await Until.SeenAsync("the transfer has begun and ended", () => Task.FromResult(Try(Path + plan, _ => Assert.NotEmpty(Files()))));
             await Until.SeenAsync("its files are gone", () => Task.FromResult(Files().FirstOrDefault()));
-            Assert.Throws<Ctl.CommandFailure>(() => client.Post(Path, []));
+            Assert.Throws<ProblemException>(() => client.Exchange(HttpMethod.Post, Path, [], Timeout.InfiniteTimeSpan));
         }
 
         Assert.Contains("disk", Try(Path + Boot + "&disk=../data&bytes=8388608&data=0", _ => Assert.Fail("accepted")), StringComparison.Ordinal);
         Assert.Empty((await bench.DescribeAsync("db")).Snapshots!.Value);
 
-        string? Try(string path, Action<Socket> use)
+        string? Try(string path, Action<ApiStream> use)
         {
             try
             {
-                client.Upgrade(path, Routes.DiskProtocol, use);
+                client.Upgrade(path, Routes.DiskProtocol, Timeout.InfiniteTimeSpan, use);
                 return null;
             }
-            catch (Ctl.CommandFailure failure)
+            catch (ProblemException failure)
             {
                 return failure.Message;
             }

@@ -35,6 +35,7 @@ public sealed class StartOrderCommandTests
         Assert.Contains("would wait for itself", (await bench.TryAsync("set vm a --after a")).Stderr, StringComparison.Ordinal);
         Assert.Contains("VM 'd' does not exist", (await bench.RunAsync("set vm a --after d")).Stderr, StringComparison.Ordinal);
         Assert.Contains("would wait for itself", (await bench.TryAsync("rename vm c d")).Stderr, StringComparison.Ordinal);
-        Assert.Contains("kctl set vm b --after e", (await bench.RunAsync("rename vm a e")).Stderr, StringComparison.Ordinal);
+        await bench.RunAsync("rename vm a e");
+        Assert.Equal("e", (await bench.DescribeAsync("b")).Spec!.After);
     }
 }

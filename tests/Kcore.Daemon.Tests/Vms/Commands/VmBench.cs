@@ -10,6 +10,7 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Rooms;
+using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Dataplane;
 using Kcore.Daemon.Vms.Files;
@@ -163,7 +164,8 @@ internal sealed class VmBench : IAsyncDisposable
             .AddLoop<DataplaneFeed>((feed, token) => feed.RunAsync(token))
             .AddVms(_options)
             .AddSingleton(new Published<HostObservations>(HostObservations.None))
-            .AddApi(_options);
+            .AddApi(_options)
+            .AddSingleton(WorkerProgram.Own with { Path = Path.Combine(AppContext.BaseDirectory, "kcored") });
         _daemon = builder.Build();
         _daemon.MapApi();
         await _daemon.StartAsync();

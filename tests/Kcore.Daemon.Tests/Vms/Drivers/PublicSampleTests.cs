@@ -1,11 +1,11 @@
 using System.Net.NetworkInformation;
+using Kcore.Client;
 using Kcore.Contracts;
-using Kcore.Ctl;
-using Kcore.Ctl.Imports;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
+using Kcore.Transfers.Imports;
 using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
@@ -62,7 +62,7 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
         using ImportInput input = new ImportInput(file).Unpacked();
         var archive = new VmaReader(input);
 
-        string refusal = Assert.Throws<CommandFailure>(() => archive.Pieces().Count()).Message;
+        string refusal = Assert.Throws<ProblemException>(() => archive.Pieces().Count()).Message;
 
         output.WriteLine(refusal);
         Assert.Equal(new VmaDevice("drive-scsi0", 10 * ByteSize.GiB), Assert.Single(archive.Devices));
@@ -87,7 +87,7 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
             Assert.NotEmpty(DevicesFor(text));
             return "taken";
         }
-        catch (Exception e) when (e is CommandFailure or RefusedException)
+        catch (Exception e) when (e is ProblemException or RefusedException)
         {
             return e.Message;
         }

@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using System.Formats.Tar;
 using System.Text;
-using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Images;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Images;
 

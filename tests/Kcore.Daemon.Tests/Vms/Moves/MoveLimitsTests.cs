@@ -2,6 +2,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Moves;
 

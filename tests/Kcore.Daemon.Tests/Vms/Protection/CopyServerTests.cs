@@ -1,7 +1,7 @@
-using Kcore.Contracts;
 using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
 

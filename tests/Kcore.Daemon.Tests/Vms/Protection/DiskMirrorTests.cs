@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Tests.Vms.Backups;
 using Kcore.Daemon.Tests.Vms.Monitors;
@@ -12,6 +11,7 @@ using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit;
 using Kcore.TestKit.Vms;
+using Kcore.Transfers.Formats;
 using Xunit.Abstractions;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;

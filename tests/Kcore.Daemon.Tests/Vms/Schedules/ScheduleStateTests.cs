@@ -4,6 +4,8 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Vms.Schedules;
+using Kcore.Transfers.Backups;
+using Kcore.Transfers.Store;
 
 namespace Kcore.Daemon.Tests.Vms.Schedules;
 
@@ -13,6 +15,8 @@ public sealed class ScheduleStateTests
     private static readonly BackupSchedule _nightly = new(new CreateBackupRequest { Name = "nightly", To = "/mnt/backup", At = "01:00", Nodes = ["node-a", "node-b", "node-c"] }, _start);
     private static readonly TimeZoneInfo _berlin = TimeZoneInfo.FromSerializedString(
         "Berlin;60;Berlin;Berlin;Berlin;[01:01:0001;12:31:9999;60;[0;02:00:00;3;5;0;];[0;03:00:00;10;5;0;];];");
+
+    private static readonly MadeBackup _made = new("web-01", "/b/x.qcow2", 5, 5, DiskConsistency.Crash, null, null) { Backups = 3, TotalBytes = 9 };
 
     private readonly HashSet<string> _live = ["node-a", "node-b", "node-c"];
 
@@ -62,18 +66,18 @@ public sealed class ScheduleStateTests
     {
         BackupSchedule weekly = _nightly with { Spec = _nightly.Spec with { KeepDaily = 7 } };
         var request = new BackupFact("nightly", "web-01", "node-a") { Made = _start.AddHours(1), Requested = _start.AddHours(14) };
-        string CommandAt(int hour) => string.Join(' ', BackupLoop.CommandOf(weekly, StateOf(weekly, _start.AddHours(hour), request).Vms.Single()));
+        BackupJob JobAt(int hour) => ScheduledBackups.JobOf(weekly, StateOf(weekly, _start.AddHours(hour), request).Vms.Single());
 
-        Assert.Equal("backup vm web-01 --to /mnt/backup", CommandAt(14));
-        Assert.Equal("backup vm web-01 --to /mnt/backup --series nightly --keep-daily 7", CommandAt(25));
+        Assert.True(JobAt(14) is { Directory: "/mnt/backup", Vms: ["web-01"], Series: null, Keep: null });
+        Assert.Equal(("nightly", new Retention(7, 0, 0)), (JobAt(25).Series, JobAt(25).Keep));
     }
 
     [Fact]
     public void Damaged_backups_are_published_as_a_failure_beside_the_new_backup()
     {
-        var end = new KctlEnd(0, """[{"vm":"web-01","bytes":5,"damaged":"/b/x.qcow2 is truncated"}]""", "");
+        MadeBackup made = _made with { Damaged = "/b/x.qcow2 is truncated" };
 
-        BackupFact fact = BackupLoop.ResultOf(end, _start, _start.AddHours(1))(new BackupFact("nightly", "web-01", "node-a"));
+        BackupFact fact = ScheduledBackups.Made(made, _start, _start.AddHours(1), null)(new BackupFact("nightly", "web-01", "node-a"));
 
         Assert.Equal((_start, "the new backup is whole, but older ones are damaged: /b/x.qcow2 is truncated"), (fact.Made, fact.Failure));
     }
@@ -156,12 +160,13 @@ public sealed class ScheduleStateTests
         DateTimeOffset due = _start.AddHours(1);
         var failed = new BackupFact("nightly", "web-01", "node-a") { Failed = due.AddMinutes(1), Failure = "/mnt/backup does not exist", Remedy = "mkdir /mnt/backup" };
         Finding there = Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(2), failed), "node-a", due.AddMinutes(2)));
-        Assert.Equal(("backup 'nightly' of VM 'web-01' failed on node node-a: /mnt/backup does not exist", "mkdir /mnt/backup"), (there.Text, there.Next));
+        Assert.Equal("schedule 'nightly': the backup of VM 'web-01' failed on node node-a: /mnt/backup does not exist", there.Text);
+        Assert.Equal("mkdir /mnt/backup", there.Next);
 
         // Another node has made the backup. The failure of the first one remains until it works again.
         BackupFact made = new("nightly", "web-01", "node-b") { Made = due.AddMinutes(2), Count = 1 };
         Finding elsewhere = Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(3), failed, made), "node-b", due.AddMinutes(3)));
-        Assert.Equal("kctl describe backup nightly", elsewhere.Next);
+        Assert.Equal("kctl describe schedule nightly", elsewhere.Next);
         Assert.Equal((Severity.Failure, Severity.Warning), (there.Severity, elsewhere.Severity));
         Assert.Empty(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(3), made), "node-b", due.AddMinutes(3)));
 
@@ -171,21 +176,17 @@ public sealed class ScheduleStateTests
     }
 
     [Fact]
-    public void The_result_of_kctl_is_published()
+    public void The_result_of_a_backup_is_published()
     {
         var before = new BackupFact("nightly", "web-01", "node-a") { Made = _start, Count = 2, Failed = _start, Failure = "old", Remedy = "old" };
         DateTimeOffset begun = _start.AddHours(1), ended = _start.AddHours(2);
 
-        BackupFact made = BackupLoop.ResultOf(new KctlEnd(0, """[{"vm":"web-01","file":"/b/x.qcow2","bytes":5,"basedOn":null,"backups":3,"totalBytes":9}]""", ""), begun, ended)(before);
+        BackupFact made = ScheduledBackups.Made(_made, begun, ended, null)(before);
         Assert.Equal(new BackupFact("nightly", "web-01", "node-a") { Made = begun, Bytes = 5, Count = 3, TotalBytes = 9 }, made);
 
-        const string Answer = """
-            qemu-img: a warning
-            {"code":"InvalidArgument","message":"/mnt/backup does not exist","details":[],"next":"mkdir /mnt/backup"}
-            """;
-        BackupFact failed = BackupLoop.ResultOf(new KctlEnd(2, "", Answer), begun, ended)(before);
+        var problem = new Problem(ErrorCode.InvalidArgument, "/mnt/backup does not exist", [], "mkdir /mnt/backup");
+        BackupFact failed = ScheduledBackups.Failed(problem, ended)(before);
         Assert.Equal(before with { Failed = ended, Failure = "/mnt/backup does not exist", Remedy = "mkdir /mnt/backup" }, failed);
-        Assert.Equal("kctl ended with 137", BackupLoop.ResultOf(new KctlEnd(137, "", ""), begun, ended)(before).Failure);
     }
 
     [Fact]
@@ -194,12 +195,10 @@ public sealed class ScheduleStateTests
         DateTimeOffset due = _start.AddHours(1), later = due.AddMinutes(5);
         BackupSchedule careful = _nightly with { Spec = _nightly.Spec with { Limit = "100M", Check = true, Boot = true } };
         VmBackupState vm = StateOf(careful, due).Vms.Single();
-        Assert.Contains("--limit 100M", string.Join(' ', BackupLoop.CommandOf(careful, vm)), StringComparison.Ordinal);
-        Assert.Equal($"backup check web-01 --from {careful.Spec.To} --boot", string.Join(' ', BackupLoop.CheckOf(careful, vm)!));
-        Assert.Null(BackupLoop.CheckOf(_nightly, vm));
+        Assert.Equal(100 << 20, ScheduledBackups.JobOf(careful, vm).Limit);
 
-        var check = new KctlEnd(4, "", """{"code":"FailedPrecondition","message":"it did not boot","details":[],"next":"kctl get vms"}""");
-        BackupFact fact = BackupLoop.ResultOf(new KctlEnd(0, """[{"backups":1}]""", ""), due, later, check)(new BackupFact("nightly", "web-01", "node-a"));
+        var check = new Problem(ErrorCode.FailedPrecondition, "it did not boot", [], "kctl get vms");
+        BackupFact fact = ScheduledBackups.Made(_made, due, later, check)(new BackupFact("nightly", "web-01", "node-a"));
 
         ScheduleState state = StateOf(careful, later, fact);
         Assert.Null(state.Vms.Single().Missing);
@@ -208,13 +207,18 @@ public sealed class ScheduleStateTests
     }
 
     [Fact]
-    public void The_values_of_a_restore_cannot_become_other_options_or_paths()
+    public void The_values_of_a_restore_cannot_become_other_paths_and_none_is_ignored()
     {
-        var request = new RestoreBackupRequest { Vm = "web-01", Backup = "20261222T010000Z", Network = "--all", Stopped = true };
+        var request = new RestoreBackupRequest { Vm = "web-01", Backup = "20261222T010000Z", Stopped = true };
 
-        Assert.Equal(
-            ["restore", "vm", "web-01", "--from", "/b/web-01/20261222T010000Z.qcow2", "--network=--all", "--stopped"], BackupRestore.CommandOf("/b", request));
-        Assert.Throws<Daemon.Catalog.RefusedException>(() => BackupRestore.CommandOf("/b", request with { Backup = "../db/20261222T010000Z" }));
+        Assert.True(BackupRestore.OrderOf("/b", request).Restore is { Origin.From: "/b", Vms: ["web-01"], Backup: "20261222T010000Z", IsStopped: true });
+        RestoreBackupRequest[] wrong =
+        [
+            request with { Backup = "../db/20261222T010000Z" }, request with { Vm = "../db" },
+            request with { Disk = "data" }, request with { AttachTo = "db" },
+            request with { Limit = "1K" },
+        ];
+        Assert.All(wrong, other => Assert.Throws<Daemon.Catalog.RefusedException>(() => BackupRestore.OrderOf("/b", other)));
     }
 
     private static CatalogView ViewOf(DateTimeOffset created, params BackupFact[] facts) => CatalogViewBuilder.Build(

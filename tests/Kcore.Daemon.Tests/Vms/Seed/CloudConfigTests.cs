@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json;
-using Kcore.Contracts;
 using Kcore.Daemon.Vms.Seed;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Seed;
 

@@ -1,0 +1,52 @@
+using System.Collections.Immutable;
+using System.Text;
+using Kcore.Contracts;
+
+namespace Kcore.Client;
+
+// Reports, events, alerts and tasks.
+public sealed partial class KcoreClient
+{
+    public Reply<VersionInfo> GetVersion() => Get(Routes.Version, Json.VersionInfo);
+
+    public byte[] GetOpenApi() => Get(Routes.OpenApi);
+
+    public Reply<StatusReport> GetStatus() => Get(Routes.Status, Json.StatusReport);
+
+    public Reply<DoctorReport> GetDoctor() => Get(Routes.Doctor, Json.DoctorReport);
+
+    public Reply<PlanReport> GetPlan() => Get(Routes.Plan, Json.PlanReport);
+
+    public string GetDigest(string? not = null) =>
+        Encoding.UTF8.GetString(Connection.Exchange(HttpMethod.Get, Routes.Digest.With("not", not), null, not is null ? ReadTimeout : WriteTimeout)).Trim();
+
+    public string GetMetrics() => Encoding.UTF8.GetString(Get(Routes.Metrics));
+
+    public Reply<UsageReport> GetUsage(bool all = false) => Get(Routes.Usage.With("all", all), Json.UsageReport);
+
+    public Reply<UsageSeries> GetUsageHistory(string? guest = null, string? range = null, string? targetNode = null) =>
+        Get(Routes.UsageHistory.With("guest", guest).With("range", range).With("targetNode", targetNode), Json.UsageSeries);
+
+    public void StreamEvents(string? since, bool follow, Action<Reply<EventInfo>> onEvent, string? targetNode = null) => Connection.Lines(
+        HttpMethod.Get,
+        Routes.Events.With("since", since).With("follow", follow).With("targetNode", targetNode),
+        null,
+        Patience(follow),
+        line => onEvent(Reply.Of(line, Json.EventInfo)));
+
+    public Reply<EventReport> ListEvents(bool all = false, int? limit = null, string? vm = null, string? targetNode = null, bool brief = false) =>
+        Get(Routes.RecentEvents.With("all", all).With("limit", limit).With("brief", brief).With("vm", vm).With("targetNode", targetNode), Json.EventReport);
+
+    public Reply<ImmutableArray<AlertSummary>> ListAlerts() => List(Routes.Alerts, Json.ImmutableArrayAlertSummary);
+
+    public Reply<ChangeReceipt> CreateAlert(CreateAlertRequest request) => Post(Routes.Alerts, Body(request, Json.CreateAlertRequest));
+
+    public Reply<ChangeReceipt> DeleteAlert(string name) => Delete(Paths.Named(Routes.Alerts, name));
+
+    public Reply<TaskReport> ListTasks() => Get(Routes.Tasks, Json.TaskReport);
+
+    public void FollowTask(string id, Action<Reply<VmProgress>> onLine) =>
+        Connection.Lines(HttpMethod.Get, Paths.Task(id), null, Timeout.InfiniteTimeSpan, line => onLine(ProgressOf(line)));
+
+    public Reply<TaskInfo> CancelTask(string id) => Delete(Paths.Task(id), Json.TaskInfo);
+}

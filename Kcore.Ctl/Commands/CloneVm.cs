@@ -1,0 +1,80 @@
+using System.CommandLine;
+using Kcore.Client;
+using Kcore.Contracts;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>The command <c>kctl clone vm</c>. A task of the daemon copies the disks.</summary>
+internal static class CloneVm
+{
+    public static Command Build(Func<ParseResult, Session> open)
+    {
+        Argument<string?> source = new("SOURCE") { Arity = ArgumentArity.ZeroOrOne, Description = "the VM, or one of its snapshots as VM/SNAPSHOT" };
+        Argument<string?> name = new("NEW") { Arity = ArgumentArity.ZeroOrOne, Description = "name of the clone" };
+        var other = new Option<string?>("--as") { Description = "name of the clone, instead of NEW", HelpName = "NEW" };
+        var target = new Option<string?>("--target-node") { Description = "the node that gets the clone (default: that of the original)", HelpName = "NODE" };
+        var stopped = new Option<bool>("--stopped") { Description = "do not start the clone" };
+        var cpus = new Option<int?>("--cpus") { Description = "vCPUs (default: as the original)", HelpName = "COUNT" };
+        var memory = new Option<string?>("--memory") { Description = "4G or 4096M; a bare number is MiB (default: as the original)", HelpName = "SIZE" };
+        var networks = new Option<string[]>("--network")
+        {
+            Description = "use this network instead of those of the original; repeatable, once for each NIC",
+            HelpName = "NETWORK",
+        };
+        var command = new CommandWithExamples(
+            "vm",
+            "Create a VM with the disks and settings of another one, which keeps running. The clone gets addresses of its own.",
+            "kctl clone vm web-01 web-02",
+            "kctl clone vm web-01/before-upgrade --as test-01 --network lab --stopped") { source, name, other, target, stopped, cpus, memory, networks };
+        return command.Does(open, (parsed, session) =>
+        {
+            string original = parsed.Required(source);
+            string[] names = [.. ((string?[])[parsed.GetValue(name), parsed.GetValue(other)]).Select(GivenText.Of).OfType<string>().Distinct()];
+            string suggested = names.LastOrDefault() ?? $"{original.Split('/', '@')[0]}-2";
+            var settings = new CreateVmRequest
+            {
+                Name = names is [var only] ? only : throw ProblemException.Invalid(
+                    names.Length == 0 ? "the name of the clone is required" : $"the clone has two names: '{names[0]}' and '{names[1]}'",
+                    $"kctl clone vm {CommandText.Quoted(original)} {CommandText.Quoted(suggested)}"),
+                Cpu = parsed.GetValue(cpus),
+                MemoryBytes = Sizes.Parse(memory.Name, parsed.GetValue(memory), ByteSize.MiB),
+                Nics = parsed.GetValue(networks) is { Length: > 0 } chosen ? [.. chosen.Select(network => new VmNicRequest { Network = network })] : null,
+                DesiredState = parsed.GetValue(stopped) ? "stopped" : null,
+            };
+            Reply<VmReceipt> receipt = Send(session, original, settings, GivenText.Of(parsed.GetValue(target)), allowSpoofing: null);
+            VmReceipts.Print(session, receipt);
+            return VmReceipts.FailureOf(receipt.Value) is { } failure ? throw failure : ExitCode.Done;
+        });
+    }
+
+    /// <summary>Creates a clone for <c>kctl create vm --from</c> and for manifests, whose default node is the serving one.</summary>
+    /// <param name="source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
+    /// <param name="given">The name of the clone, and the settings in which it differs.</param>
+    public static Reply<VmReceipt> Send(Session session, string source, CreateVmRequest given, bool? allowSpoofing) => given.AnyNode == true
+        ? throw ProblemException.Invalid("the node of a clone is not chosen automatically; --target-node names one", "kctl get nodes")
+        : Send(session, source, given, given.TargetNode ?? session.Client.GetVersion().Value.Node, allowSpoofing);
+
+    private static Reply<VmReceipt> Send(Session session, string source, CreateVmRequest given, string? node, bool? allowSpoofing)
+    {
+        string[] parts = source.Split('/', 2);
+        CreateVmRequest settings = given with { TargetNode = null, AnyNode = null, Disks = null };
+        bool isPlain = given.DesiredState is null or "running" or "stopped"
+            && settings == new CreateVmRequest { Name = given.Name, DesiredState = given.DesiredState };
+        var request = new CopyVmRequest
+        {
+            Name = given.Name,
+            Snapshot = parts.ElementAtOrDefault(1),
+            Stopped = given.DesiredState == "stopped" ? true : null,
+            TargetNode = node,
+            AllowSpoofing = allowSpoofing,
+
+            // Older nodes refuse this member.
+            Settings = isPlain ? null : settings,
+        };
+        return LongRequest.Run(
+            session,
+            $"VM '{given.Name}'",
+            ($"the task that creates VM '{given.Name}' goes on", Next: "kctl get tasks"),
+            onProgress => session.Client.CopyVm(parts[0], request, onProgress));
+    }
+}

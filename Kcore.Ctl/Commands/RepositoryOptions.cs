@@ -1,0 +1,104 @@
+using System.CommandLine;
+using Kcore.Client;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Offsite;
+using Kcore.Transfers.Restores;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>The options that name a repository of restic. No error repeats a credential.</summary>
+internal static class RepositoryOptions
+{
+    public const string PasswordFlag = "--password-file", CopyFlag = "--copy-to";
+
+    public static Option<string?> From() => new("--from")
+    {
+        Description = "the directory of the backups, that of one VM, a file of one backup, or a repository with --password-file (required)",
+        HelpName = "PATH",
+    };
+
+    /// <param name="more">Continues the description.</param>
+    public static Option<string?> CopyTo(string more = "") => new(CopyFlag)
+    {
+        Description = $"also copy the backups to a repository of restic at another site: sftp:, s3:, rest:, rclone: or local:{more}",
+        HelpName = "REPOSITORY",
+    };
+
+    public static Option<string?> PasswordFile() => new(PasswordFlag)
+    {
+        Description = "has the password of the repository, and can have further lines such as AWS_ACCESS_KEY_ID=KEY; - is standard input",
+        HelpName = "FILE",
+    };
+
+    public static Option<int?> KeepDays() => new("--copy-keep-days")
+    {
+        Description = "prune copies that are this many days older than the latest one of their VM; 0, the default, prunes nothing",
+        HelpName = "DAYS",
+    };
+
+    /// <returns>Null if nothing is pruned.</returns>
+    public static int? Days(ParseResult parsed, Option<int?> option, int? present = null) => (parsed.GetValue(option) ?? present) switch
+    {
+        < 0 => throw ProblemException.Invalid($"{option.Name} must not be negative: {parsed.GetValue(option)}"),
+        0 => null,
+        var days => days,
+    };
+
+    /// <summary>Returns the valid text of a password file.</summary>
+    public static string Secret(Session session, string file)
+    {
+        string path = UserFiles.Expand(session, file);
+        if (path != "-" && !path.Contains('/', StringComparison.Ordinal) && !File.Exists(path))
+        {
+            // The word may be the password itself.
+            throw ProblemException.Invalid($"{PasswordFlag} names no file in the current directory", null, "write the password to a file, and name that file");
+        }
+
+        // UTF-16 needs twice the bytes.
+        string text = TextFile.Read($"{PasswordFlag}: {path}", path, session.Surroundings.Input, 2 * RepositorySecret.BytesMax);
+        _ = RepositorySecret.Parse(text);
+        return text;
+    }
+
+    /// <summary>Returns what <c>--from</c> names. With a password file, a path is a repository on this host.</summary>
+    public static BackupOrigin Origin(Session session, string from, string? passwordFile)
+    {
+        if (GivenText.Of(passwordFile) is not { } file)
+        {
+            return ResticRepository.IsAddress(from) && !Path.Exists(from) ? throw NeedsPassword(ResticRepository.Check(from)) : new BackupOrigin(from);
+        }
+
+        bool isPath = !ResticRepository.IsAddress(from) && (Path.Exists(from) || !from.Contains(':', StringComparison.Ordinal));
+        string address = ResticRepository.Check(isPath ? Path.GetFullPath(from) : from);
+        return new BackupOrigin(address) { Repository = new ResticRepository(address, Secret(session, file)), PasswordFile = file };
+    }
+
+    public static ProblemException NeedsPassword(string address) =>
+        ProblemException.Invalid($"the repository {address} needs {PasswordFlag}", null, "one line of this file has the password of the repository");
+
+    /// <summary>Returns the value of <c>--to</c>.</summary>
+    /// <exception cref="ProblemException">It names a repository.</exception>
+    public static string Directory(string to) => ResticRepository.IsAddress(to) && !Path.Exists(to)
+        ? throw ProblemException.Invalid($"--to needs a directory; {CopyFlag} copies its backups to a repository")
+        : Path.GetFullPath(to);
+
+    /// <summary>Refuses a command line with a credential of a repository, before another error or a correction can repeat it.</summary>
+    public static void RefuseCredentials(ParseResult parsed, IReadOnlyList<string> words)
+    {
+        bool isInvalid = parsed.Errors.Count > 0 || !UnknownWords.Of(parsed).IsEmpty;
+        bool takesRepository = parsed.CommandResult.Command.Options.Any(option => option.Name == PasswordFlag)
+            || (isInvalid && words.Any(word => word.Split('=')[0] is PasswordFlag or CopyFlag));
+        foreach (string value in words.Select(word => UnknownWords.IsOption(word) ? word.Split('=', 2)[^1] : word))
+        {
+            if (takesRepository || (isInvalid && ResticRepository.IsAddress(value)))
+            {
+                ResticRepository.RefuseCredential(value);
+            }
+        }
+
+        if (takesRepository && words.Any(word => word.Split('=')[0] == "--password"))
+        {
+            throw ProblemException.Invalid($"a password is not accepted as an argument, which others could read; {PasswordFlag} names a file with it");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+using System.Collections.Immutable;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Ctl.Output;
+using Kcore.Transfers;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>The command <c>kctl backup vm --schedule</c>, which asks a schedule for backups now.</summary>
+internal static class ScheduleRun
+{
+    private static readonly TimeSpan Poll = TimeSpan.FromSeconds(1);
+
+    /// <param name="vms">Null means the VMs of the schedule.</param>
+    public static ExitCode Run(Session session, string schedule, ImmutableArray<string>? vms, bool waits)
+    {
+        Reply<ChangeReceipt> begun = session.Client.RunSchedule(schedule, new RunBackupRequest { Vms = vms });
+        if (waits)
+        {
+            LocalJob.Run(session, context => Wait(context, begun.Value.Name, vms));
+        }
+
+        session.Print(
+            begun,
+            (output, receipt) => output.WriteLine(Printable.Of(waits
+                ? $"schedule '{receipt.Name}' has made the backups"
+                : $"node {receipt.Node} begins now; {TaskCommands.List} shows the progress, and {ScheduleCommands.List} the result")),
+            receipt => receipt.Name);
+        return ExitCode.Done;
+    }
+
+    private static void Wait(TransferContext context, string schedule, ImmutableArray<string>? vms)
+    {
+        try
+        {
+            VmBackups[] states;
+            while (Array.Exists(states = StatesOf(context.Client, schedule, vms), vm => vm.State == "Running"))
+            {
+                ShowTask(context, schedule);
+                context.Pause(Poll);
+                context.Token.ThrowIfCancellationRequested();
+            }
+
+            if (Array.FindAll(states, vm => vm.State == "Failed" || (vm.State == "Deleted" && vms is not null)) is { Length: > 0 } failed)
+            {
+                throw new CommandFailure(
+                    new Problem(
+                        ErrorCode.FailedPrecondition,
+                        $"{failed.Length} of {states.Length} VMs have no new backup",
+                        [.. failed.Select(vm => $"VM '{vm.Vm}': {(vm.Failure is { } failure ? $"{failure.Node}: {failure.Reason}" : vm.State)}")],
+                        $"kctl describe schedule {schedule}"),
+                    failed.Length < states.Length ? ExitCode.Partial : ExitCodes.Of(ErrorCode.FailedPrecondition));
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            throw ProblemException.Interrupted($"the backups of schedule '{schedule}' go on", next: "kctl get tasks");
+        }
+    }
+
+    private static VmBackups[] StatesOf(KcoreClient client, string schedule, ImmutableArray<string>? vms) =>
+        [.. ScheduleCommands.Find(client, schedule).Value.Vms.OrEmpty().Where(vm => vms?.Contains(vm.Vm, StringComparer.OrdinalIgnoreCase) != false)];
+
+    private static void ShowTask(TransferContext context, string schedule)
+    {
+        TaskInfo? task = context.Client.ListTasks().Value.Tasks.OrEmpty()
+            .LastOrDefault(t => t is { Kind: "backup", State: "running" } && t.Subject == schedule);
+        context.Report.Relay($"schedule '{schedule}'", new VmProgress { Progress = task?.Progress, State = task?.Step ?? "waiting for its node" });
+    }
+}

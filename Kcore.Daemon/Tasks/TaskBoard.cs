@@ -1,0 +1,124 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Storage.Events;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Tasks;
+
+/// <summary>What a task does. <see cref="TaskInfo"/> explains the values.</summary>
+/// <param name="Work">Its token is cancelled when the daemon stops, and by a user unless <see cref="Cancel"/> is set.</param>
+internal sealed record TaskPlan(string Kind, string Subject, string Text, Func<DaemonTask, CancellationToken, Task> Work)
+{
+    /// <summary>Makes the work end. For work that goes on even if nobody waits for it.</summary>
+    public Func<CancellationToken, Task>? Cancel { get; init; }
+
+    /// <summary>Returns why it is too late to cancel the work, or null.</summary>
+    public Func<RefusedException?>? TooLate { get; init; }
+
+    /// <summary>The types of the events that the loop of the VM records for the work. They name the user of the task.</summary>
+    public ImmutableArray<string> Events { get; init; } = [];
+
+    /// <summary>Whether a running task with the same text is used instead of a new one.</summary>
+    public bool IsIdempotent { get; init; }
+}
+
+/// <summary>Runs the long work of this node, independently of the connections of users. The list is not stored.</summary>
+/// <param name="stopping">Cancelled when the daemon begins to stop.</param>
+internal sealed partial class TaskBoard(string node, EventActors actors, TimeProvider time, ILogger logger, CancellationToken stopping)
+{
+    /// <summary>The first <see cref="FeatureLevel"/> whose nodes have tasks.</summary>
+    public const int Level = 12;
+
+    public const int RunningMax = 256;
+
+    /// <summary>Number of ended tasks that stay in the list.</summary>
+    public const int EndedMax = 50;
+
+    private readonly Lock _listing = new();
+    private ImmutableList<DaemonTask> _tasks = [];
+
+    public ImmutableArray<TaskInfo> List() => [.. _tasks.Where(t => !t.IsRefused).Select(t => t.Info)];
+
+    /// <summary>Returns the name of the node in the id of a task. Null if the text is not an id.</summary>
+    public static string? NodeIn(string id) => id is [_, .., '-', _, _, _, _, _, _] && id[^6..].All(char.IsAsciiHexDigit) ? id[..^7] : null;
+
+    /// <exception cref="RefusedException">NotFound.</exception>
+    public DaemonTask Find(string id) => _tasks.Find(t => string.Equals(t.Id, id, StringComparison.OrdinalIgnoreCase))
+        ?? throw new RefusedException(ErrorCode.NotFound, $"task '{id}' does not exist", next: "kctl get tasks");
+
+    /// <summary>Begins a task on behalf of <see cref="EventActors.Current"/>.</summary>
+    /// <exception cref="RefusedException">ResourceExhausted.</exception>
+    public DaemonTask Start(TaskPlan plan)
+    {
+        lock (_listing)
+        {
+            ImmutableList<DaemonTask> running = _tasks.FindAll(t => t.IsRunning);
+            if (plan.IsIdempotent && running.Find(t => t.Info.Text == plan.Text) is { } same)
+            {
+                return same;
+            }
+
+            if (running.Count >= RunningMax)
+            {
+                throw new RefusedException(ErrorCode.ResourceExhausted, $"node {node} runs {RunningMax} tasks already", next: "kctl get tasks");
+            }
+
+            var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            Func<CancellationToken, Task> cancel = plan.Cancel ?? (_ => Task.FromResult(cancelled.TrySetResult()));
+            string id = $"{node}-{(int)(Uid.NewRandom() & 0xffffff):x6}";
+            var task = new DaemonTask(
+                new TaskInfo(id, plan.Kind, plan.Subject, plan.Text, node, EventActors.Current?.Name, "running", time.GetUtcNow()),
+                token => plan.TooLate?.Invoke() is { } refusal ? throw refusal : cancel(token));
+            _tasks = _tasks.RemoveAll(t => t.IsRefused);
+            _tasks = _tasks.RemoveRange([.. _tasks.Where(t => !t.IsRunning).SkipLast(EndedMax)]).Add(task);
+            _ = WorkAsync(task, plan, cancelled.Task);
+            return task;
+        }
+    }
+
+    /// <summary>Lets the daemon end only after its tasks, which remove what they have not finished.</summary>
+    public async Task RunAsync(CancellationToken token)
+    {
+        await Task.Delay(Timeout.InfiniteTimeSpan, time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(_tasks.Select(t => t.EndedAsync(CancellationToken.None)));
+    }
+
+    private async Task WorkAsync(DaemonTask task, TaskPlan plan, Task cancelled)
+    {
+        using IDisposable onBehalf = actors.Begin(EventActors.Current, plan.Subject, plan.Events);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        Exception? failure = null;
+        try
+        {
+            // The caller holds a lock.
+            await Task.Yield();
+            Task work = plan.Work(task, ended.Token);
+            await (await Task.WhenAny(work, cancelled) == cancelled ? ended.CancelAsync() : Task.CompletedTask);
+            await work;
+        }
+        catch (OperationCanceledException) when (ended.IsCancellationRequested)
+        {
+            failure = stopping.IsCancellationRequested
+                ? RefusedException.Stopped()
+                : new RefusedException(ErrorCode.FailedPrecondition, $"the task '{plan.Text}' was cancelled", next: "kctl get tasks");
+        }
+        catch (Exception e)
+        {
+            failure = e;
+            if (e is not RefusedException)
+            {
+                Log.Failed(logger, plan.Text, e);
+            }
+        }
+
+        task.End(time.GetUtcNow(), failure);
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1510, LogLevel.Error, "The task '{Task}' failed")]
+        public static partial void Failed(ILogger logger, string task, Exception cause);
+    }
+}

@@ -1,0 +1,163 @@
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Security.Cryptography;
+using System.Text.Json;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Hosting;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Transfers.Programs;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Tasks;
+
+/// <summary>What the worker of one job may do. It is valid for as long as the job runs, also if its user logs out.</summary>
+/// <param name="Actor">The user whom events name. Null for the work of a schedule.</param>
+/// <param name="Vms">The only VMs that the job may use if the actor is limited.</param>
+internal sealed record JobGrant(EventActor? Actor, ImmutableArray<string> Vms)
+{
+    public static JobGrant OfDaemon { get; } = new(null, []);
+
+    /// <summary>The user and the group whose permissions apply to the paths in requests.</summary>
+    public (uint User, uint Group) Owner { get; init; }
+}
+
+/// <summary>The program that runs a <see cref="TransferWorker"/>.</summary>
+/// <param name="SilenceMax">A worker that reports nothing for this time is ended. Flushing a large file to a slow share takes minutes.</param>
+internal sealed record WorkerProgram(string Path, TimeSpan SilenceMax)
+{
+    /// <summary>The running program itself, also after an upgrade has replaced its file.</summary>
+    public static WorkerProgram Own { get; } = new($"/proc/{Environment.ProcessId}/exe", TimeSpan.FromMinutes(15));
+}
+
+/// <summary>A worker has made no progress, which is most likely because its directory does not answer.</summary>
+internal sealed class StuckException(TimeSpan silence, string? activity) : RefusedException(
+    ErrorCode.Unavailable, $"the job made no progress for {silence.TotalSeconds:0} s{(activity is null ? "" : $" ({activity})")}; its directory may hang");
+
+/// <summary>Runs each job of <c>Kcore.Transfers</c> in a process of its own.</summary>
+internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions options, TimeProvider time, ILogger logger)
+{
+    private readonly ConcurrentDictionary<string, JobGrant> _grants = new(StringComparer.Ordinal);
+
+    /// <returns>Null if no running job has this credential.</returns>
+    public JobGrant? GrantOf(string credential) => _grants.GetValueOrDefault(credential);
+
+    /// <summary>Runs a job, and passes its progress and its warnings to a task.</summary>
+    /// <param name="task">Null drops them.</param>
+    /// <returns>The line with the result.</returns>
+    /// <exception cref="RefusedException">The problem of the job. A <see cref="StuckException"/> if it was silent.</exception>
+    public async Task<WorkerLine> RunAsync(WorkerOrder order, JobGrant grant, DaemonTask? task, CancellationToken token)
+    {
+        token.ThrowIfCancellationRequested();
+        string credential = $"job-{RandomNumberGenerator.GetHexString(64)}";
+        using Process worker = Start();
+        _grants[credential] = grant;
+        try
+        {
+            WorkerLine result = await FollowAsync(worker, order with { Socket = options.Socket, Credential = credential }, task, token);
+            return result.Problem is { } problem ? throw new RefusedException(problem.Code, problem.Message, problem.Details, problem.Next) : result;
+        }
+        finally
+        {
+            await EndAsync(worker);
+            _grants.TryRemove(credential, out _);
+        }
+    }
+
+    private Process Start()
+    {
+        var start = new ProcessStartInfo(program.Path, [TransferWorker.Verb])
+        {
+            UseShellExecute = false,
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+            WorkingDirectory = "/",
+        };
+        try
+        {
+            Process worker = ProgramPath.Start(start);
+            worker.ErrorDataReceived += (_, line) =>
+            {
+                if (line.Data is { Length: > 0 } text)
+                {
+                    Log.Said(logger, text);
+                }
+            };
+            worker.BeginErrorReadLine();
+            return worker;
+        }
+        catch (Win32Exception e)
+        {
+            throw new RefusedException(ErrorCode.Unavailable, $"the process for the transfer cannot be started: {e.Message}", next: "journalctl -u kcored");
+        }
+    }
+
+    private async Task<WorkerLine> FollowAsync(Process worker, WorkerOrder order, DaemonTask? task, CancellationToken token)
+    {
+        using var silence = new TimeLimit(program.SilenceMax, time, token);
+        string? activity = null;
+        try
+        {
+            await worker.StandardInput.WriteLineAsync(JsonSerializer.Serialize(order, WorkerJson.Default.WorkerOrder).AsMemory(), silence.Token);
+            while (await worker.StandardOutput.ReadLineAsync(silence.Token) is { } text)
+            {
+                WorkerLine line = JsonSerializer.Deserialize(text, WorkerJson.Default.WorkerLine)!;
+                if (line.Report is not { } report)
+                {
+                    return line;
+                }
+
+                silence.Restart();
+                activity = report.Progress?.What ?? report.State ?? activity;
+                if (report.Warning is null)
+                {
+                    task?.Report(report);
+                }
+                else
+                {
+                    task?.Keep(report);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (!token.IsCancellationRequested)
+        {
+            throw new StuckException(program.SilenceMax, activity);
+        }
+        catch (Exception e) when (e is IOException or JsonException)
+        {
+            // The process was killed.
+        }
+
+        throw new RefusedException(ErrorCode.Unavailable, "the process for the transfer has ended without a result", next: "journalctl -u kcored");
+    }
+
+    /// <summary>Does not wait after the kill, because a process on a dead share may never end.</summary>
+    private async Task EndAsync(Process worker)
+    {
+        try
+        {
+            worker.StandardInput.Close();
+        }
+        catch (IOException)
+        {
+            // The process has ended before it read its order.
+        }
+
+        if (!await TimeLimit.TryAsync(worker.WaitForExitAsync, TransferWorker.CleanUpLimit, time, CancellationToken.None))
+        {
+            worker.Kill();
+        }
+
+        worker.StandardOutput.Close();
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1511, LogLevel.Warning, "kcored transfer: {Text}")]
+        public static partial void Said(ILogger logger, string text);
+    }
+}

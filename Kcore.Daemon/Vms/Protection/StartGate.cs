@@ -1,0 +1,112 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Platform;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Vms.Protection;
+
+/// <summary>
+/// Delays the starts of existing VMs until the daemon has read the log, because a user may have restored them elsewhere while this host was off. The wait is
+/// limited, so a host without a quorum starts its guests. Running guests are not affected.
+/// </summary>
+/// <remarks>The units of systemd wait while <see cref="VmDirectories.StartsWait"/> exists. At a boot, they begin after the loops of the daemon.</remarks>
+internal sealed class StartGate(
+    LocalNode self, ICatalog catalog, IConfirmedCatalog log, VmTable table, LocalVms locals, ProtectedVms protectedVms, VmRunner runner,
+    VmDirectories directories, TimeProvider time, ILogger logger)
+    : Upkeep<StartGate>("the first start of the virtual machines", time, logger), IRunPermit
+{
+    /// <summary>The longest wait of a unit. It matters only if the daemon ends before it has opened the gate.</summary>
+    public static readonly TimeSpan UnitLimit = TimeSpan.FromSeconds(15);
+
+    private static readonly TimeSpan LogLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan HoldLimit = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(100);
+
+    private volatile ImmutableHashSet<UInt128> _waiting = [.. table.Current.Current.Records.Values.Where(v => v.IsHere).Select(v => v.Id)];
+
+    public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => protectedVms.Obstacle(vm, hypervisor);
+
+    public bool IsWaiting(VmRecord vm) => _waiting.Contains(vm.Id);
+
+    public bool IsDeleted(VmRecord vm) => catalog.Current.Current.View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: true };
+
+    public string? NewOwnerOf(VmRecord vm)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        return vm.Protection is { IsAlone: false } && now.View.Protections.GetValueOrDefault(vm.Id) is { } row && row.Owner != self.Id
+            ? now.NameOf(row.Owner)
+            : null;
+    }
+
+    protected override IEnumerable<StartGate> Due(Watch read) => _waiting.IsEmpty && !Host.Files.Exists(directories.StartsWait) ? [] : [this];
+
+    protected override async Task<StepFailure?> DoAsync(StartGate step, CancellationToken token)
+    {
+        if (!_waiting.IsEmpty)
+        {
+            TryDelayUnits();
+            await ReadLogAsync(token);
+            _waiting = [];
+            foreach (VmRecord vm in table.Current.Current.Records.Values)
+            {
+                locals.Of(vm).Wake();
+            }
+
+            await TimeLimit.TryAsync(UntilHeldAsync, HoldLimit, Time, token);
+        }
+
+        OwnFiles.Delete(directories.StartsWait);
+        return null;
+    }
+
+    private void TryDelayUnits()
+    {
+        try
+        {
+            if (runner.Restarts)
+            {
+                Host.Files.CreateDirectory(directories.Runtime);
+                Host.Files.Open(directories.StartsWait, OpenMode.Append).Dispose();
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The sockets of the hypervisors need the same directory, so the VMs report the problem.
+        }
+    }
+
+    /// <summary>Returns when the log has answered, when the stored catalog shows that the cluster has no other node, or after the limit.</summary>
+    private async Task ReadLogAsync(CancellationToken token)
+    {
+        using var limit = new TimeLimit(LogLimit, Time, token);
+        using CancellationTokenSource decided = CancellationTokenSource.CreateLinkedTokenSource(limit.Token);
+        Task[] waits = [catalog.Current.WhenAsync(now => now.View.Admissions is [var only] && only.Node == self.Id, decided.Token), AskAsync(decided.Token)];
+        await Task.WhenAny(waits);
+        await decided.CancelAsync();
+        await Task.WhenAll(waits).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        token.ThrowIfCancellationRequested();
+    }
+
+    private async Task AskAsync(CancellationToken token)
+    {
+        while ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is not null)
+        {
+            await Task.Delay(Look, Time, token);
+        }
+    }
+
+    /// <summary>Waits until no unit can start a deleted VM. <see cref="VmSupervision"/> holds such a VM, and <see cref="VmStandby"/> removes it.</summary>
+    private async Task UntilHeldAsync(CancellationToken token)
+    {
+        while (runner.Restarts && table.Current.Current.Records.Values.Any(vm => IsDeleted(vm) && VmRunner.IsStartable(directories.Of(vm.Name))))
+        {
+            await Task.Delay(Look, Time, token);
+        }
+    }
+}

@@ -1,0 +1,20 @@
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Vms.Schedules;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>Finds the backup with which a VM of a dead node can continue on another one. Pure.</summary>
+internal static class RestoreAdvice
+{
+    /// <summary>Returns the command that restores the latest scheduled backup of a VM. Null if no schedule has made one.</summary>
+    /// <remarks>The command lacks <c>--owner-is-off</c>, so that its refusal explains the risk first.</remarks>
+    public static string? CommandFor(VmFact vm, CatalogView view) => (
+        from backup in view.Backups
+        where backup.Made is not null && (backup.Instance is null || vm.Instance is null ? backup.Vm == vm.Name : backup.Instance == vm.Instance)
+        orderby backup.Made descending
+        let directory = BackupSchedule.Find(view, backup.Schedule)?.Spec.To
+        where directory is not null
+        select $"kctl restore vm {vm.Name} --from {KctlCommand.Quoted(directory)}").FirstOrDefault();
+}

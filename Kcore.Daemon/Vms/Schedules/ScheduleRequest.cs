@@ -1,0 +1,175 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Transfers.Offsite;
+
+namespace Kcore.Daemon.Vms.Schedules;
+
+/// <summary>Checks the request for a schedule, and adds the values that it left out. Each method throws a <see cref="RefusedException"/>.</summary>
+internal static class ScheduleRequest
+{
+    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes check, limit and list backups, and know the options of a restore.</summary>
+    public const int OptionsLevel = 12;
+
+    /// <summary>The first level whose nodes know several times, time zones, copies at another site, and the identities of VMs.</summary>
+    public const int SitesLevel = 15;
+
+    /// <summary>Every half hour.</summary>
+    private const int TimesMax = 48;
+
+    /// <param name="self">The name of the serving node.</param>
+    /// <param name="zone">The zone for a request that names none. Null leaves it to each node.</param>
+    /// <param name="mayMiss">Whether the request may name VMs that do not exist.</param>
+    /// <returns>The request without its secret.</returns>
+    public static CreateBackupRequest Check(CreateBackupRequest request, string self, string? zone, bool mayMiss, CatalogSnapshot now)
+    {
+        string name = ObjectName.CheckNew(request.Name, "schedule");
+        if (request.To?.Trim() is not ['/', ..] to)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                request.To is null ? "a directory for the backups is required" : $"the directory for the backups must begin with '/': {request.To}",
+                next: $"kctl create schedule {name} --to /mnt/backup");
+        }
+
+        if (request is { KeepDaily: < 0 } or { KeepWeekly: < 0 } or { KeepMonthly: < 0 } or { KeepLast: < 0 } or { CopyKeepDays: < 0 })
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "the number of backups to keep must not be negative");
+        }
+
+        string? limit = string.IsNullOrWhiteSpace(request.Limit) ? null : request.Limit.Trim();
+        if (limit is not null && TransferRate.Read(limit) is not >= ByteSize.MiB)
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, $"the limit '{limit}' is not a rate of at least 1 MiB/s", [TransferRate.Examples]);
+        }
+
+        ImmutableArray<string> nodes = request.Nodes is { IsDefaultOrEmpty: false } given
+            ? [.. given.Select(n => NodeOf(n, now)).Distinct(StringComparer.Ordinal)]
+            : [self];
+        CreateBackupRequest spec = request with
+        {
+            Name = name,
+            To = to,
+            At = TimesOf(request.At, name, to),
+            TimeZone = string.IsNullOrWhiteSpace(request.TimeZone) ? null : ZoneOf(request.TimeZone.Trim()),
+            Nodes = nodes,
+            Vms = request.Vms is { IsDefaultOrEmpty: false } vms ? [.. vms.Select(vm => CheckVm(vm, now, mayMiss)).Distinct(StringComparer.Ordinal)] : null,
+            KeepDaily = request.KeepDaily is 0 ? null : request.KeepDaily,
+            KeepWeekly = request.KeepWeekly is 0 ? null : request.KeepWeekly,
+            KeepMonthly = request.KeepMonthly is 0 ? null : request.KeepMonthly,
+            KeepLast = request.KeepLast is 0 ? null : request.KeepLast,
+            Limit = limit,
+            Check = request.Check == true || request.Boot == true ? true : null,
+            Boot = request.Boot == true ? true : null,
+            CopyTo = RepositoryOf(request),
+            CopySecret = null,
+            CopyKeepDays = request.CopyKeepDays is 0 ? null : request.CopyKeepDays,
+        };
+        CheckNodes(spec, now);
+        return spec with { TimeZone = spec.TimeZone ?? (Older(SitesLevel, nodes, now) is null ? zone : null) };
+    }
+
+    /// <summary>Refuses a schedule that does not fit into its setting.</summary>
+    public static void CheckSize(BackupSchedule schedule)
+    {
+        int bytes = Encoding.UTF8.GetByteCount((schedule with { Since = DateTimeOffset.MaxValue, Owed = DateTimeOffset.MaxValue }).Text);
+        if (bytes > SettingFact.ValueBytesMax)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                $"schedule '{schedule.Name}' has too many names of VMs and nodes: {bytes} of {SettingFact.ValueBytesMax} bytes",
+                ["without names of VMs, all are backed up", "two schedules can share a directory"],
+                "kctl get schedules");
+        }
+    }
+
+    /// <summary>Refuses nodes that would ignore the newer options of schedules and restores.</summary>
+    /// <param name="lack">What such a node cannot do.</param>
+    public static void CheckLevel(int level, ImmutableArray<string> nodes, CatalogSnapshot now, string lack)
+    {
+        if (Older(level, nodes, now) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version}, which {lack}",
+                [$"upgrade kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+    }
+
+    public static string CheckVm(string text, CatalogSnapshot now, bool mayMiss)
+    {
+        string vm = ObjectName.Check(text, "VM");
+        return mayMiss || now.View.Vms.Any(v => v.Fact.Name == vm)
+            ? vm
+            : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm}' does not exist", next: "kctl get vms");
+    }
+
+    private static NodeFact? Older(int level, ImmutableArray<string> nodes, CatalogSnapshot now) =>
+        OlderNodes.AllBelow(level, now).Select(n => n.Value).FirstOrDefault(n => nodes.Contains(n.Name));
+
+    private static void CheckNodes(CreateBackupRequest spec, CatalogSnapshot now)
+    {
+        ImmutableArray<string> nodes = spec.Nodes!.Value;
+        bool isPlain = spec is { TimeZone: null, KeepLast: null, CopyTo: null } && !spec.At!.Contains(',', StringComparison.Ordinal);
+        CheckLevel(OptionsLevel, spec is { Limit: null, Check: null } ? [] : nodes, now, "can neither check nor limit backups");
+        CheckLevel(SitesLevel, isPlain ? [] : nodes, now, "knows no time zones, several times a day, --keep-last or copies at another site");
+        if (spec.Boot == true && now.View.Nodes.Values.FirstOrDefault(n => n.IsWitness && nodes.Contains(n.Name)) is { } witness)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {witness.Name} is a witness, and cannot start a backup to check it",
+                ["--check reads the backups without starting them", "--node chooses other nodes"],
+                "kctl get nodes");
+        }
+    }
+
+    private static string TimesOf(string? text, string name, string to)
+    {
+        string[] given = (text ?? "").Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        string[] times = [.. given.DefaultIfEmpty("01:00").Select(TimeOf).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
+        return times.Length <= TimesMax
+            ? string.Join(',', times)
+            : throw new RefusedException(ErrorCode.InvalidArgument, $"a schedule has at most {TimesMax} times a day, not {times.Length}");
+
+        string TimeOf(string at) => TimeOnly.TryParse(at, CultureInfo.InvariantCulture, out TimeOnly time)
+            ? time.ToString(BackupSchedule.TimeFormat, CultureInfo.InvariantCulture)
+            : throw new RefusedException(
+                ErrorCode.InvalidArgument, $"'{at}' is not a time of day", next: $"kctl create schedule {name} --to {KctlCommand.Quoted(to)} --at 01:00");
+    }
+
+    /// <summary>Only the list of all zones finds a name in another letter case.</summary>
+    private static string ZoneOf(string name) => HostZone.Find(name)?.Id
+        ?? TimeZoneInfo.GetSystemTimeZones(skipSorting: true).FirstOrDefault(zone => zone.Id.Equals(name, StringComparison.OrdinalIgnoreCase))?.Id
+        ?? throw new RefusedException(
+            ErrorCode.InvalidArgument, $"'{name}' is not a time zone", ["a zone has a name such as Europe/Berlin or UTC"], "timedatectl list-timezones");
+
+    private static string? RepositoryOf(CreateBackupRequest request)
+    {
+        if (string.IsNullOrWhiteSpace(request.CopyTo))
+        {
+            return request is { CopySecret: null, CopyKeepDays: null or 0 }
+                ? null
+                : throw new RefusedException(ErrorCode.InvalidArgument, "a password and a retention for copies need a repository (--copy-to)");
+        }
+
+        try
+        {
+            _ = request.CopySecret is { } secret ? RepositorySecret.Parse(secret) : null;
+            return ResticRepository.Check(request.CopyTo);
+        }
+        catch (ProblemException e)
+        {
+            throw new RefusedException(e.Problem.Code, e.Problem.Message, e.Problem.Details, e.Problem.Next);
+        }
+    }
+
+    private static string NodeOf(string name, CatalogSnapshot now) => now.FindNode(name.Trim()) is { } node
+        ? now.NameOf(node)
+        : throw new RefusedException(ErrorCode.NotFound, $"node '{name.Trim()}' does not exist", next: "kctl get nodes");
+}

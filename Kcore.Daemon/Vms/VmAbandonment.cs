@@ -1,0 +1,92 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Vms;
+
+/// <summary>Gives up a VM of a dead node, so that a restore can use its name and its addresses. <see cref="AbandonRules"/> decides.</summary>
+internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmedCatalog log, IQuorum quorum, VmOwnership ownership, EventLog events)
+{
+    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on read the log before they start VMs, and detach the NICs of such a VM.</summary>
+    private const int Level = 15;
+
+    /// <summary>Idempotent. Returns when the catalog of this node shows the result.</summary>
+    /// <param name="text"><c>NAME</c> or <c>NAME@NODE</c>.</param>
+    /// <exception cref="RefusedException">No dead node has the VM, a replica can replace it, or there is no quorum.</exception>
+    public async Task<ChangeReceipt> RunAsync(string text, bool dryRun, CancellationToken token)
+    {
+        // A restore also asks for VMs that the cluster never had. That answer needs no quorum.
+        string name = AbandonRules.Find(text, catalog.Current.Current).Fact.Name;
+        CatalogSnapshot now = await ReadAsync(name, token);
+        HostedVm vm = AbandonRules.Find(text, now);
+        CheckVersions(name, now);
+        await CheckHoldersAsync(vm, now, token);
+        string node = now.NameOf(vm.Node);
+        while (!dryRun && AbandonRules.Next(vm, self.Id, now) is { } command)
+        {
+            // The client may be gone, but a row that is half changed would give wrong advice.
+            await ownership.ProposeAsync(command, CancellationToken.None);
+            if (command is LedgerCommand.EndCopy)
+            {
+                events.Add("VmAbandoned", $"VM {name} of the dead node {node} was given up for a restore", self.Id.ToString(), null, ("vm", name));
+            }
+
+            // The node may have returned and taken its row back. Then the VM stays there.
+            now = await ReadAsync(name, CancellationToken.None);
+            vm = now.View.Protections.GetValueOrDefault(vm.Fact.Id) is { IsDeleted: true } ? vm : AbandonRules.Find($"{name}@{vm.Node}", now);
+        }
+
+        return new ChangeReceipt(dryRun ? "would abandon" : "abandoned", "VM", name, node)
+        {
+            Warnings = now.View.Nodes.GetValueOrDefault(vm.Node) is { Level: < Level } older
+                ? [$"node {node} has version {older.Version}: if it returns, it runs VM '{name}' for some seconds, and its NICs must be detached by hand"]
+                : null,
+        };
+    }
+
+    private static void CheckVersions(string vm, CatalogSnapshot now)
+    {
+        if (OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm}' cannot be given up, because node {older.Name} runs version {older.Version}",
+                [$"it is possible after an upgrade of kcored on {older.Name}", "the VM can also be restored after its dead node was removed"],
+                "kctl get nodes -o wide");
+        }
+    }
+
+    /// <summary>Refuses while a live node has the VM or a usable replica. A node that does not answer may have one.</summary>
+    private async Task CheckHoldersAsync(HostedVm vm, CatalogSnapshot now, CancellationToken token)
+    {
+        string name = vm.Fact.Name;
+        foreach (NodeId node in AbandonRules.Holders(vm, now))
+        {
+            VmHolding? there = node == self.Id ? ownership.HoldingOf(vm.Fact.Id) : await ownership.AskAsync(node, vm.Fact.Id, token);
+            if (now.View.Protections[vm.Fact.Id].Owner == node && there is not { Phase: null })
+            {
+                throw new RefusedException(ErrorCode.FailedPrecondition, $"node {now.NameOf(node)} has taken VM '{name}' over", next: "kctl get vms");
+            }
+
+            if (there is not { FlushedAt: null })
+            {
+                throw new RefusedException(
+                    ErrorCode.FailedPrecondition,
+                    $"VM '{name}' has a replica on node {now.NameOf(node)}",
+                    ["if a backup is newer than the replica, it can be restored with --replace after the failover"],
+                    $"kctl failover vm {name}");
+            }
+        }
+    }
+
+    private async Task<CatalogSnapshot> ReadAsync(string vm, CancellationToken token) => await log.ReadAsync(ConfirmedCatalog.Patience, token) switch
+    {
+        { Doubt: { } doubt } => throw quorum.NoQuorum($"VM '{vm}' cannot be given up, because the cluster's log must record it", doubt),
+        var confirmed => confirmed.Snapshot,
+    };
+}

@@ -1,0 +1,73 @@
+using System.Collections.Immutable;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Store;
+
+namespace Kcore.Transfers.Backups;
+
+/// <summary>Backs up VMs to a directory of this host. The failure of one VM does not stop the others.</summary>
+/// <param name="Vms">Null means all VMs of the cluster.</param>
+public sealed record BackupJob(string Directory, ImmutableArray<string>? Vms)
+{
+    /// <summary>Allows a directory that is on the system disk and has no backups yet.</summary>
+    public bool IsNew { get; init; }
+
+    /// <summary>As <see cref="BackupSeries.Name"/>. Null means that of <see cref="Keep"/>.</summary>
+    public string? Series { get; init; }
+
+    /// <summary>Null merges nothing.</summary>
+    public Retention? Keep { get; init; }
+
+    /// <summary>Bytes per second. Null is no limit.</summary>
+    public long? Limit { get; init; }
+
+    /// <summary>Whether the files are copied to another site, so that a merge should change as little of them as it can.</summary>
+    public bool IsCopied { get; init; }
+
+    /// <exception cref="ProblemException">The directory cannot be used, no daemon answers, or the only VM has no new backup.</exception>
+    public BackupOutcome Run(TransferContext context)
+    {
+        ImmutableArray<string> wanted = Vms ?? [.. BackupDescription.ClusterVms(context.Client).Select(vm => vm.Name)];
+        string? cluster = context.Client.GetStatus().Value.ClusterId;
+        string directory = BackupDirectory.Open(Directory, IsNew, context.Report.Warn);
+        List<MadeBackup> made = [];
+        List<VmFailure> failed = [];
+        foreach (string vm in wanted)
+        {
+            try
+            {
+                made.Add(new VmBackup(context, this, vm, directory, cluster).Run());
+            }
+            catch (ProblemException failure) when (wanted.Length > 1 && failure.Kind == FailureKind.Request)
+            {
+                failed.Add(new VmFailure(vm, failure.Problem));
+            }
+        }
+
+        return new BackupOutcome([.. made], [.. failed]);
+    }
+}
+
+public sealed record BackupOutcome(ImmutableArray<MadeBackup> Made, ImmutableArray<VmFailure> Failed);
+
+public sealed record VmFailure(string Vm, Problem Problem);
+
+/// <summary>A new backup. <c>kctl backup vm -o json</c> prints these members.</summary>
+/// <param name="File">The file of the disk from which the VM boots.</param>
+/// <param name="Bytes">Size of its own files.</param>
+/// <param name="BasedOn">Null for a complete backup.</param>
+/// <param name="Damaged">Why the earlier backups could not be its base.</param>
+public sealed record MadeBackup(string Vm, string File, long Bytes, long ReadBytes, string Consistency, string? BasedOn, string? Damaged)
+{
+    /// <summary>Why older backups were not merged.</summary>
+    public string? NotMerged { get; init; }
+
+    /// <summary>Number and size of all backups of the VM in the directory.</summary>
+    public int Backups { get; init; }
+
+    /// <inheritdoc cref="Backups"/>
+    public long TotalBytes { get; init; }
+
+    /// <inheritdoc cref="VmDetail.InstanceId"/>
+    public string? InstanceId { get; init; }
+}

@@ -1,0 +1,77 @@
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Disks;
+
+namespace Kcore.Transfers.Clones;
+
+/// <summary>Creates a VM on the serving node as the clone of another one, or of a snapshot.</summary>
+/// <param name="Source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
+/// <param name="Settings">The name of the clone, and the settings in which it differs.</param>
+public sealed record CloneJob(string Source, CreateVmRequest Settings)
+{
+    /// <inheritdoc cref="CopyVmRequest.AllowSpoofing"/>
+    public bool? AllowSpoofing { get; init; }
+
+    /// <summary>Returns the request for a clone: what the user has given, and the rest from the original. Addresses and MACs are never copied.</summary>
+    /// <param name="source">As <see cref="Source"/>.</param>
+    public static CreateVmRequest RequestFor(KcoreClient client, string source, CreateVmRequest given)
+    {
+        string original = source.Split('/')[0];
+        CreateVmRequest known = SpecOf(client, original);
+        return given with
+        {
+            Description = given.Description ?? known.Description,
+            Labels = known.Labels?.SetItems(given.Labels ?? LabelText.None) ?? given.Labels,
+            Cpu = given.Cpu ?? known.Cpu,
+            MemoryBytes = given.MemoryBytes ?? known.MemoryBytes,
+            StorageSizeBytes = given.StorageSizeBytes ?? known.StorageSizeBytes,
+            Nics = given.Nics is { } nics
+                ? [.. nics.Select((nic, i) => InPlaceOf(known.Nics?.ElementAtOrDefault(i), nic))]
+                : [.. (known.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })],
+            Disks = source == original ? known.Disks : [.. (known.Disks ?? []).Where(d => d.Name is null), .. RemoteDisk.FurtherOf(client, source)],
+            Os = given.Os ?? known.Os,
+            Firmware = given.Firmware ?? known.Firmware,
+            Hardware = given.Hardware ?? known.Hardware,
+            SshKeys = given.SshKeys ?? known.SshKeys,
+
+            // The disk may still have the keys that were replaced, and so may the user data.
+            SshKeysRevision = given.UserData is null ? known.SshKeysRevision : null,
+            PasswordHash = given.PasswordHash ?? (given.Password is null ? known.PasswordHash : null),
+            UserData = given.UserData ?? known.UserData,
+            CpuType = given.CpuType ?? known.CpuType,
+            After = given.After ?? known.After,
+            AfterTimeoutSeconds = given.AfterTimeoutSeconds ?? (given.After is null ? known.AfterTimeoutSeconds : null),
+            Restart = given.Restart ?? known.Restart,
+            Hypervisor = given.Hypervisor ?? known.Hypervisor,
+        };
+    }
+
+    /// <summary>Gives a NIC the card of the original, so that an imported guest recognises it.</summary>
+    public static VmNicRequest InPlaceOf(VmNicRequest? original, VmNicRequest nic) =>
+        nic with { Model = nic.Model ?? original?.Model, PciAddress = nic.PciAddress ?? original?.PciAddress };
+
+    /// <summary>Returns the request that would create an existing VM.</summary>
+    public static CreateVmRequest SpecOf(KcoreClient client, string vm) => client.GetVm(vm).Value.Spec
+        ?? throw ProblemException.Invalid($"the node of VM '{vm}' has an older version, which cannot describe the VM", $"kctl describe vm {vm}");
+
+    /// <exception cref="ProblemException">The VM was not created. Nothing of it is left.</exception>
+    public Reply<VmReceipt> Run(TransferContext context)
+    {
+        CreateVmRequest request = RequestFor(context.Client, Source, Settings);
+        if (AllowSpoofing is { } allow)
+        {
+            request = request with { Nics = [.. (request.Nics ?? []).Select(nic => nic with { AllowSpoofing = allow ? true : null })] };
+        }
+
+        string[] dataDisks = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
+        var disks = new VmFromDisk(
+            use => RemoteDisk.UseAll(context, Source, dataDisks, (name, disk) => use(name, new ServedContent(disk))),
+            context.Client.GetUefiVariables(Source),
+            new UploadOrigin { CloneOf = Source });
+
+        // The disks may be encrypted with a key in the TPM.
+        disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)) };
+        var warnings = new ReceiptWarnings(context.Report);
+        return warnings.AddTo(disks.Create(context with { Report = warnings }, request));
+    }
+}

@@ -1,0 +1,207 @@
+using System.Globalization;
+using System.Net.Sockets;
+using System.Text.Json.Nodes;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Programs;
+using Microsoft.Win32.SafeHandles;
+
+namespace Kcore.Transfers.Disks;
+
+/// <summary>A disk file of this host, which qemu-nbd serves until the object is disposed.</summary>
+internal sealed class LocalDisk : IDisposable
+{
+    private static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StartPoll = TimeSpan.FromMilliseconds(2);
+
+    private readonly Socket _socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+    private readonly ChildProgram _server;
+    private readonly NetworkStream _stream;
+    private readonly string[] _files;
+    private long _cached;
+
+    private LocalDisk(TransferContext context, string[] files, JsonObject node, string access)
+    {
+        _files = files;
+        DirectoryInfo directory = Directory.CreateTempSubdirectory("kcore-");
+        try
+        {
+            string place = Path.Combine(directory.FullName, "disk");
+            _server = new ChildProgram(
+                context,
+                "qemu-nbd",
+                [access, "--export-name=disk", $"--socket={place}", "json:" + node.ToJsonString()],
+                NbdClient.ServerEnvironment.Select(variable => KeyValuePair.Create(variable.Key, (string?)variable.Value)));
+            while (!TryConnect(place))
+            {
+                context.Token.ThrowIfCancellationRequested();
+                if (_server.EndsWithin(StartPoll))
+                {
+                    throw _server.Failure();
+                }
+            }
+
+            _stream = new NetworkStream(_socket, ownsSocket: true);
+            Nbd = Greet();
+        }
+        catch
+        {
+            _socket.Dispose();
+            _server?.Dispose();
+            throw;
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+
+    public NbdClient Nbd { get; }
+
+    /// <summary>Opens a qcow2 file for reading.</summary>
+    /// <param name="hasBases">If false, the disk has only the data of this file.</param>
+    /// <exception cref="IOException">The program cannot open the file.</exception>
+    /// <exception cref="InvalidDataException">A file is damaged.</exception>
+    public static LocalDisk Read(TransferContext context, string path, bool hasBases = true) =>
+        new(context, hasBases ? [.. DiskLayer.ChainOf(path)] : [path], NodeOf(path, hasBases), "--read-only");
+
+    /// <summary>Opens a disk of any format for reading.</summary>
+    /// <param name="node">The options of QEMU for the file.</param>
+    /// <exception cref="IOException">The program cannot open the file.</exception>
+    public static LocalDisk Read(TransferContext context, string path, JsonObject node) => new(context, [path], node, "--read-only");
+
+    /// <summary>
+    /// Lets a method write whole blocks to a file. QEMU compresses them, with up to four threads. It refuses to overwrite a block that the file has, unless
+    /// zeros were written there first.
+    /// </summary>
+    /// <param name="size">The size of the disk afterwards. QEMU compresses only disks that consist of whole blocks, so it is rounded up meanwhile.</param>
+    /// <exception cref="IOException">A program has failed.</exception>
+    public static void Write(TransferContext context, string path, long size, Action<LocalDisk> write)
+    {
+        Resize(context, path, WholeBlocks(size));
+        var node = new JsonObject { ["driver"] = "compress", ["file"] = NodeOf(path, hasBases: true) };
+        using (var disk = new LocalDisk(context, [path], node, "--discard=unmap"))
+        {
+            write(disk);
+            disk.Nbd.Flush();
+        }
+
+        Resize(context, path, size);
+        Flush(path);
+    }
+
+    /// <summary>Rounds a number of bytes up to whole blocks.</summary>
+    public static long WholeBlocks(long bytes) => (bytes + BlockSum.BlockBytes - 1) / BlockSum.BlockBytes * BlockSum.BlockBytes;
+
+    /// <summary>Changes the size of a disk, if it has another one.</summary>
+    public static void Resize(TransferContext context, string path, long size)
+    {
+        if (DiskLayer.Read(path).Bytes != size)
+        {
+            ChildProgram.Run(context, "qemu-img", "resize", "-q", "-f", "qcow2", "--shrink", path, size.ToString(CultureInfo.InvariantCulture));
+        }
+    }
+
+    /// <summary>Makes a file durable that a program has written.</summary>
+    /// <exception cref="IOException">The file has not reached its disk.</exception>
+    public static void Flush(string path)
+    {
+        // On NFS, an exclusive lock would conflict with the locks of a qemu-nbd that is still ending.
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+        FileSync.Flush(file);
+    }
+
+    /// <summary>Writes blocks without waiting for the result. Zeros fill the last block of a disk.</summary>
+    public void WriteAhead(long at, ReadOnlySpan<byte> data)
+    {
+        int missing = (int)WholeBlocks(data.Length) - data.Length;
+        Nbd.WriteAhead(at, missing == 0 ? data : [.. data, .. new byte[missing]]);
+        NoteCopied(data.Length);
+    }
+
+    /// <inheritdoc cref="NbdClient.ReadBlocks"/>
+    public IEnumerable<(long At, ReadOnlyMemory<byte> Data)> ReadBlocks(IEnumerable<long> blocks)
+    {
+        foreach ((long At, ReadOnlyMemory<byte> Data) piece in Nbd.ReadBlocks(blocks))
+        {
+            NoteCopied(piece.Data.Length);
+            yield return piece;
+        }
+    }
+
+    /// <summary>Waits until the program has released the locks of its files, because the next one may need them.</summary>
+    public void Dispose()
+    {
+        _stream.Dispose();
+        _ = _server.EndsWithin(EndLimit);
+        _server.Dispose();
+        Uncache();
+    }
+
+    private static JsonObject NodeOf(string path, bool hasBases)
+    {
+        var node = new JsonObject { ["driver"] = "qcow2", ["file"] = new JsonObject { ["driver"] = "file", ["filename"] = path } };
+        if (!hasBases)
+        {
+            node["backing"] = null;
+        }
+
+        return node;
+    }
+
+    private bool TryConnect(string place)
+    {
+        try
+        {
+            if (File.Exists(place))
+            {
+                _socket.Connect(new UnixDomainSocketEndPoint(place));
+            }
+        }
+        catch (SocketException)
+        {
+            // The program does not listen yet, or has ended.
+        }
+
+        return _socket.Connected;
+    }
+
+    private NbdClient Greet()
+    {
+        try
+        {
+            return new NbdClient(_stream, "disk");
+        }
+        catch (IOException) when (_server.EndsWithin(EndLimit))
+        {
+            // The program listens before it opens its files.
+            throw _server.Failure();
+        }
+    }
+
+    private void NoteCopied(long bytes)
+    {
+        // A long chain has many files to open.
+        if ((_cached += bytes) >= PageCache.BytesMax * (1 + (_files.Length / 8)))
+        {
+            _cached = 0;
+            Uncache();
+        }
+    }
+
+    /// <summary>Removes the files from the page cache.</summary>
+    private void Uncache()
+    {
+        foreach (string path in _files)
+        {
+            try
+            {
+                using SafeFileHandle file = File.OpenHandle(path, share: FileShare.ReadWrite);
+                PageCache.Release(file);
+            }
+            catch (IOException)
+            {
+                // A merge has renamed the file. qemu-nbd still has it open.
+            }
+        }
+    }
+}

@@ -1,0 +1,98 @@
+using System.Collections.Immutable;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Formats;
+
+namespace Kcore.Transfers.Disks;
+
+/// <summary>Creates a VM with the content of existing disks: a backup, or the disks of another VM.</summary>
+/// <param name="Open">Calls its argument with the name and the content of each disk. The VM boots from the first one.</param>
+/// <param name="UefiVariables">The content of <see cref="Routes.UefiVariables"/>.</param>
+internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byte[] UefiVariables, UploadOrigin Origin)
+{
+    /// <summary>The content of <see cref="Routes.Tpm"/>.</summary>
+    public byte[] Tpm { get; init; } = [];
+
+    /// <summary>Bytes per second. Null is no limit.</summary>
+    public long? Limit { get; init; }
+
+    /// <summary>The command that helps if a disk cannot be copied.</summary>
+    public string Next { get; init; } = "kctl get vms";
+
+    /// <summary>Removes a VM that has the name and the addresses now. It is called when the disks have arrived.</summary>
+    public Action? MakeWay { get; init; }
+
+    /// <summary>Asks the node whether it would create the VM.</summary>
+    /// <param name="bytes">The data on each disk. Null if it is not known yet.</param>
+    /// <exception cref="ProblemException">The node refuses.</exception>
+    public static Reply<VmReceipt> Check(TransferContext context, CreateVmRequest request, IEnumerable<long>? bytes = null) =>
+        context.Client.CreateVm(request, new DryRun { PlannedDisk = true, PlannedBytes = bytes?.ToImmutableArray() });
+
+    /// <summary>Returns a request that can be checked while another VM has its name and its addresses.</summary>
+    public static CreateVmRequest StandIn(CreateVmRequest request) => request with
+    {
+        Name = $"{request.Name[..Math.Min(request.Name.Length, 50)]}-{Guid.NewGuid().ToString("n")[..8]}",
+        Nics = request.Nics?.Select(nic => nic with { Ip = null, MacAddress = null }).ToImmutableArray(),
+    };
+
+    /// <summary>Returns a file of a VM or of a snapshot. Empty if there is none, or if the node has an older version.</summary>
+    public static byte[] Optional(Func<byte[]> get)
+    {
+        try
+        {
+            return get();
+        }
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
+        {
+            return [];
+        }
+    }
+
+    /// <exception cref="ProblemException">The VM was not created. Nothing of it is left.</exception>
+    public Reply<VmReceipt> Create(TransferContext context, CreateVmRequest request)
+    {
+        // The name may be taken. Copying the disks can take hours, so ask first.
+        request = Placed(context, request);
+        var upload = new DiskUpload(context, request);
+        SendingPace? pace = context.PaceOf(Limit);
+        return upload.OrUndo(Next, () =>
+        {
+            List<long> data = [];
+            Open((_, source) => data.Add(source.DataBytes()));
+            Check(context, Checkable(request), data);
+            Open((name, source) => upload.Write(name, source.Size, disk =>
+                source.CopyTo(context, name == NbdClient.BootDisk ? $"disk of {request.Name}" : $"disk {name} of {request.Name}", disk, pace)));
+            upload.Complete(UefiVariables, Tpm, Origin);
+            MakeWay?.Invoke();
+            try
+            {
+                return upload.Create(request);
+            }
+            catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.AlreadyExists && (request.Nics ?? []).Any(n => n.Ip is not null))
+            {
+                context.Report.Warn($"VM '{request.Name}' gets a new address: {failure.Problem.Message}");
+                return upload.Create(request with { Nics = [.. request.Nics!.Value.Select(n => n with { Ip = null })] });
+            }
+        });
+    }
+
+    private CreateVmRequest Checkable(CreateVmRequest request) => MakeWay is null ? request : StandIn(request);
+
+    /// <summary>Asks the node whether it would create the VM. If it lacks a storage of the original, the data disks go to its usual directory.</summary>
+    /// <exception cref="ProblemException">The node refuses.</exception>
+    private CreateVmRequest Placed(TransferContext context, CreateVmRequest request)
+    {
+        try
+        {
+            Check(context, Checkable(request));
+            return request;
+        }
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound && RemoteDisk.Further(request).Any(d => d.StorageName is not null))
+        {
+            CreateVmRequest usual = request with { Disks = [.. request.Disks!.Value.Select(d => d with { StorageName = null })] };
+            Check(context, Checkable(usual));
+            context.Report.Warn($"the data disks of VM '{request.Name}' are placed in the usual directory: {failure.Problem.Message}");
+            return usual;
+        }
+    }
+}

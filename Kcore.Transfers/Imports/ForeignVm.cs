@@ -1,0 +1,145 @@
+using Kcore.Client;
+using Kcore.Contracts;
+
+namespace Kcore.Transfers.Imports;
+
+/// <summary>A disk, the UEFI variables or the state of the TPM, as a description names them.</summary>
+/// <param name="Key">The name for the user, such as <c>scsi0</c>, <c>vda</c> or <c>nvram</c>.</param>
+/// <param name="Location">A path or the name of a file. Null if the content is not in a file that kctl can read.</param>
+/// <param name="Format">The name of the format in QEMU. Null if it must be detected.</param>
+internal sealed record ForeignFile(string Key, string? Location, string? Format = null)
+{
+    /// <summary>The size of the disk by the description. A disk with a size and without a location is empty.</summary>
+    public long? Bytes { get; init; }
+}
+
+/// <param name="Hardware">Its name is the key of <paramref name="File"/>.</param>
+/// <param name="Unplaced">Identifies a controller whose PCI address is not known. Null if it is known, or if the controller is part of the chipset.</param>
+internal sealed record ForeignDisk(ForeignFile File, DiskHardware Hardware, string? Unplaced = null);
+
+/// <param name="Nic">Has the name of the network on the old host.</param>
+internal sealed record ForeignNic(string Key, VmNicRequest Nic);
+
+/// <summary>A VM of another hypervisor in Kcore's terms, with everything that cannot stay as it was. The readers of the formats fill it.</summary>
+internal sealed class ForeignVm
+{
+    /// <summary>The largest description in bytes.</summary>
+    public const int TextMax = 1 << 20;
+
+    public const string Bios = "bios", Uefi = "uefi", SecureBoot = "secure-boot";
+
+    // Reasons that several formats share.
+    public const string OwnProcessor = "the VM gets the best model that all hosts can run";
+    public const string OwnDevices = "the VM gets Kcore's screen, console, tablet, balloon and channel for the guest agent";
+    public const string OwnTuning = "Kcore chooses caches, queues and threads";
+    public const string EmptyDrives = "the CD drives are empty";
+
+    private const int SataPorts = 6;
+
+    private int _movedToSata;
+
+    public string? Name { get; set; }
+
+    public int Cpus { get; set; } = 1;
+
+    public long MemoryBytes { get; set; }
+
+    /// <inheritdoc cref="CreateVmRequest.Os"/>
+    public string Os { get; set; } = "linux";
+
+    public string Firmware { get; set; } = Bios;
+
+    /// <summary>Has no disks. They are in <see cref="Disks"/>.</summary>
+    public VmHardware Hardware { get; set; } = new();
+
+    /// <summary>The VM boots from the first one.</summary>
+    public List<ForeignDisk> Disks { get; } = [];
+
+    public List<ForeignNic> Nics { get; } = [];
+
+    public List<string> Tags { get; } = [];
+
+    public ForeignFile? Variables { get; set; }
+
+    public ForeignFile? TpmState { get; set; }
+
+    /// <summary>Whether the description is made for distribution. It then must not lead to any file that is not part of it.</summary>
+    public bool IsAppliance { get; init; }
+
+    public List<string> Changed { get; } = [];
+
+    public List<string> Lost { get; } = [];
+
+    public bool IsQ35 => Hardware.Machine?.Contains("q35", StringComparison.Ordinal) == true;
+
+    public IEnumerable<ForeignFile> Files => Disks.Select(d => d.File).Concat(new[] { Variables, TpmState }.OfType<ForeignFile>());
+
+    /// <summary>Reads a configuration of Proxmox, a domain of libvirt, or an OVF descriptor.</summary>
+    /// <exception cref="ProblemException">The text is none of them, is damaged, or describes a machine that Kcore cannot provide.</exception>
+    public static ForeignVm Read(string text)
+    {
+        Setting root = text.AsSpan().TrimStart().StartsWith('<') ? XmlSettings.Read(text) : ProxmoxText.Read(text);
+        ForeignVm vm = root.Name switch
+        {
+            "" => new ProxmoxVm(root).Read(),
+            "domain" => new LibvirtVm(root).Read(),
+            "Envelope" => new OvfVm(root).Read(),
+            _ => throw ProblemException.Invalid($"the XML begins with <{root.Name}>, so it is neither a domain of libvirt nor OVF", "kctl help import vm"),
+        };
+        vm.Lost.AddRange(root.Unread().Select(setting => setting.ToString()));
+        return vm.Files.CountBy(f => f.Key, StringComparer.OrdinalIgnoreCase).FirstOrDefault(count => count.Value > 1).Key is { } twice
+            ? throw ProblemException.Invalid($"the VM has two disks with the name {twice}")
+            : vm;
+    }
+
+    /// <summary>Records that Kcore has something else in place of the settings at these paths.</summary>
+    public void Replace(string reason, Setting parent, params string[] paths)
+    {
+        if (paths.SelectMany(parent.All).Select(s => s.Title).Distinct(StringComparer.Ordinal).ToArray() is { Length: > 0 } titles)
+        {
+            parent.Skip(paths);
+            Changed.Add($"{string.Join(", ", titles)}: {reason}");
+        }
+    }
+
+    public void Lose(Setting setting, string? reason = null)
+    {
+        setting.SkipAll();
+        Lost.Add(reason is null ? setting.ToString() : $"{setting}: {reason}");
+    }
+
+    /// <summary>Imports the VM without one of its <see cref="Files"/>.</summary>
+    public void LeaveOut(ForeignFile file, string reason)
+    {
+        Disks.RemoveAll(d => d.File == file);
+        Variables = Variables == file ? null : Variables;
+        TpmState = TpmState == file ? null : TpmState;
+        Lost.Add($"{file.Key}: {reason}");
+    }
+
+    /// <summary>Adds a disk whose controller Kcore cannot provide. Nearly every guest has a driver for SATA.</summary>
+    public void AddOnSata(ForeignFile file, string? controller, string? serial = null)
+    {
+        (int number, int port) = Math.DivRem(_movedToSata++, SataPorts);
+        Disks.Add(new ForeignDisk(file, new DiskHardware(file.Key, "ahci") { Target = port, Serial = serial }, $"replacement {number}"));
+        Changed.Add($"{file.Key}: SATA replaces the controller '{controller}'");
+    }
+
+    /// <summary>Adds a NIC. Nearly every guest has a driver for e1000, which replaces a model that Kcore cannot provide.</summary>
+    public void AddNic(string key, VmNicRequest nic)
+    {
+        bool isKnown = nic.Model is "virtio" or "e1000" or "e1000e" or "rtl8139" or "vmxnet3" or "pcnet" or "ne2k_pci";
+        Nics.Add(new ForeignNic(key, isKnown ? nic : nic with { Model = "e1000" }));
+        if (!isKnown)
+        {
+            Changed.Add($"{key}: e1000 replaces the model '{nic.Model}'");
+        }
+    }
+
+    /// <summary>Gives an ATA disk without a serial the one that it had from QEMU, which counts two drives for each channel or port (hw/ide/core.c).</summary>
+    public DiskHardware WithQemuSerial(DiskHardware disk)
+    {
+        int before = disk.PciAddress is null ? 0 : IsQ35 ? SataPorts : 2;
+        return disk with { Serial = disk.Serial ?? $"QM{(2 * (before + (disk.Target ?? 0))) + (disk.Unit ?? 0) + 1:00000}" };
+    }
+}

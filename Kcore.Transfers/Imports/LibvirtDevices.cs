@@ -1,0 +1,154 @@
+using Kcore.Client;
+using Kcore.Contracts;
+
+namespace Kcore.Transfers.Imports;
+
+/// <summary>Translates the controllers, disks and NICs of a domain of libvirt. Pure.</summary>
+internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
+{
+    private const int SlotMax = 31, FunctionMax = 7, BusMax = 255;
+
+    /// <summary>The beginning of the addresses on each PCI bus, by the index of its controller.</summary>
+    private readonly Dictionary<long, string> _buses = new() { [0] = "" };
+    private readonly Dictionary<(string? Type, int Index), Setting> _controllers = [];
+
+    public void Read()
+    {
+        // The index of a bridge is higher than that of its bus.
+        foreach (Setting controller in devices.All("controller").OrderBy(c => c.Count("@index")))
+        {
+            ReadController(controller);
+        }
+
+        foreach (Setting disk in devices.All("disk").OrderBy(d => d.Count("boot/@order") ?? int.MaxValue))
+        {
+            ReadDisk(disk);
+        }
+
+        foreach ((int index, Setting nic) in devices.All("interface").Index())
+        {
+            ReadNic(nic, $"net{index}");
+        }
+    }
+
+    /// <summary>Returns the place of a disk without an address, which follows from a name such as <c>sdb</c>.</summary>
+    private static (int Controller, int Bus, int Target, int Unit) DefaultPlace(string name, string bus)
+    {
+        int index = Math.Max(0, name.Skip(2).TakeWhile(char.IsAsciiLetterLower).Take(3).Aggregate(0, (sum, c) => (sum * 26) + c - 'a' + 1) - 1);
+        return bus switch
+        {
+            "ide" => (0, index / 2, 0, index % 2),
+            "sata" => (index / 6, 0, 0, index % 6),
+            _ => (index / 7, 0, 0, index % 7),
+        };
+    }
+
+    private static string? ScsiModel(string? model) => model switch
+    {
+        "virtio-scsi" or "virtio-transitional" or "virtio-non-transitional" => "virtio-scsi",
+        null or "auto" or "lsilogic" => "lsi",
+        "lsisas1068" => "mptsas",
+        "lsisas1078" => "megasas",
+        "vmpvscsi" => "pvscsi",
+        _ => null,
+    };
+
+    private static string? LocationOf(Setting disk) =>
+        (disk.Find("encryption") ?? disk.Find("source/encryption") ?? disk.Find("source/slices")) is not null ? null
+        : disk["source/@pool"] == "default" ? $"/var/lib/libvirt/images/{disk["source/@volume"]}"
+        : disk["source/@file"] ?? disk["source/@dev"] ?? disk["source/@volume"];
+
+    private void ReadController(Setting controller)
+    {
+        (string? type, string? model) = (controller["@type"], controller["@model"]);
+        _controllers[(type, controller.Count("@index") ?? 0)] = controller;
+        controller.Skip("address", "alias", "model", "target", "master", "@ports");
+        if (model is "pci-bridge" or "pcie-root-port" or "pcie-to-pci-bridge" or "dmi-to-pci-bridge")
+        {
+            if (AddressOf(controller) is { } address && controller.Number("@index", BusMax) is { } bus && _buses.TryAdd(bus, address + "/"))
+            {
+                vm.Hardware = vm.Hardware with { Bridges = [.. vm.Hardware.Bridges ?? [], new PciBridge(model, address)] };
+            }
+        }
+        else if (type is not ("ide" or "sata" or "scsi" or "usb" or "virtio-serial") && model is not ("pci-root" or "pcie-root"))
+        {
+            vm.Lose(controller);
+        }
+    }
+
+    /// <returns>Null if the device has no address, or is behind a bridge that Kcore cannot provide.</returns>
+    private string? AddressOf(Setting? device) =>
+        device?.Find("address") is { } address && address["@type"] == "pci" && address.Number("@slot", SlotMax) is { } slot
+        && _buses.TryGetValue(address.Number("@bus", BusMax) ?? 0, out string? bus)
+            ? $"{bus}{slot:x2}.{address.Number("@function", FunctionMax) ?? 0}"
+            : null;
+
+    private void ReadDisk(Setting disk)
+    {
+        string name = disk.Label = disk["target/@dev"] is { Length: <= 20 } given
+            ? given
+            : throw ProblemException.Invalid("a <disk> has no valid <target dev>");
+        if (disk["@device"] is "cdrom" or "floppy")
+        {
+            vm.Lose(disk, disk["@device"] == "cdrom" ? ForeignVm.EmptyDrives : null);
+            return;
+        }
+
+        var file = new ForeignFile(name, LocationOf(disk), disk["driver/@type"] ?? "raw");
+        string bus = disk["target/@bus"] ?? name[0] switch { 'v' => "virtio", 'h' => "ide", _ => "scsi" };
+        AddDisk(disk, file, bus);
+        vm.Replace(ForeignVm.OwnTuning, disk, "driver/@cache", "driver/@io", "driver/@discard", "driver/@iothread", "driver/@queues");
+        disk.Skip("@type", "driver/@name", "source", "backingStore", "address", "alias");
+    }
+
+    private void AddDisk(Setting disk, ForeignFile file, string bus)
+    {
+        (int index, int channel, int target, int unit) = disk.Find("address") is { } place && place["@type"] == "drive"
+            ? (place.Count("@controller") ?? 0, place.Count("@bus") ?? 0, place.Count("@target") ?? 0, place.Count("@unit") ?? 0)
+            : DefaultPlace(file.Key, bus);
+        Setting? controller = bus == "virtio" ? disk : _controllers.GetValueOrDefault((bus, index));
+        bool isInChipset = bus == (vm.IsQ35 ? "sata" : "ide") && index == 0;
+        var known = new DiskHardware(file.Key, bus) { PciAddress = isInChipset ? null : AddressOf(controller), Serial = disk["serial"], Wwn = disk["wwn"] };
+
+        // libvirt identifies a SCSI disk by its serial, or else by its alias.
+        string Id(string usual) => known.Serial ?? $"drive-{disk["alias/@name"] ?? usual}";
+        DiskHardware? hardware = (bus, ScsiModel(controller?["@model"])) switch
+        {
+            ("virtio", _) => known with { Controller = "virtio-blk" },
+            ("ide", _) when isInChipset => vm.WithQemuSerial(known with { Target = channel, Unit = unit }),
+            ("sata", _) => vm.WithQemuSerial(known with { Controller = "ahci", Target = unit }),
+            ("scsi", "lsi") => known with { Controller = "lsi", Target = unit, DeviceId = Id($"scsi{index}-{channel}-{unit}") },
+            ("scsi", { } model) => known with { Controller = model, Target = target, Unit = unit, DeviceId = Id($"scsi{index}-{channel}-{target}-{unit}") },
+            _ => null,
+        };
+        if (hardware is null)
+        {
+            vm.AddOnSata(file, controller?["@model"] ?? bus, known.Serial);
+            return;
+        }
+
+        vm.Disks.Add(new ForeignDisk(file, hardware, isInChipset || known.PciAddress is not null ? null : bus == "virtio" ? file.Key : $"{bus} {index}"));
+    }
+
+    private void ReadNic(Setting nic, string key)
+    {
+        nic.Label = key;
+        if (nic["@type"] is not ("network" or "bridge" or "direct" or "ethernet" or "user"))
+        {
+            vm.Lose(nic);
+            return;
+        }
+
+        string network = nic["source/@network"] ?? nic["source/@bridge"] ?? nic["source/@dev"] ?? "default";
+        string model = nic["model/@type"]?.ToLowerInvariant() ?? "rtl8139";
+        vm.AddNic(key, new VmNicRequest
+        {
+            Network = nic["vlan/tag/@id"] is { } vlan ? $"{network}.{vlan}" : network,
+            Model = model.StartsWith("virtio", StringComparison.Ordinal) ? "virtio" : model,
+            MacAddress = nic["mac/@address"],
+            PciAddress = AddressOf(nic),
+        });
+        vm.Replace(ForeignVm.OwnTuning, nic, "driver");
+        nic.Skip("source", "target", "address", "alias");
+    }
+}

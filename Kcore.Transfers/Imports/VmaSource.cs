@@ -1,0 +1,101 @@
+using System.Collections.Immutable;
+using System.Text;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Disks;
+using Kcore.Transfers.Formats;
+
+namespace Kcore.Transfers.Imports;
+
+/// <summary>A backup of Proxmox VE. It can be read only once and mixes its disks, so the node receives all of them at the same time.</summary>
+internal sealed class VmaSource : IImportSource
+{
+    private const string Configuration = "qemu-server.conf";
+
+    private readonly TransferContext _context;
+    private readonly VmaReader _archive;
+
+    public VmaSource(TransferContext context, VmaReader archive, ImportChoices choices)
+    {
+        (_context, _archive) = (context, archive);
+        Vm = archive.Files.TryGetValue(Configuration, out ReadOnlyMemory<byte> text)
+            ? ForeignVm.Read(Encoding.UTF8.GetString(text.Span).TrimEnd('\0'))
+            : throw ProblemException.Invalid($"the backup has no {Configuration}");
+        if (choices.Files.Values.Any(path => path != ImportChoices.None))
+        {
+            throw ProblemException.Invalid("a backup contains its disks, so --file can only leave one out", "kctl help import vm");
+        }
+
+        Vm.Lost.AddRange(
+            archive.Files.Keys.Where(name => name != Configuration).Select(name => name == "qemu-server.fw" ? "the rules of the firewall" : name));
+        Vm.Lost.AddRange(archive.Devices.Except(Vm.Files.Select(DeviceOf)).Select(unused => $"{unused!.Name} in the backup"));
+        choices.LeaveOut(Vm);
+        if (Vm.Disks is [var boot, ..] && DeviceOf(boot.File) is null)
+        {
+            throw ProblemException.Invalid($"the backup lacks {boot.File.Key}, from which the VM boots", null, "Proxmox leaves out disks with backup=0");
+        }
+
+        foreach (ForeignFile file in Vm.Files.Where(f => DeviceOf(f) is null).ToArray())
+        {
+            Vm.LeaveOut(file, "it is not in the backup");
+        }
+
+        Sizes = [.. Vm.Disks.Select(disk => DeviceOf(disk.File)!.Bytes)];
+    }
+
+    public ForeignVm Vm { get; }
+
+    public IReadOnlyList<long> Sizes { get; }
+
+    public IEnumerable<long>? DataBytes() => null;
+
+    public FirmwareState CopyTo(DiskUpload upload, SendingPace? pace)
+    {
+        Dictionary<VmaDevice, byte[]> volumes = [];
+        byte[] VolumeOf(ForeignFile? file) =>
+            file is not null && DeviceOf(file) is { } device ? volumes[device] = FirmwareState.NewVolume(file.Key, device.Bytes) : [];
+
+        void OpenRest(ImmutableDictionary<VmaDevice, NbdClient> open)
+        {
+            if (Vm.Disks.ElementAtOrDefault(open.Count) is { } disk)
+            {
+                upload.Write(ImportPlan.DiskName(open.Count), Sizes[open.Count], empty => OpenRest(open.Add(DeviceOf(disk.File)!, empty)));
+                return;
+            }
+
+            Distribute(open, volumes, pace);
+        }
+
+        (byte[] variables, byte[] tpm) = (VolumeOf(Vm.Variables), VolumeOf(Vm.TpmState));
+        OpenRest(ImmutableDictionary<VmaDevice, NbdClient>.Empty);
+        return FirmwareState.FromVolumes(variables, tpm);
+    }
+
+    private VmaDevice? DeviceOf(ForeignFile file) =>
+        _archive.Devices.FirstOrDefault(d => d.Name == $"drive-{file.Key}" || d.Name == $"drive-{file.Key}-backup");
+
+    private void Distribute(ImmutableDictionary<VmaDevice, NbdClient> disks, Dictionary<VmaDevice, byte[]> volumes, SendingPace? pace)
+    {
+        long total = _archive.Devices.Sum(d => d.Bytes);
+        foreach ((VmaDevice device, long at, ReadOnlyMemory<byte> data) in _archive.Pieces())
+        {
+            _context.Token.ThrowIfCancellationRequested();
+            if (disks.TryGetValue(device, out NbdClient? disk))
+            {
+                disk.WriteAhead(at, data.Span);
+            }
+            else if (volumes.TryGetValue(device, out byte[]? volume))
+            {
+                data.CopyTo(volume.AsMemory((int)at));
+            }
+
+            pace?.WaitAsync(data.Length, _context.Token).GetAwaiter().GetResult();
+            _context.Report.Progress(new TransferProgress("backup", _archive.BytesDone, total));
+        }
+
+        foreach (NbdClient disk in disks.Values)
+        {
+            disk.Flush();
+        }
+    }
+}

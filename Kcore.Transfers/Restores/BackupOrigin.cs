@@ -1,0 +1,13 @@
+using Kcore.Transfers.Offsite;
+
+namespace Kcore.Transfers.Restores;
+
+/// <summary>What <c>--from</c> names: the directory of all VMs, the directory of one VM, any file of one backup, or a repository.</summary>
+/// <param name="From">A path, or the address of <see cref="Repository"/>.</param>
+public sealed record BackupOrigin(string From)
+{
+    public ResticRepository? Repository { get; init; }
+
+    /// <summary>The file with the secret of the repository, for suggested commands.</summary>
+    public string? PasswordFile { get; init; }
+}

@@ -1,0 +1,90 @@
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Store;
+
+namespace Kcore.Transfers.Restores;
+
+/// <summary>
+/// Gives an existing VM the disks of a backup. The backup becomes a snapshot, to which the VM is rolled back. The roll back survives a crash, and takes care
+/// of the replica.
+/// </summary>
+/// <param name="again">Returns the command that repeats the restore with other options.</param>
+internal sealed class DiskReplacement(TransferContext context, RestoreJob job, Func<RestoreJob, string> again)
+{
+    /// <summary>A guest has 90 s to shut down.</summary>
+    private static readonly TimeSpan StopTime = TimeSpan.FromMinutes(3);
+
+    /// <summary>Makes the checks that need no disk.</summary>
+    /// <param name="backup">The machine in the backup.</param>
+    /// <exception cref="ProblemException">The VM cannot get these disks.</exception>
+    public void Check(VmSummary vm, VmIdentity backup)
+    {
+        if (job.TargetNode is not null || !job.Networks.IsEmpty)
+        {
+            throw ProblemException.Invalid(
+                $"VM '{vm.Name}' exists, and --replace changes only its disks", $"kctl describe vm {vm.Name}", "leave out --target-node and --network");
+        }
+
+        // With --as, the user has named both machines.
+        if (job is { AcceptsOtherMachine: false, As: null } && backup.Instance is not null
+            && (vm.InstanceId ?? context.Client.GetVm(vm.Name).Value.InstanceId) is { } instance && instance != backup.Instance)
+        {
+            throw new ProblemException(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"this backup belongs to another machine that had the name '{backup.Name}', not to the present VM '{vm.Name}'",
+                ["--other-machine gives the present VM its disks nevertheless", "the suggested command restores it beside the VM"],
+                again(job with { Replaces = false, Forces = false, As = $"{vm.Name}-2", IsStopped = true })));
+        }
+
+        if (!job.Forces && vm.State is not ("Stopped" or "Failed"))
+        {
+            throw new ProblemException(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' is {vm.State}",
+                ["--force shuts it down when the disks have arrived, and starts it again afterwards"],
+                again(job with { Forces = true })));
+        }
+    }
+
+    public Reply<VmReceipt> Run(StoredVm stored, string vm)
+    {
+        var transfer = new DiskTransfer(context, stored, vm, job.Limit);
+        string snapshot = transfer.ToSnapshot();
+        Reply<VmReceipt> receipt = RollBack(vm, snapshot);
+        try
+        {
+            context.Client.DeleteSnapshot(vm, snapshot);
+        }
+        catch (ProblemException failure)
+        {
+            context.Report.Warn($"snapshot {vm}/{snapshot} is no longer needed, but was not deleted: {failure.Problem.Message}");
+        }
+
+        if (transfer.LacksTpm)
+        {
+            context.Report.Warn($"VM '{vm}' keeps its present TPM, because its node has an older version; an encrypted disk may need its recovery key");
+        }
+
+        return receipt;
+    }
+
+    private Reply<VmReceipt> RollBack(string vm, string snapshot)
+    {
+        try
+        {
+            if (job.IsStopped && job.Forces)
+            {
+                context.Client.Within(StopTime).StopVm(vm, new StopVmRequest());
+            }
+
+            var request = new RollbackRequest { Force = job.Forces ? true : null };
+            return context.Client.RollBackVm(vm, snapshot, request, step => context.Report.Relay($"VM '{vm}'", step));
+        }
+        catch (Exception e) when (e is ProblemException or OperationCanceledException)
+        {
+            ProblemException failure = e as ProblemException
+                ?? ProblemException.Interrupted($"VM '{vm}' may be restored all the same", next: $"kctl get snapshots {vm}");
+            throw failure.With(failure.Problem with { Details = [.. failure.Problem.Details.OrEmpty(), $"the backup is the snapshot {vm}/{snapshot}"] });
+        }
+    }
+}

@@ -1,0 +1,121 @@
+using System.Collections.Immutable;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Disks;
+using Kcore.Transfers.Formats;
+using Kcore.Transfers.Manifests;
+using Kcore.Transfers.Store;
+
+namespace Kcore.Transfers.Restores;
+
+/// <summary>One backup of a VM with its description.</summary>
+/// <param name="Backup">The file of the disk from which the VM boots.</param>
+/// <param name="Request">The request that creates the VM as it was.</param>
+/// <param name="Manifests">The networks, groups and schedules that return with the VM.</param>
+internal sealed record StoredVm(string Backup, CreateVmRequest Request, ImmutableArray<Manifest> Manifests, BackupRecord Record)
+{
+    /// <summary>The names of the disks, the boot disk first.</summary>
+    public ImmutableArray<string> Disks => [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Select(d => d.Name!)];
+
+    public VmIdentity Identity => new(Request.Name, Record.Instance);
+
+    /// <summary>The command that names the backups which are intact.</summary>
+    public string CheckCommand { get; init; } = $"kctl backup check --from {Path.GetDirectoryName(Backup)}";
+
+    /// <summary>The networks of the VM's NICs.</summary>
+    public IEnumerable<CreateNetworkRequest> OwnNetworks =>
+        AllNetworks.DistinctBy(n => n.Name).Where(n => (Request.Nics ?? []).Any(nic => nic.Network == n.Name));
+
+    public IEnumerable<CreateNetworkRequest> AllNetworks => Manifests.OfType<Manifest.Network>().Select(n => n.Request);
+
+    /// <param name="folder">Must be held (<see cref="BackupPlace.Hold"/>).</param>
+    /// <param name="instead">Returns the command that uses another backup, for the suggestion in an error. It gets the words after <c>--from</c>.</param>
+    /// <exception cref="ProblemException">A file of the backup is truncated, missing or cannot be read.</exception>
+    public static StoredVm Open(BackupPlace place, string folder, string backup, Func<string, string> instead)
+    {
+        RefuseDamaged(place, folder, backup, instead);
+        StoredVm stored = place.IsRemote ? Read(backup) with { CheckCommand = $"kctl backup check {folder} --from {place.From}" } : Read(backup);
+        return stored.Disks.FirstOrDefault(d => !File.Exists(BackupFolder.DiskOf(backup, d))) is not { } missing ? stored : throw ProblemException.Invalid(
+            $"the backup lacks disk '{missing}' of VM '{folder}': {BackupFolder.DiskOf(backup, missing)} does not exist", stored.CheckCommand);
+    }
+
+    /// <summary>Reads only the description.</summary>
+    /// <exception cref="ProblemException">The description is damaged.</exception>
+    public static StoredVm Read(string backup)
+    {
+        ImmutableArray<Manifest> manifests = ManifestFile.Read(BackupFolder.ManifestOf(backup), () => Stream.Null);
+        return manifests.OfType<Manifest.Vm>().ToArray() is [var vm]
+            ? new StoredVm(backup, vm.Request, manifests, BackupRecord.Of(backup))
+            : throw ProblemException.Invalid($"{BackupFolder.ManifestOf(backup)} does not describe one VM");
+    }
+
+    /// <summary>Returns the VM in a later state of its cluster. A network that this state lacks stays as it was.</summary>
+    public StoredVm In(StoredVm later)
+    {
+        Manifest.Network[] networks = [.. later.Manifests.OfType<Manifest.Network>()];
+        Manifest Latest(Manifest.Network own) =>
+            Array.Find(networks, n => n.Name == own.Name && NetworkSpecs.HomeOf(n.Request) == NetworkSpecs.HomeOf(own.Request)) ?? own;
+        return this with { Manifests = [.. Manifests.OfType<Manifest.Network>().Select(Latest), .. later.Manifests.OfType<Manifest.Group>()] };
+    }
+
+    /// <exception cref="ProblemException">The member is damaged.</exception>
+    public byte[] UefiVariables() => Decode(Record.UefiVariables, BackupRecord.Keys.UefiVariables);
+
+    /// <inheritdoc cref="UefiVariables"/>
+    public byte[] Tpm() => Decode(Record.Tpm, BackupRecord.Keys.Tpm);
+
+    /// <summary>Passes the content of a disk to <paramref name="use"/>.</summary>
+    public void Use(TransferContext context, string disk, Action<IDiskContent> use) => BackupContent.Use(context, BackupFolder.DiskOf(Backup, disk), use);
+
+    /// <summary>Returns what creates a VM with these disks.</summary>
+    /// <param name="isClone">A clone is a new machine. It has the TPM nevertheless, because its disks may be encrypted with it.</param>
+    public VmFromDisk Source(TransferContext context, bool isClone) => new(
+        use => Disks.ToList().ForEach(disk => Use(context, disk, content => use(disk, content))),
+        UefiVariables(),
+        new UploadOrigin
+        {
+            Backup = $"{Request.Name}/{Path.GetFileName(Backup)}",
+            Instance = isClone ? null : Record.Instance,
+            Uuid = isClone ? null : Record.Uuid,
+        })
+    {
+        Tpm = Tpm(),
+        Next = CheckCommand,
+    };
+
+    private static void RefuseDamaged(BackupPlace place, string folder, string backup, Func<string, string> instead)
+    {
+        string own = Path.GetDirectoryName(backup)!;
+        try
+        {
+            var damage = new BackupDamage();
+            if (damage.OfBackup(backup) is { } found)
+            {
+                string? whole = BackupFolder.All(own, "").Values.LastOrDefault(other => damage.OfBackup(other) is null);
+                throw new ProblemException(new Problem(
+                    ErrorCode.FailedPrecondition,
+                    $"the backup of VM '{folder}' is damaged: {found}",
+                    [whole is null ? "the directory has no whole backup" : $"the latest whole backup is {Path.GetFileName(whole)}"],
+                    whole is not null ? instead(place.FromOf(whole)) : place.IsRemote ? null : $"ls -lR {own}"));
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            string message = $"the backup of VM '{folder}' cannot be read: {e.Message}";
+            throw new ProblemException(new Problem(ErrorCode.FailedPrecondition, message, [], $"ls -lR {own}"));
+        }
+    }
+
+    private byte[] Decode(string? base64, string member)
+    {
+        try
+        {
+            return Convert.FromBase64String(base64 ?? "");
+        }
+        catch (FormatException)
+        {
+            string message = $"{member} in {BackupFolder.ManifestOf(Backup)} is damaged";
+            throw new ProblemException(new Problem(ErrorCode.FailedPrecondition, message, [], CheckCommand));
+        }
+    }
+}

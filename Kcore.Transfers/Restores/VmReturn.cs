@@ -1,0 +1,155 @@
+using System.Collections.Immutable;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Transfers.Disks;
+
+namespace Kcore.Transfers.Restores;
+
+/// <summary>Creates a VM from a backup, with the networks and groups that it needs.</summary>
+internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, RestoreJob job)
+{
+    /// <summary>Returns the NICs of a restored VM. A NIC on another network needs another address, and a clone has addresses of its own.</summary>
+    public static ImmutableArray<VmNicRequest> NicsOf(ImmutableArray<VmNicRequest> was, ImmutableArray<string> networks, bool isClone) =>
+    [
+        .. from nic in networks.IsEmpty ? was : networks.Select((network, i) => Moved(was.ElementAtOrDefault(i) ?? new VmNicRequest(), network))
+           select isClone ? nic with { Ip = null, MacAddress = null } : nic,
+    ];
+
+    /// <summary>
+    /// Leaves out a replica that is impossible now, because the VM must return all the same. After the loss of all hosts, the first new one has no other.
+    /// The node that a user had chosen for the replica may be gone, or this one.
+    /// </summary>
+    /// <param name="check">Asks the node whether it would create a VM.</param>
+    /// <returns>The request, and why it asks for less than before. Null if it is the same.</returns>
+    public static (CreateVmRequest Request, Problem? Reason) Protectable(CreateVmRequest request, Action<CreateVmRequest> check)
+    {
+        Problem? reason = null;
+        for (; request.Protect == true || request.CopyOn is not null; request = request with { Protect = request.CopyOn is null ? null : true, CopyOn = null })
+        {
+            try
+            {
+                check(request);
+                break;
+            }
+            catch (ProblemException failure) when (failure.Problem.Code is ErrorCode.FailedPrecondition or ErrorCode.InvalidArgument or ErrorCode.NotFound)
+            {
+                reason ??= failure.Problem;
+            }
+        }
+
+        return (request, reason);
+    }
+
+    /// <param name="plan">Null unless the whole cluster is restored.</param>
+    /// <param name="lost">The name of the VM on a dead node that is given up when the disks have arrived.</param>
+    public Reply<VmReceipt> Create(StoredVm stored, VmPlan? plan, string? lost)
+    {
+        CreateVmRequest was = stored.Request;
+        bool isClone = job.As is not null;
+        StatusReport status = context.Client.GetStatus().Value;
+        ImmutableArray<NodeSummary> nodes = context.Client.ListNodes().Value;
+        string? target = job.TargetNode ?? plan?.Node ?? InsteadOfWitness(status.Node, nodes);
+        string node = target is null ? status.Node : context.Client.GetNode(target).Value.Summary.Name;
+
+        // Leave the CD drives empty. The operating system is installed already, and its ISO files may no longer exist.
+        ImmutableArray<VmNicRequest> nics = NicsOf(was.Nics ?? [], job.Networks, isClone);
+        CreateVmRequest request = was with { Name = job.As ?? was.Name, TargetNode = target, Isos = null, Nics = nics };
+        RefuseInvalid(request, lost);
+        bool isElsewhere = stored.Record.Cluster != status.ClusterId;
+        string[] names = [.. nodes.Select(n => n.Name)];
+        new NetworkReturn(context, notes, node, names).Create(stored, request, isElsewhere);
+
+        var groups = new GroupReturn(context, notes);
+        string? obstacle = !(isClone ? groups.Compare(stored, request.Name) : groups.Create(stored)) ? "because of its groups"
+            : plan is { Vm.MayBeDeleted: true } ? "because its backup is much older than others, so it may have been deleted"
+            : null;
+        bool wouldRun = !job.IsStopped && request.DesiredState != "stopped";
+        request = wouldRun && obstacle is null ? request : request with { DesiredState = "stopped" };
+        (request, Problem? unprotected) = Protectable(request, wanted => Check(wanted, lost));
+        VmFromDisk source = stored.Source(context, isClone) with { Limit = job.Limit, MakeWay = job.OwnerIsOff ? () => Abandon(lost, was.Name) : null };
+        Reply<VmReceipt> receipt = source.Create(context, request);
+        if (unprotected is not null)
+        {
+            notes.Warn($"VM '{request.Name}' is not protected as before: {unprotected.Message}");
+        }
+
+        NameLosses(stored, request, lacksGroups: isElsewhere && !(plan?.Newest ?? stored).Record.HasGroupsAndSchedules);
+        if (wouldRun && obstacle is not null)
+        {
+            notes.Warn($"VM '{request.Name}' stays off {obstacle}; to start it: kctl start vm {request.Name}");
+        }
+        else if (wouldRun && isClone && request.Nics!.Value.FirstOrDefault(n => (was.Nics ?? []).Any(w => w.Network == n.Network)) is { } shared)
+        {
+            notes.Warn($"the copy runs its services and jobs on network '{shared.Network}', as VM '{was.Name}' does; --stopped or --network prevents this");
+        }
+
+        if (isElsewhere && !isClone && plan is null)
+        {
+            new ScheduleReturn(context, notes, status.Node, names, repository: null).Create(stored, isWanted: false);
+        }
+
+        return receipt;
+    }
+
+    private static VmNicRequest Moved(VmNicRequest nic, string network) => nic.Network == network ? nic : nic with { Network = network, Ip = null };
+
+    /// <summary>A witness can have the backups, but runs no VM.</summary>
+    private string? InsteadOfWitness(string serving, ImmutableArray<NodeSummary> nodes) =>
+        nodes.Any(node => node.Name == serving && node.Witness == true)
+        && Placement.FreeOf(nodes, context.Client.GetUsage(all: true).Value) is { Count: > 0 } free ? free.MaxBy(node => node.Value).Key : null;
+
+    private void Check(CreateVmRequest request, string? lost) => VmFromDisk.Check(context, lost is null ? request : VmFromDisk.StandIn(request));
+
+    /// <summary>Asks before networks and groups are created. Other refusals may disappear with these.</summary>
+    private void RefuseInvalid(CreateVmRequest request, string? lost)
+    {
+        try
+        {
+            Check(request with { Protect = null, CopyOn = null }, lost);
+        }
+        catch (ProblemException failure) when (failure.IsRefusal && failure.Problem.Code != ErrorCode.InvalidArgument)
+        {
+            // The creation asks again.
+        }
+    }
+
+    /// <param name="lost">Null if the cluster no longer lists the VM. An interrupted restore may have left its addresses behind.</param>
+    private void Abandon(string? lost, string name)
+    {
+        try
+        {
+            ChangeReceipt receipt = context.Client.AbandonVm(lost ?? name).Value;
+            notes.Note($"gave up VM '{receipt.Name}' on node {receipt.Node}; if that host returns, it keeps the disks");
+            Array.ForEach([.. receipt.Warnings ?? []], notes.Warn);
+        }
+        catch (ProblemException failure) when (lost is null && failure.Problem.Code == ErrorCode.NotFound)
+        {
+            // No dead node has the VM.
+        }
+    }
+
+    private void NameLosses(StoredVm stored, CreateVmRequest request, bool lacksGroups)
+    {
+        CreateVmRequest was = stored.Request;
+        foreach (VmNicRequest nic in (was.Nics ?? []).Skip(request.Nics!.Value.Length))
+        {
+            notes.Warn($"VM '{request.Name}' has no NIC in place of that on network '{nic.Network}'; --network can be repeated");
+        }
+
+        foreach (VmDiskRequest iso in was.Isos ?? [])
+        {
+            notes.Warn($"the CD drives of VM '{request.Name}' are empty, because a backup does not have the file {iso.Image}");
+        }
+
+        if (lacksGroups)
+        {
+            notes.Warn(
+                $"an older version made the backup of VM '{was.Name}', so it has no groups and no schedules; the rules of a lost group no longer apply");
+        }
+
+        if (stored.Record.Tpm is null && was is { Os: "windows", Hardware: null })
+        {
+            notes.Warn($"the backup of VM '{was.Name}' has no TPM, so an encrypted disk needs its recovery key");
+        }
+    }
+}

@@ -1,0 +1,151 @@
+using Kcore.Client;
+using Kcore.Contracts;
+
+namespace Kcore.Transfers.Store;
+
+/// <summary>
+/// The directory with the backups of all VMs. Each machine has a folder in it (<see cref="BackupFolder"/>), and the identity in the latest backup says whose
+/// folder it is. The next backup after a rename gives the folder the new name.
+/// </summary>
+public static class BackupDirectory
+{
+    private const string Mark = "kcore-backups";
+
+    /// <summary>
+    /// Checks the directory that a user has named, and marks it. A directory without this mark on the system disk is probably the place of a share that is
+    /// not mounted.
+    /// </summary>
+    /// <param name="isNew">Whether the user confirms a directory on the system disk.</param>
+    /// <param name="warn">Receives a doubt that does not justify a refusal.</param>
+    /// <returns>The full path.</returns>
+    /// <exception cref="ProblemException">The directory is missing or cannot be written, or its share is not mounted.</exception>
+    public static string Open(string path, bool isNew, Action<string>? warn = null)
+    {
+        string directory = Path.GetFullPath(path), mark = Path.Combine(directory, Mark);
+        if (!Directory.Exists(directory))
+        {
+            throw ProblemException.Invalid($"{directory} does not exist. If it is on a share, check that the share is mounted", $"mkdir {directory}");
+        }
+
+        if (!File.Exists(mark))
+        {
+            IEnumerable<string> planned = File.Exists("/etc/fstab") ? File.ReadLines("/etc/fstab") : [];
+            switch (isNew ? null : BackupMount.Doubt(BackupMount.RealPath(directory), File.ReadLines("/proc/self/mountinfo"), planned))
+            {
+                case (var reason, true):
+                    throw ProblemException.Invalid(
+                        $"{directory} {reason}, and has no backups yet",
+                        $"mount {directory}",
+                        "if a share belongs there, it is not mounted",
+                        "--new makes the first backup there nevertheless");
+                case (var reason, false):
+                    warn?.Invoke($"{directory} {reason}, and has no backups yet; if a share belongs there, it is not mounted");
+                    break;
+            }
+
+            try
+            {
+                File.WriteAllText(mark, "Backups of virtual machines (kctl backup vm).\n");
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                throw ProblemException.Invalid(
+                    $"{directory} cannot be written: {e.Message}", $"ls -ld {directory}", "an NFS server may treat root as the user nobody (root_squash)");
+            }
+        }
+
+        return directory;
+    }
+
+    /// <summary>Returns the names of all folders that have a complete backup.</summary>
+    internal static string[] Folders(string directory) => [.. Names(directory).Where(folder => !BackupFolder.All(directory, folder).IsEmpty)];
+
+    /// <summary>Returns the description of the latest backup in a folder that says whose it is. Null if there is none.</summary>
+    internal static BackupRecord? OwnerOf(string directory, string folder) =>
+        BackupFolder.All(directory, folder).Values.Reverse().Select(BackupRecord.Of).FirstOrDefault(record => record.Instance is not null);
+
+    /// <summary>Returns the name of the folder with the latest backup of a machine. Null if it has none, or if its identity is not known.</summary>
+    internal static string? FolderOf(string directory, VmIdentity vm) => vm.Instance is null ? null
+        : OwnerOf(directory, vm.Name)?.Instance == vm.Instance ? vm.Name
+        : Names(directory).Where(folder => IsOf(directory, folder, vm.Instance)).MaxBy(folder => BackupFolder.All(directory, folder).Keys.Last());
+
+    /// <summary>Returns the name of the folder of a machine that has lost its name to another one. No VM can have this name.</summary>
+    internal static string Aside(VmIdentity vm) => $"{vm.Name}.{string.Concat((vm.Instance ?? "").Where(char.IsAsciiLetterOrDigit).Take(8))}";
+
+    /// <summary>
+    /// Returns the name of the folder for the next backup of a VM. If possible, this is the name of the VM: the folder of another machine is moved aside,
+    /// and that of this machine is renamed. A folder that is in use keeps its name until a later backup.
+    /// </summary>
+    /// <exception cref="ProblemException">A VM of another cluster has the folder.</exception>
+    internal static string Claim(string directory, string vm, BackupSeries series, IReport report)
+    {
+        var identity = new VmIdentity(vm, series.Instance);
+        BackupRecord? other = OwnerOf(directory, vm);
+        if (series.Instance is null || other?.Instance == series.Instance)
+        {
+            return vm;
+        }
+
+        string? own = FolderOf(directory, identity);
+        if (other is not null)
+        {
+            RefuseUnrelated(directory, vm, series, other);
+            string aside = Aside(new VmIdentity(vm, other.Instance));
+            if (!TryRename(directory, vm, aside))
+            {
+                return own ?? Aside(identity);
+            }
+
+            report.Note($"the backups of the earlier VM '{vm}' are now in {Path.Combine(directory, aside)}");
+        }
+
+        return own is null || TryRename(directory, own, vm) ? vm : own;
+    }
+
+    /// <summary>Leaves out such directories of file systems and servers as lost+found, #recycle and .snapshot, which only root can read.</summary>
+    private static IEnumerable<string> Names(string directory) => (Directory.Exists(directory) ? Directory.GetDirectories(directory) : [])
+        .Select(d => Path.GetFileName(d))
+        .Where(name => char.IsAsciiLetterOrDigit(name[0]) && !name.Any(c => c is '+' or ' '))
+        .Order(StringComparer.Ordinal);
+
+    private static bool IsOf(string directory, string folder, string instance)
+    {
+        try
+        {
+            return OwnerOf(directory, folder)?.Instance == instance;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The folder belongs to another user, or another command has just renamed or merged it.
+            return false;
+        }
+    }
+
+    /// <summary>Two clusters would move each other's folder aside every night.</summary>
+    private static void RefuseUnrelated(string directory, string vm, BackupSeries series, BackupRecord other)
+    {
+        if (other.Cluster is not null && other.Cluster != series.Cluster)
+        {
+            throw new ProblemException(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"{Path.Combine(directory, vm)} has the backups of another VM '{vm}', of cluster {other.Cluster}",
+                ["give each cluster a directory of its own", "if that cluster no longer exists, rename the directory of its VM"],
+                $"mkdir {directory}/cluster-{series.Cluster}"));
+        }
+    }
+
+    private static bool TryRename(string directory, string folder, string name)
+    {
+        string path = Path.Combine(directory, folder);
+        try
+        {
+            using FileStream writer = BackupLocks.ForWritingAtOnce(path), readers = BackupLocks.ForMerging(path);
+            Directory.Move(path, Path.Combine(directory, name));
+            return true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+}

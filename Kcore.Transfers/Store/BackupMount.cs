@@ -1,0 +1,47 @@
+namespace Kcore.Transfers.Store;
+
+/// <summary>Tells a share from the empty directory on which it should be mounted.</summary>
+internal static class BackupMount
+{
+    private static readonly string[] _system = ["/", "/home", "/opt", "/srv", "/tmp", "/usr", "/usr/local", "/var", "/var/lib"];
+    private static readonly string[] _remote = ["nfs", "cifs", "smb", "ceph", "fuse.", "9p", "virtiofs", "lustre"];
+
+    /// <summary>Says why a share is probably missing at a directory that has no backups.</summary>
+    /// <param name="directory">Without links.</param>
+    /// <param name="mounts">The lines of mountinfo (proc(5)).</param>
+    /// <param name="planned">The lines of fstab(5).</param>
+    /// <returns>Null if the directory is on a share, or is a mount point itself. The doubt is strong if a backup should be refused.</returns>
+    public static (string Reason, bool IsStrong)? Doubt(string directory, IEnumerable<string> mounts, IEnumerable<string> planned)
+    {
+        // The fifth field is the mount point. The type follows a dash. A later mount hides an earlier one.
+        (string point, string type) = mounts.Select(line => line.Split(' '))
+            .Select(fields => (Point: Unescaped(fields[4]), Type: fields[Array.IndexOf(fields, "-") + 1]))
+            .Where(mount => Contains(mount.Point, directory))
+            .OrderBy(mount => mount.Point.Length)
+            .LastOrDefault(("/", ""));
+        string? missing = planned.Select(line => line.Split((char[])[' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
+            .Select(fields => fields is [[not '#', ..], ['/', ..] place, ..] ? Path.TrimEndingDirectorySeparator(Unescaped(place)) : "")
+            .FirstOrDefault(place => place.Length > point.Length && Contains(place, directory));
+        return missing is not null ? ($"belongs to {missing} in /etc/fstab, which is not mounted", true)
+            : point == "/" ? ("is on the system disk", true)
+            : point == directory || Array.Exists(_remote, kind => type.StartsWith(kind, StringComparison.Ordinal)) ? null
+            : _system.Contains(point, StringComparer.Ordinal) ? ($"is on the system's file system {point}", true)
+            : ($"is on the local file system that is mounted at {point}", false);
+    }
+
+    /// <summary>Resolves all links in the full path of a directory that exists.</summary>
+    public static string RealPath(string path)
+    {
+        if (Path.GetDirectoryName(path = Path.TrimEndingDirectorySeparator(path)) is not { } above)
+        {
+            return path;
+        }
+
+        string parent = RealPath(above), own = Path.Combine(parent, Path.GetFileName(path));
+        return new DirectoryInfo(own).LinkTarget is { } target ? RealPath(Path.GetFullPath(target, parent)) : own;
+    }
+
+    private static bool Contains(string point, string path) => point == "/" || path == point || path.StartsWith(point + "/", StringComparison.Ordinal);
+
+    private static string Unescaped(string field) => field.Replace("\\040", " ", StringComparison.Ordinal);
+}
