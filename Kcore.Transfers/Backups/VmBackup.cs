@@ -15,7 +15,7 @@ namespace Kcore.Transfers.Backups;
 internal sealed class VmBackup(TransferContext context, BackupJob job, string vm, string directory, string? cluster)
 {
     /// <summary>A backup with this many bases begins a new chain. Each base is a file that a restore has to open, and that can be damaged.</summary>
-    public const int ChainMax = 256;
+    public const int ChainMax = LocalDisk.DepthMax;
 
     private const int QuotaExceeded = 122; // EDQUOT
 

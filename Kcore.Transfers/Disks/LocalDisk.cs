@@ -10,26 +10,26 @@ namespace Kcore.Transfers.Disks;
 /// <summary>A disk file of this host, which qemu-nbd serves until the object is disposed.</summary>
 internal sealed class LocalDisk : IDisposable
 {
+    /// <summary>QEMU reads a chain recursively, and crashes with about 1000 files. Older versions of Kcore have made such chains.</summary>
+    public const int DepthMax = 256;
+
     private static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StartPoll = TimeSpan.FromMilliseconds(2);
 
     private readonly Socket _socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
     private readonly ChildProgram _server;
     private readonly NetworkStream _stream;
-    private readonly string[] _files;
     private long _cached;
 
-    private LocalDisk(TransferContext context, string[] files, JsonObject node, string access)
+    /// <param name="place">The path of the socket, which is needed only until all clients have connected.</param>
+    private LocalDisk(TransferContext context, string place, JsonObject node, params string[] options)
     {
-        _files = files;
-        DirectoryInfo directory = Directory.CreateTempSubdirectory("kcore-");
         try
         {
-            string place = Path.Combine(directory.FullName, "disk");
             _server = new ChildProgram(
                 context,
                 "qemu-nbd",
-                [access, "--export-name=disk", $"--socket={place}", "json:" + node.ToJsonString()],
+                [.. options, "--export-name=disk", $"--socket={place}", "json:" + node.ToJsonString()],
                 NbdClient.ServerEnvironment.Select(variable => KeyValuePair.Create(variable.Key, (string?)variable.Value)));
             while (!TryConnect(place))
             {
@@ -49,25 +49,30 @@ internal sealed class LocalDisk : IDisposable
             _server?.Dispose();
             throw;
         }
-        finally
-        {
-            directory.Delete(recursive: true);
-        }
     }
 
     public NbdClient Nbd { get; }
+
+    /// <summary>The files that this disk removes from the page cache.</summary>
+    private string[] Files { get; init; } = [];
+
+    /// <summary>Serves the older files of a chain that has more than <see cref="DepthMax"/>.</summary>
+    private LocalDisk? Rest { get; init; }
 
     /// <summary>Opens a qcow2 file for reading.</summary>
     /// <param name="hasBases">If false, the disk has only the data of this file.</param>
     /// <exception cref="IOException">The program cannot open the file.</exception>
     /// <exception cref="InvalidDataException">A file is damaged.</exception>
     public static LocalDisk Read(TransferContext context, string path, bool hasBases = true) =>
-        new(context, hasBases ? [.. DiskLayer.ChainOf(path)] : [path], NodeOf(path, hasBases), "--read-only");
+        Open(place => hasBases
+            ? ReadChain(context, place, [.. DiskLayer.ChainOf(path)])
+            : new LocalDisk(context, place, NodeOf(path, hasBases: false), "--read-only") { Files = [path] });
 
     /// <summary>Opens a disk of any format for reading.</summary>
     /// <param name="node">The options of QEMU for the file.</param>
     /// <exception cref="IOException">The program cannot open the file.</exception>
-    public static LocalDisk Read(TransferContext context, string path, JsonObject node) => new(context, [path], node, "--read-only");
+    public static LocalDisk Read(TransferContext context, string path, JsonObject node) =>
+        Open(place => new LocalDisk(context, place, node, "--read-only") { Files = [path] });
 
     /// <summary>
     /// Lets a method write whole blocks to a file. QEMU compresses them, with up to four threads. It refuses to overwrite a block that the file has, unless
@@ -79,7 +84,7 @@ internal sealed class LocalDisk : IDisposable
     {
         Resize(context, path, WholeBlocks(size));
         var node = new JsonObject { ["driver"] = "compress", ["file"] = NodeOf(path, hasBases: true) };
-        using (var disk = new LocalDisk(context, [path], node, "--discard=unmap"))
+        using (LocalDisk disk = Open(place => new LocalDisk(context, place, node, "--discard=unmap") { Files = [path] }))
         {
             write(disk);
             disk.Nbd.Flush();
@@ -134,7 +139,47 @@ internal sealed class LocalDisk : IDisposable
         _stream.Dispose();
         _ = _server.EndsWithin(EndLimit);
         _server.Dispose();
+        Rest?.Dispose();
         Uncache();
+    }
+
+    private static LocalDisk Open(Func<string, LocalDisk> serve)
+    {
+        DirectoryInfo directory = Directory.CreateTempSubdirectory("kcore-");
+        try
+        {
+            return serve(Path.Combine(directory.FullName, "disk"));
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+
+    /// <param name="chain">The latest file first.</param>
+    private static LocalDisk ReadChain(TransferContext context, string place, string[] chain)
+    {
+        JsonObject node = NodeOf(chain[0], hasBases: true);
+        string restPlace = Path.Combine(Path.GetDirectoryName(place)!, chain.Length.ToString(CultureInfo.InvariantCulture));
+        LocalDisk? rest = chain.Length > DepthMax ? ReadChain(context, restPlace, chain[DepthMax..]) : null;
+        try
+        {
+            if (rest is not null)
+            {
+                // QEMU lets options replace a base only with another file. This one is empty, and has the other server as its base.
+                string link = restPlace + ".qcow2", below = string.Concat(Enumerable.Repeat("backing.", DepthMax));
+                string server = $"nbd+unix:///disk?socket={Uri.EscapeDataString(restPlace)}", size = rest.Nbd.Size.ToString(CultureInfo.InvariantCulture);
+                ChildProgram.Run(context, "qemu-img", "create", "-q", "-u", "-f", "qcow2", "-b", server, "-F", "raw", link, size);
+                (node[below + "driver"], node[below + "file.filename"]) = ("qcow2", link);
+            }
+
+            return new LocalDisk(context, place, node, "--read-only", "--shared=2") { Files = chain, Rest = rest };
+        }
+        catch
+        {
+            rest?.Dispose();
+            throw;
+        }
     }
 
     private static JsonObject NodeOf(string path, bool hasBases)
@@ -181,7 +226,7 @@ internal sealed class LocalDisk : IDisposable
     private void NoteCopied(long bytes)
     {
         // A long chain has many files to open.
-        if ((_cached += bytes) >= PageCache.BytesMax * (1 + (_files.Length / 8)))
+        if ((_cached += bytes) >= PageCache.BytesMax * (1 + (Files.Length / 8)))
         {
             _cached = 0;
             Uncache();
@@ -191,7 +236,7 @@ internal sealed class LocalDisk : IDisposable
     /// <summary>Removes the files from the page cache.</summary>
     private void Uncache()
     {
-        foreach (string path in _files)
+        foreach (string path in Files)
         {
             try
             {

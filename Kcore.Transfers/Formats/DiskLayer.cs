@@ -32,14 +32,15 @@ internal sealed record DiskLayer(string Path, string? Base, long Bytes)
     /// <summary>The full path of the base.</summary>
     public string? BasePath => Base is null ? null : System.IO.Path.GetFullPath(Base, System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(Path))!);
 
-    /// <summary>Returns a file and all files on which it is based.</summary>
+    /// <summary>Returns a file and all files on which it is based, the latest first.</summary>
     /// <inheritdoc cref="Read(string)"/>
     public static IReadOnlyCollection<string> ChainOf(string path)
     {
-        HashSet<string> chain = new(StringComparer.Ordinal);
-        for (string? file = path; file is not null && chain.Add(file);)
+        List<string> chain = [];
+        HashSet<string> seen = new(StringComparer.Ordinal);
+        for (string? file = path; file is not null && seen.Add(file); file = Read(file).BasePath)
         {
-            file = Read(file).BasePath;
+            chain.Add(file);
         }
 
         return chain;

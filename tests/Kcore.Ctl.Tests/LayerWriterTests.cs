@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Tests;
@@ -92,6 +93,37 @@ public sealed class LayerWriterTests : IDisposable
         byte[] data = new byte[length];
         random.NextBytes(data.AsSpan(0, random.Next(4) switch { 0 => 0, 1 => length, 2 => 1, _ => random.Next(length) }));
         return data;
+    }
+
+    [SkippableFact]
+    public void A_chain_that_is_too_long_for_one_QEMU_is_read_completely()
+    {
+        Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
+        const int Layers = (4 * LocalDisk.DepthMax) + 1;
+        byte[] expected = new byte[(Layers + 1) * Block];
+        for (int layer = 0; layer < Layers; layer++)
+        {
+            // Each layer has a block of its own. Some clear one of a much older layer.
+            using var writer = new LayerWriter(PathOf($"{layer}"), expected.Length, layer == 0 ? null : $"{layer - 1}");
+            if (layer % 300 == 299)
+            {
+                writer.Add(layer - 298, []);
+                expected.AsSpan((layer - 298) * Block, Block).Clear();
+            }
+
+            BitConverter.GetBytes(layer + 1).CopyTo(expected, layer * Block);
+            writer.Add(layer, expected.AsSpan(layer * Block, Block));
+            writer.Finish();
+        }
+
+        byte[] read = new byte[expected.Length];
+        using LocalDisk disk = LocalDisk.Read(new JobRecorder().Context(), PathOf($"{Layers - 1}"));
+        foreach ((long at, ReadOnlyMemory<byte> data) in disk.ReadBlocks(disk.Nbd.DataBlocks(0, disk.Nbd.Size)))
+        {
+            data.CopyTo(read.AsMemory((int)at));
+        }
+
+        Assert.True(expected.AsSpan().SequenceEqual(read));
     }
 
     private static void QemuImg(params string[] arguments)
