@@ -75,7 +75,7 @@ internal sealed class ScheduleOptions
         };
     }
 
-    /// <summary>Opens a new directory and a new repository if this host is a node of the schedule, because the daemon would only fail at night.</summary>
+    /// <summary>Opens a directory and a repository that are new to this node of the schedule, because the daemon would only fail at night.</summary>
     /// <exception cref="ProblemException">One of them cannot be used.</exception>
     public void TryOnThisHost(ParseResult parsed, Session session, CreateBackupRequest request, CreateBackupRequest present, bool update)
     {
@@ -85,7 +85,7 @@ internal sealed class ScheduleOptions
             return;
         }
 
-        if (request.To != present.To)
+        if (request.To != present.To || present.Nodes?.Contains(here) == false || parsed.GetValue(_new))
         {
             BackupDirectory.Open(request.To!, parsed.GetValue(_new));
         }

@@ -15,21 +15,21 @@ internal static class ScheduleRun
     public static ExitCode Run(Session session, string schedule, ImmutableArray<string>? vms, bool waits)
     {
         Reply<ChangeReceipt> begun = session.Client.RunSchedule(schedule, new RunBackupRequest { Vms = vms });
-        if (waits)
-        {
-            LocalJob.Run(session, context => Wait(context, begun.Value.Name, vms));
-        }
-
+        int? made = waits ? LocalJob.Run(session, context => Wait(context, begun.Value.Name, vms)) : null;
         session.Print(
             begun,
-            (output, receipt) => output.WriteLine(Printable.Of(waits
-                ? $"schedule '{receipt.Name}' has made the backups"
-                : $"node {receipt.Node} begins now; {TaskCommands.List} shows the progress, and {ScheduleCommands.List} the result")),
+            (output, receipt) => output.WriteLine(Printable.Of(made switch
+            {
+                null => $"node {receipt.Node} begins now; {TaskCommands.List} shows the progress, and {ScheduleCommands.List} the result",
+                0 => $"schedule '{receipt.Name}' has no VM to back up",
+                _ => $"schedule '{receipt.Name}' has made the backups",
+            })),
             receipt => receipt.Name);
         return ExitCode.Done;
     }
 
-    private static void Wait(TransferContext context, string schedule, ImmutableArray<string>? vms)
+    /// <returns>The number of VMs that have a new backup.</returns>
+    private static int Wait(TransferContext context, string schedule, ImmutableArray<string>? vms)
     {
         try
         {
@@ -41,7 +41,8 @@ internal static class ScheduleRun
                 context.Token.ThrowIfCancellationRequested();
             }
 
-            if (Array.FindAll(states, vm => vm.State == "Failed" || (vm.State == "Deleted" && vms is not null)) is { Length: > 0 } failed)
+            states = Array.FindAll(states, vm => vm.State != "Deleted" || vms is not null);
+            if (Array.FindAll(states, vm => vm.State is "Failed" or "Deleted") is { Length: > 0 } failed)
             {
                 throw new CommandFailure(
                     new Problem(
@@ -51,6 +52,8 @@ internal static class ScheduleRun
                         $"kctl describe schedule {schedule}"),
                     failed.Length < states.Length ? ExitCode.Partial : ExitCodes.Of(ErrorCode.FailedPrecondition));
             }
+
+            return states.Length;
         }
         catch (OperationCanceledException)
         {

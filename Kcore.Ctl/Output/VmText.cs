@@ -239,8 +239,11 @@ internal static class VmText
             yield break;
         }
 
-        yield return $"  image {disk.Image}{(disk.Source == disk.Image ? "" : $" from {disk.Source}")}";
-        yield return $"  SHA-256 {disk.Sha256}";
+        yield return $"  image {disk.Image}{(disk.Source == disk.Image || string.IsNullOrEmpty(disk.Source) ? "" : $" from {disk.Source}")}";
+        if (!string.IsNullOrEmpty(disk.Sha256))
+        {
+            yield return $"  SHA-256 {disk.Sha256}";
+        }
     }
 
     private static string Time(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss'Z'", CultureInfo.InvariantCulture);

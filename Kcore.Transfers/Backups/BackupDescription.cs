@@ -77,7 +77,7 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
     private static bool IsTemporary(string name) => name.StartsWith(BootCheckNames.Prefix, StringComparison.Ordinal);
 
     /// <summary>Returns the read-only disks that come from a backup. A restore would attach them writable, with the UUIDs of the VM's own disks.</summary>
-    private static string[] Borrowed(KcoreClient client, string vm, ImmutableArray<string> dataDisks) =>
+    public static string[] Borrowed(KcoreClient client, string vm, ImmutableArray<string> dataDisks) =>
         dataDisks.Where(name => name.Split('-')[0] == RestoredDisk).ToArray() is { Length: > 0 } named
             ? [.. client.ListDisks(vm).Value.Disks.OrEmpty().Where(d => d.ReadOnly == true).Select(d => d.Name).Intersect(named, StringComparer.Ordinal)]
             : [];

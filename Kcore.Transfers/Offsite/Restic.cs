@@ -42,7 +42,8 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
         bool mayLack = probe.Errors.Any(line => line.Contains("Is there a repository", StringComparison.Ordinal));
         if (!creates || !mayLack)
         {
-            throw Failure(probe, "cannot be opened");
+            bool lacks = mayLack && probe.Errors.Any(line => line.Contains("not exist", StringComparison.Ordinal) || line.Contains("no such file"));
+            throw Failure(probe, lacks ? "does not exist" : "cannot be opened");
         }
 
         if (repository.Address.Split(':', 2) is ["local", var path] && !Directory.Exists(Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(path))))
@@ -166,7 +167,7 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
 
     private ProblemException Failure(ChildProgram restic, string what)
     {
-        string[] lines = [.. restic.Errors.Where(line => line[0] is not ('\t' or ' ')).Select(_secret.Hide)];
+        string[] lines = [.. restic.Errors.Where(line => line[0] is not ('\t' or ' '))];
         bool Says(string text) => Array.Exists(lines, line => line.Contains(text, StringComparison.OrdinalIgnoreCase));
         if (Says("wrong password"))
         {
@@ -185,9 +186,11 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
         string? advice = Says("no space left") || Says("SSH_FX_FAILURE") || Says("quota") ? "the repository may be full"
             : Says("connect to host") || Says("resolve hostname") ? null
             : Says("subprocess ssh") ? "ssh must log in there without a question: it needs a key of this user, and must know the host"
+            : Says("unable to start the sftp session") ? "ssh has ended at once: the server may be down, or may refuse the login"
             : null;
+        cause = _secret.Hide(cause).Replace("Fatal: ", "");
         return new ProblemException(new Problem(
-            ErrorCode.Unavailable, $"the repository {repository} {what}: {cause.Replace("Fatal: ", "")}", advice is null ? [] : [advice], null));
+            ErrorCode.Unavailable, $"the repository {repository} {what}: {cause}", advice is null ? [] : [advice], null));
     }
 }
 

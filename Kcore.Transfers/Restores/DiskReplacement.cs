@@ -1,5 +1,7 @@
+using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Backups;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -36,7 +38,18 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
                 again(job with { Replaces = false, Forces = false, As = $"{vm.Name}-2", IsStopped = true })));
         }
 
-        if (!job.Forces && vm.State is not ("Stopped" or "Failed"))
+        bool isOff = vm.State is "Stopped" or "Failed";
+        ImmutableArray<string> disks = isOff || job.IsStopped ? [] : [.. context.Client.GetVm(vm.Name).Value.Disks.OrEmpty().Select(d => d.Name!)];
+        if (BackupDescription.Borrowed(context.Client, vm.Name, disks) is [var disk, ..])
+        {
+            throw new ProblemException(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' has disk '{disk}' from a backup",
+                ["the guest could boot from it by mistake, because its file systems have the UUIDs of the original"],
+                $"kctl detach disk {vm.Name} {disk}"));
+        }
+
+        if (!job.Forces && !isOff)
         {
             throw new ProblemException(new Problem(
                 ErrorCode.FailedPrecondition,

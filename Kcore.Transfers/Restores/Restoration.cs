@@ -20,10 +20,10 @@ public sealed class Restoration : IDisposable
         (_job, _notes) = (job, new ReceiptWarnings(context.Report));
         _context = context with { Report = _notes };
         Check(job);
-        _place = new BackupPlace(_context, job.Origin);
+        _place = ScheduleHint.Around(_context, job, () => new BackupPlace(_context, job.Origin));
         try
         {
-            _cluster = job.IsAll ? new ClusterRestore(_context, _notes, job, _place) : null;
+            _cluster = job.IsAll ? ScheduleHint.Around(_context, job, () => new ClusterRestore(_context, _notes, job, _place)) : null;
             Vms = _cluster?.Vms ?? (job.Vms.IsEmpty && _place.HasOneVm ? [.. _place.Folders()] : job.Vms);
             if (Vms.Length > 1 && (job.As ?? job.Backup) is not null)
             {
@@ -45,7 +45,8 @@ public sealed class Restoration : IDisposable
 
     /// <returns>The receipt. It repeats the warnings since the previous one.</returns>
     /// <exception cref="ProblemException">The VM was not restored.</exception>
-    public Reply<VmReceipt> Run(string vm) => new VmRestore(_context, _notes, _job, _place).Run(vm, _cluster?.PlanOf(vm));
+    public Reply<VmReceipt> Run(string vm) =>
+        ScheduleHint.Around(_context, _job, () => new VmRestore(_context, _notes, _job, _place).Run(vm, _cluster?.PlanOf(vm)));
 
     public void Dispose() => _place.Dispose();
 

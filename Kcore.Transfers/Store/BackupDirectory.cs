@@ -1,5 +1,6 @@
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Store;
 
@@ -24,7 +25,8 @@ public static class BackupDirectory
         string directory = Path.GetFullPath(path), mark = Path.Combine(directory, Mark);
         if (!Directory.Exists(directory))
         {
-            throw ProblemException.Invalid($"{directory} does not exist. If it is on a share, check that the share is mounted", $"mkdir {directory}");
+            throw ProblemException.Invalid(
+                $"{directory} does not exist. If it is on a share, check that the share is mounted", $"mkdir -p {ShellWord.Of(directory)}");
         }
 
         if (!File.Exists(mark))
@@ -32,13 +34,13 @@ public static class BackupDirectory
             IEnumerable<string> planned = File.Exists("/etc/fstab") ? File.ReadLines("/etc/fstab") : [];
             switch (isNew ? null : BackupMount.Doubt(BackupMount.RealPath(directory), File.ReadLines("/proc/self/mountinfo"), planned))
             {
-                case (var reason, true):
+                case (var reason, true, var unmounted):
                     throw ProblemException.Invalid(
                         $"{directory} {reason}, and has no backups yet",
-                        $"mount {directory}",
+                        unmounted is null ? $"findmnt --target {ShellWord.Of(directory)}" : $"mount {ShellWord.Of(unmounted)}",
                         "if a share belongs there, it is not mounted",
                         "--new makes the first backup there nevertheless");
-                case (var reason, false):
+                case (var reason, false, _):
                     warn?.Invoke($"{directory} {reason}, and has no backups yet; if a share belongs there, it is not mounted");
                     break;
             }

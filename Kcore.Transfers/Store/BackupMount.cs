@@ -11,7 +11,7 @@ internal static class BackupMount
     /// <param name="mounts">The lines of mountinfo (proc(5)).</param>
     /// <param name="planned">The lines of fstab(5).</param>
     /// <returns>Null if the directory is on a share, or is a mount point itself. The doubt is strong if a backup should be refused.</returns>
-    public static (string Reason, bool IsStrong)? Doubt(string directory, IEnumerable<string> mounts, IEnumerable<string> planned)
+    public static (string Reason, bool IsStrong, string? Unmounted)? Doubt(string directory, IEnumerable<string> mounts, IEnumerable<string> planned)
     {
         // The fifth field is the mount point. The type follows a dash. A later mount hides an earlier one.
         (string point, string type) = mounts.Select(line => line.Split(' '))
@@ -22,11 +22,11 @@ internal static class BackupMount
         string? missing = planned.Select(line => line.Split((char[])[' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
             .Select(fields => fields is [[not '#', ..], ['/', ..] place, ..] ? Path.TrimEndingDirectorySeparator(Unescaped(place)) : "")
             .FirstOrDefault(place => place.Length > point.Length && Contains(place, directory));
-        return missing is not null ? ($"belongs to {missing} in /etc/fstab, which is not mounted", true)
-            : point == "/" ? ("is on the system disk", true)
+        return missing is not null ? ($"belongs to {missing} in /etc/fstab, which is not mounted", true, missing)
+            : point == "/" ? ("is on the system disk", true, null)
             : point == directory || Array.Exists(_remote, kind => type.StartsWith(kind, StringComparison.Ordinal)) ? null
-            : _system.Contains(point, StringComparer.Ordinal) ? ($"is on the system's file system {point}", true)
-            : ($"is on the local file system that is mounted at {point}", false);
+            : _system.Contains(point, StringComparer.Ordinal) ? ($"is on the system's file system {point}", true, null)
+            : ($"is on the local file system that is mounted at {point}", false, null);
     }
 
     /// <summary>Resolves all links in the full path of a directory that exists.</summary>

@@ -54,6 +54,9 @@ public sealed partial class BackupCommandTests
         (code, _, string refusal) = Run(1, ["restore", "vm", Vm, "--from", .. wrong[1..]]);
         Assert.Equal(ExitCode.PermissionDenied, code);
         Assert.DoesNotContain("horse", output + error + refusal, StringComparison.Ordinal);
+
+        // The message of restic has this word too.
+        Assert.Equal(ExitCode.PermissionDenied, Run(1, ["restore", "vm", Vm, "--from", .. CopyOptions("wrong")[1..]]).Item1);
     }
 
     [SkippableFact]

@@ -38,10 +38,11 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
                 node.Key == self && first is { Remedy: { } next } ? next : $"kctl describe schedule {name}");
         }
 
-        VmBackupState[] missing = [.. state.Vms.Where(v => v.Missing is not null)];
-        if (missing.Length > 0 && state.Failures.IsEmpty && missing.All(v => v.Node is null))
+        if (!state.HasNode)
         {
-            yield return Warning($"schedule '{name}' is due, but none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}", next: "kctl get nodes");
+            yield return Warning(
+                $"schedule '{name}' makes no backups, because none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}",
+                next: $"kctl set schedule {name} --node {self}");
         }
 
         if (state.Vms.Where(v => now - v.Overdue > Late).ToArray() is [var oldest, ..] late)
@@ -86,7 +87,8 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
         var failures = state.Failures.GroupBy(f => f.Vm, StringComparer.Ordinal).ToDictionary(f => f.Key, f => f.MaxBy(a => a.Failed), StringComparer.Ordinal);
         return new BackupSummary(
             state.Schedule.Name,
-            state.Vms.Any(v => v is { Missing: not null, Node: null }) ? "Failed" : state.Vms.Any(v => v.Missing is not null) ? "Running" : "Ready",
+            !state.HasNode || state.Vms.Any(v => v is { Missing: not null, Node: null }) ? "Failed"
+                : state.Vms.Any(v => v.Missing is not null) ? "Running" : "Ready",
             state.Next,
             state.LastSuccess,
             state.Schedule.Spec,

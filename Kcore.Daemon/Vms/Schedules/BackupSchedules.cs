@@ -131,7 +131,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         BackupSchedule schedule = Find(name);
         CatalogSnapshot now = catalog.Current.Current;
         string node = schedule.Nodes.FirstOrDefault(Live(now).Contains) ?? throw new RefusedException(
-            ErrorCode.Unavailable, $"no node of schedule '{schedule.Name}' is up: {string.Join(", ", schedule.Nodes)}", next: "kctl get nodes");
+            ErrorCode.Unavailable,
+            $"no node of schedule '{schedule.Name}' is up: {string.Join(", ", schedule.Nodes)}",
+            next: $"kctl set schedule {schedule.Name} --node {self.Name}");
         IEnumerable<string> vms = request.Vms is { IsDefaultOrEmpty: false } given
             ? [.. given.Select(vm => ScheduleRequest.CheckVm(vm, now, mayMiss: false))]
             : new Machines(now.View).Names.Where(schedule.Covers);

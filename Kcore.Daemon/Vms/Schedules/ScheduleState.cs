@@ -14,6 +14,12 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
     /// <summary>A time of a node that is further ahead than this comes from a wrong clock.</summary>
     private static readonly TimeSpan ClockError = TimeSpan.FromDays(1);
 
+    /// <summary>For this long, the last backup of a VM is still copied after the VM was deleted. Later, a user may have removed its folder.</summary>
+    private static readonly TimeSpan CopyAfterDeletion = TimeSpan.FromDays(1);
+
+    /// <summary>Whether one of the nodes of the schedule is up.</summary>
+    public bool HasNode { get; init; } = true;
+
     /// <summary>Each VM has a backup that is at least as new. Null if a VM has none, or if none is due yet.</summary>
     public DateTimeOffset? LastSuccess => Present.Any(v => v.Latest is null) ? null : Present.Min(v => v.Latest?.Made);
 
@@ -50,7 +56,10 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
                    where fact.Failed is not null && vm.Exists && schedule.Nodes.Contains(fact.Node)
                    where !(fact.Failed <= vm.Latest?.Made && fact.Failed <= byNode[fact.Node])
                    select fact with { Vm = vm.Vm },
-            ]);
+            ])
+        {
+            HasNode = schedule.Nodes.Any(live.Contains),
+        };
 
         VmBackupState StateOf(string vm)
         {
@@ -91,6 +100,7 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
         {
             BackupFact[] facts = [.. byVm[vm].Where(f => f.Repository is not null && f.Repository == schedule.Repository)];
             BackupFact? copy = facts.Where(f => f.Copied is not null).MaxBy(f => f.Copied);
+            creation ??= made?.Made > schedule.Since && now - made.Made < CopyAfterDeletion ? made.Made : null;
             if (schedule.Repository is null || creation is null || made?.Made is not { } time || time <= copy?.Copied)
             {
                 return new VmCopyState(copy, null, null, null);

@@ -37,6 +37,15 @@ public sealed class ScheduleCommandTests
 
         // An export has no password, and applying it keeps the stored one.
         Assert.Equal("unchanged", client.CreateSchedule(schedule.Spec, update: true).Value.Verb);
+
+        // A host that lacks the directory names the repository, and can begin a new directory.
+        Directory.Delete(share, recursive: true);
+        string other = $"kctl restore vm db --from local:{bench.PathOf("far")} --password-file FILE --as copy";
+        Assert.Contains(other, (await bench.TryAsync($"restore vm db --from {share} --as copy")).Stderr, StringComparison.Ordinal);
+        Directory.CreateDirectory(share);
+        Assert.Contains(other, (await bench.TryAsync($"restore vm db --from {share} --as copy")).Stderr, StringComparison.Ordinal);
+        await bench.RunAsync("set schedule nightly --new");
+        await bench.RunAsync("backup vm db --schedule nightly --wait");
     }
 
     [SkippableFact]

@@ -207,6 +207,28 @@ public sealed class ScheduleStateTests
     }
 
     [Fact]
+    public void A_schedule_without_a_live_node_is_a_finding_before_a_backup_is_due()
+    {
+        _live.Clear();
+        ScheduleState state = StateOf(_nightly, _start);
+
+        Assert.Equal("kctl set schedule nightly --node node-d", Assert.Single(BackupReports.FindingsOf(state, "node-d", _start)).Next);
+        Assert.Equal("Failed", BackupReports.Summarise(state).State);
+    }
+
+    [Theory]
+    [InlineData(1, 2, "node-b")]
+    [InlineData(1, 26, null)]
+    [InlineData(-1, 2, null)]
+    public void The_last_backup_of_a_deleted_VM_is_copied_while_it_is_new(int madeHour, int hour, string? node)
+    {
+        BackupSchedule copied = _nightly with { Spec = _nightly.Spec with { CopyTo = "local:/far" } };
+        var last = new BackupFact("nightly", "gone", "node-b") { Made = _start.AddHours(madeHour) };
+
+        Assert.Equal(node, StateOf(copied, _start.AddHours(hour), last).Vms.Single(vm => vm.Vm == "gone").Copy.Node);
+    }
+
+    [Fact]
     public void The_values_of_a_restore_cannot_become_other_paths_and_none_is_ignored()
     {
         var request = new RestoreBackupRequest { Vm = "web-01", Backup = "20261222T010000Z", Stopped = true };
