@@ -31,7 +31,7 @@ public sealed class HistoryCommandTests
             @"VM db has a larger disk data: 8(\.0)? MiB → 16(\.0)? MiB",
             "VM db has a new snapshot one",
             @"group 'closed': allow: \[any:22\] → \[.*any:80\]",
-            "backup 'nightly': at: 01:00 → 02:30; keepWeekly: none → 4",
+            "schedule 'nightly': at: 01:00 → 02:30; keepWeekly: none → 4",
             "network 'private' changed: publish: .* → .*8080.*",
             "VM db was deleted");
     }

@@ -122,13 +122,18 @@ public sealed class RestoreCommandTests
         await next.RunAsync($"delete network {VmBench.Network}");
         KctlResult restored = await next.RunAsync($"restore vm --all --from {folder}");
 
+        // The first cluster has chosen the prefix itself, so only the restored network has it among its settings.
+        string? prefix = await PrefixAsync(bench);
         foreach (string kind in (string[])["networks", "groups", "backups"])
         {
             string[] before = await SpecsAsync(bench, kind);
             Assert.NotEmpty(before);
-            Assert.Equal(before.Select(line => line.Replace("lost-host", "new-host", StringComparison.Ordinal)), await SpecsAsync(next, kind));
+            Assert.Equal(
+                before.Select(line => line.Replace("lost-host", "new-host", StringComparison.Ordinal)),
+                (await SpecsAsync(next, kind)).Where(line => line != $"    ipv6Prefix: \"{prefix}\""));
         }
 
+        Assert.Equal(prefix, await PrefixAsync(next));
         Assert.Equal(tpm, await File.ReadAllBytesAsync(next.Directories.Of("db").Tpm));
         Assert.Equal(variables, await File.ReadAllBytesAsync(next.Directories.Of("db").FirmwareVariables));
         Assert.Contains("the cluster has no node lost-host", restored.Stderr, StringComparison.Ordinal);
@@ -224,6 +229,9 @@ public sealed class RestoreCommandTests
         (await bench.RunAsync($"backup {words} -o json")).Read(ApiJson.Default.ImmutableArraySingleBackup);
 
     /// <summary>Returns the lines of all manifests of a kind that belong to their specs.</summary>
+    private static async Task<string?> PrefixAsync(VmBench bench) =>
+        (await bench.RunAsync($"describe network {VmBench.Network} -o json")).Read(ApiJson.Default.NetworkDetail).Ipv6Cidr;
+
     private static async Task<string[]> SpecsAsync(VmBench bench, string kind) =>
     [
         .. (await bench.RunAsync($"get {kind} -o yaml")).Stdout.Split("- kind:")

@@ -432,9 +432,12 @@ public sealed class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
             allowed.Wait(Until.Patience);
         };
 
-        await disk.WriteAsync(5);
-        Assert.False(arrived.Task.IsCompleted);
-        Task flushing = disk.FlushAsync();
+        // As soon as the firmware has opened the disk without a write cache, QEMU flushes after each write.
+        Task flushing = Task.Run(async () =>
+        {
+            await disk.WriteAsync(5);
+            await disk.FlushAsync();
+        });
         await arrived.Task.WaitAsync(Until.Patience);
         await Task.Delay(TimeSpan.FromMilliseconds(300));
 
