@@ -34,6 +34,7 @@ public sealed class WitnessTests(ITestOutputHelper output)
             (LanNode owner, LanNode other) = vm.Created.Vm.Node == a.Name ? (a, b) : (b, a);
             await ProtectedAsync(owner, Vm);
             await StaysEmptyAsync(witness, image);
+            await RefusedAsync(witness, "cannot start a backup", "create", "schedule", "nightly", "--to", lan.Directory, "--new", "--boot");
 
             (await witness.KctlAsync("node", "drain", owner.Name, "--move")).OrThrow();
             await IsAsync(other, Vm, "Running");
