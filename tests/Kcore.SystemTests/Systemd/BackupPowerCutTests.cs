@@ -15,15 +15,6 @@ public sealed class BackupPowerCutTests
     private const string Vm = "db-01";
     private const string Folder = "/srv/backup";
 
-    /// <summary>Takes the place of qemu-nbd. If /run/hold exists, it holds the backup whose new file has just been created.</summary>
-    private const string Holder = """
-        #!/bin/sh
-        case $* in *--read-only*) exec /usr/bin/qemu-nbd.real "$@" ;; esac
-        mv /run/hold /run/held 2> /dev/null
-        while [ -e /run/held ]; do sleep 0.02; done
-        exec /usr/bin/qemu-nbd.real "$@"
-        """;
-
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
 
     [SkippableFact]
@@ -31,9 +22,9 @@ public sealed class BackupPowerCutTests
 
     [Trait("Category", "slow")]
     [SkippableFact]
-    public Task Earlier_backups_stay_usable_after_a_series_of_power_cuts() => CutAsync(0, 300, 900);
+    public Task Earlier_backups_stay_usable_after_a_series_of_power_cuts() => CutAsync(0, 7800, 8300);
 
-    /// <param name="moments">For how many milliseconds a backup continues after it was held. With 0, it is still held when the power fails.</param>
+    /// <param name="moments">For how many milliseconds a backup writes its file before the power fails. It needs about 8 s.</param>
     private static async Task CutAsync(params int[] moments)
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
@@ -48,9 +39,6 @@ public sealed class BackupPowerCutTests
         }));
         await JoinedAsync(stores);
         await File.AppendAllBytesAsync(BootSector.WriteImage(runs.PathOf("/root/sector.raw")), RandomNumberGenerator.GetBytes(32 << 20));
-        await stores.RunAsync("mv", "/usr/bin/qemu-nbd", "/usr/bin/qemu-nbd.real");
-        await File.WriteAllTextAsync(stores.PathOf("/usr/bin/qemu-nbd"), Holder);
-        await stores.RunAsync("chmod", "+x", "/usr/bin/qemu-nbd");
         await runs.RunAsync("kctl", "create", "network", "private", "--type", "vxlan", "--gateway-ip", "10.250.0.1", "--wait");
         (await runs.TryAsync(["kctl", .. TestVm.CreateWords(Vm, "private", "/root/sector.raw")], _patience)).OrThrow();
         await stores.RunAsync("mkdir", Folder);
@@ -62,21 +50,12 @@ public sealed class BackupPowerCutTests
         {
             foreach (int moment in moments)
             {
-                await stores.RunAsync("touch", "/run/hold");
-                Task<CommandResult> backup = TryBackUpAsync(stores);
-                await Until.SeenAsync(_patience, "the backup is held", () => Task.FromResult(File.Exists(stores.PathOf("/run/held")) ? null : "not yet"));
-                if (moment > 0)
-                {
-                    File.Delete(stores.PathOf("/run/held"));
-                    await Task.Delay(moment);
-                }
-
+                await ChangeDiskAsync(runs);
+                Task<CommandResult> backup = TryBackUpAsync(stores, "--limit", "4M");
+                await Until.SeenAsync(_patience, "the backup writes its file", async () =>
+                    Directory.GetFiles(stores.PathOf($"{Folder}/{Vm}"), "*.part").Length > 0 ? null : backup.IsCompleted ? $"{await backup}" : "not yet");
+                await Task.Delay(moment);
                 await dark.PowerOffAsync();
-                if (dark != stores)
-                {
-                    File.Delete(stores.PathOf("/run/held"));
-                }
-
                 await backup;
                 await dark.PowerOnAsync(_patience);
                 await JoinedAsync(stores);
@@ -90,7 +69,17 @@ public sealed class BackupPowerCutTests
         (await stores.TryAsync(["kctl", "wait", "vm", "copy", "--for", "running", "--timeout", "2m"], _patience)).OrThrow();
     }
 
-    private static Task<CommandResult> TryBackUpAsync(SystemdHost host) => host.TryAsync(["kctl", "backup", "vm", Vm, "--to", Folder, "--new"], _patience);
+    /// <summary>Gives the next backup 32 MiB to write.</summary>
+    private static async Task ChangeDiskAsync(SystemdHost host)
+    {
+        await host.RunAsync("kctl", "stop", "vm", Vm, "--force");
+        string disk = JsonSerializer.Deserialize(await host.RunAsync("kctl", "get", "disks", "-o", "json"), ApiJson.Default.DiskReport)!.Disks.Single().Path;
+        await host.RunAsync("dd", "if=/dev/urandom", $"of={disk}", "bs=1M", "seek=1", "count=32", "conv=notrunc,fsync");
+        (await host.TryAsync(["kctl", "start", "vm", Vm], _patience)).OrThrow();
+    }
+
+    private static Task<CommandResult> TryBackUpAsync(SystemdHost host, params string[] options) =>
+        host.TryAsync(["kctl", "backup", "vm", Vm, "--to", Folder, "--new", .. options], _patience);
 
     /// <summary>Makes a backup as soon as the VM is there again.</summary>
     private static Task BackUpAsync(SystemdHost host) => Until.SeenAsync(_patience, "a backup succeeds", async () => (await TryBackUpAsync(host)) is { ExitCode: not 0 } failed ? failed.ToString() : null);
