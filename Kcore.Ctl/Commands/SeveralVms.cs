@@ -64,7 +64,7 @@ internal static class SeveralVms
                 ErrorCode.FailedPrecondition,
                 $"{failed.Count} of {names.Length} VMs failed: {string.Join(", ", failed.Select(f => f.Name))}",
                 [.. failed.Select(f => $"VM '{f.Name}': {f.Problem.Message}")],
-                failed is [_, _, ..] && failed.Select(f => f.Problem.Next).Distinct().ToArray() is [{ } same] ? same : "kctl get vms"),
+                failed is [_, _, ..] && failed.Select(f => f.Problem.Next).Distinct().ToArray() is [{ } next] ? next : "kctl get vms"),
             ExitCode.Partial);
     }
 }

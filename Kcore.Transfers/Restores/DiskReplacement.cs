@@ -39,7 +39,9 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
         }
 
         bool isOff = vm.State is "Stopped" or "Failed";
-        ImmutableArray<string> disks = isOff || job.IsStopped ? [] : [.. context.Client.GetVm(vm.Name).Value.Disks.OrEmpty().Select(d => d.Name!)];
+        ImmutableArray<string> disks = isOff || job.IsStopped
+            ? []
+            : [.. context.Client.GetVm(vm.Name).Value.Disks.OrEmpty().Select(d => d.Name).OfType<string>()];
         if (BackupDescription.Borrowed(context.Client, vm.Name, disks) is [var disk, ..])
         {
             throw new ProblemException(new Problem(
