@@ -32,12 +32,15 @@ namespace Kcore.Daemon.Cluster;
 /// Identities of VMs in the catalog; schedules with several times, a time zone and a copy at another site; clones with other settings; VMs of dead nodes
 /// that are given up for a restore.
 /// </description></item>
+/// <item><term>16</term><description>
+/// The address of the cluster; floating addresses of guests; one MTU for overlays; bridge networks on all nodes; changed uplinks; VLAN trunks.
+/// </description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 15;
+    public const int Current = 16;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>
