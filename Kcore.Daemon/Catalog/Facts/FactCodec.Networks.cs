@@ -18,9 +18,9 @@ internal static partial class FactCodec
             Home = f.OptionalId(6, v?.Home?.Value) is { } home ? new NodeId(home) : null,
         };
         return v
-            ?? (claim.Spec is { } spec && (spec.Type == NetworkType.Vxlan) != claim.Home is null
-                ? throw new WireFormatException("a vxlan network must have no home node, and every other network needs one")
-                : claim.Home is not null && !ObjectName.IsValid(claim.Name)
+            ?? (claim.Spec is { } spec && (spec.Type == NetworkType.Vxlan || spec.AllNodes) != claim.Home is null
+                ? throw new WireFormatException("a network on all nodes must have no home node, and every other network needs one")
+                : (claim.Home is not null || claim.Spec is { AllNodes: true }) && !ObjectName.IsValid(claim.Name)
                 ? throw new WireFormatException("not the name of a network")
                 : claim);
     }
@@ -56,7 +56,10 @@ internal static partial class FactCodec
         UInt128[]? ids = f.List(22, v?.Ports.HostIds, PortRules.Max, static (ref w, id) => MapFields.WriteId(ref w, id), static (ref r) => MapFields.ReadId(ref r));
         ulong atIpv6 = f.OptionalNumber(23, v?.Ports.AtIpv6);
         IPAddress? router = f.OptionalAddress(24, v?.VlanRouter);
-        return v ?? Validated(spec with { Ports = Completed(spec.Ports, hosts, ids, atIpv6), VlanRouter = router });
+        bool allNodes = f.OptionalFlag(25, v?.AllNodes);
+        NodeUplinks uplinks = f.Value(26, v is { NodeUplinks.Entries.IsEmpty: false } ? v.NodeUplinks : null, WriteUplinks, ReadUplinks) ?? NodeUplinks.None;
+        return v ?? Validated(
+            spec with { Ports = Completed(spec.Ports, hosts, ids, atIpv6), VlanRouter = router, AllNodes = allNodes, NodeUplinks = uplinks });
     }
 
     private static NetworkSpec Validated(NetworkSpec spec)
@@ -65,6 +68,11 @@ internal static partial class FactCodec
         if (spec.Uplink is not null && !DeviceName.IsUsable(spec.Uplink))
         {
             throw new WireFormatException("not a device name");
+        }
+
+        if (spec.AllNodes ? spec is not { Type: NetworkType.Bridge, OutboundNat: false, Uplink: not NetworkSpec.NoUplink } : !spec.NodeUplinks.Entries.IsEmpty)
+        {
+            throw new WireFormatException("not a bridge network on all nodes");
         }
 
         // Reject an unknown encryption. Otherwise the network would be created without any.
@@ -120,6 +128,28 @@ internal static partial class FactCodec
 
         static ImmutableArray<NodeId> ReadList(ref MessagePackReader reader) =>
             [.. MapFields.ReadList(ref reader, NodeSelection.Max, static (ref r) => new NodeId(MapFields.ReadId(ref r)))];
+    }
+
+    private static void WriteUplinks(ref MessagePackWriter writer, NodeUplinks uplinks) =>
+        MapFields.WriteList(ref writer, uplinks.Entries, static (ref w, entry) =>
+        {
+            w.WriteArrayHeader(2);
+            MapFields.WriteId(ref w, entry.Node.Value);
+            w.WriteString(entry.Device);
+        });
+
+    private static NodeUplinks ReadUplinks(ref MessagePackReader reader) => new([.. MapFields.ReadList(ref reader, NodeUplinks.Max, ReadUplink)]);
+
+    private static (NodeId Node, string Device) ReadUplink(ref MessagePackReader reader)
+    {
+        if (reader.ReadArrayHeader(2) != 2)
+        {
+            throw new WireFormatException("not the uplink of a node");
+        }
+
+        var node = new NodeId(MapFields.ReadId(ref reader));
+        string device = reader.ReadString(DeviceName.MaxLength);
+        return DeviceName.IsUsable(device) ? (node, device) : throw new WireFormatException("not a device name");
     }
 
     private static void WritePorts(ref MessagePackWriter writer, PortRules ports)

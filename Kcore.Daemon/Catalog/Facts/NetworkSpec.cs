@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Facts;
 
@@ -76,6 +77,15 @@ internal sealed record NetworkSpec
 
     /// <summary>The device that a bridge network is connected to, or that carries the VLAN. Null for the gateway interface.</summary>
     public string? Uplink { get; init; }
+
+    /// <summary>Only for bridge. The network is one object of the cluster, without a home node, and exists on every server.</summary>
+    public bool AllNodes { get; init; }
+
+    /// <summary>Only with <see cref="AllNodes"/>: the nodes that use another device than <see cref="Uplink"/>.</summary>
+    public NodeUplinks NodeUplinks { get; init; } = NodeUplinks.None;
+
+    /// <summary>Returns the device that the network names for a node. Null if the node chooses one.</summary>
+    public string? UplinkOf(NodeId node) => NodeUplinks.Of(node) ?? Uplink;
 
     /// <summary>Ports of the external address that are forwarded to guests. Only for nat and vxlan.</summary>
     public PortRules Ports { get; init; } = PortRules.None;

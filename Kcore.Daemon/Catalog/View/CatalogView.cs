@@ -167,6 +167,9 @@ internal sealed record CatalogView
     /// </summary>
     public required ulong ClaimCounter { get; init; }
 
+    /// <summary>The bridge networks on all nodes, ordered by name. They have no <see cref="Network.Home"/>.</summary>
+    public IEnumerable<Network> LanNetworks => Networks.Values.Where(n => n.Spec.AllNodes);
+
     public IEnumerable<Network> AllNetworks => Networks.Values.Concat(LocalNetworks);
 
     /// <summary>The network that a name refers to on a node: the node's own network of that name, otherwise the overlay.</summary>
