@@ -51,6 +51,9 @@ public sealed partial class KcoreClient
     public Reply<NicInfo> AttachNic(AttachNicRequest request, string? targetNode = null) =>
         Post(Routes.Nics.With("targetNode", targetNode), Body(request, Json.AttachNicRequest), Json.NicInfo);
 
+    public Reply<NicInfo> SetNic(string network, string nic, SetNicRequest request) =>
+        Patch(Paths.Nic(network, nic), Body(request, Json.SetNicRequest), Json.NicInfo);
+
     public Reply<ChangeReceipt> DetachNic(string network, string nic, bool keep = false) => Delete(Paths.Nic(network, nic).With("keep", keep));
 
     public Reply<MovedNic> MoveNic(string network, string nic, MoveNicRequest request) =>

@@ -20,6 +20,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(ReleaseOrphansRequest))]
 [JsonSerializable(typeof(ReleasedOrphans))]
 [JsonSerializable(typeof(AttachNicRequest))]
+[JsonSerializable(typeof(SetNicRequest))]
 [JsonSerializable(typeof(ReserveNicRequest))]
 [JsonSerializable(typeof(NicReservation))]
 [JsonSerializable(typeof(NicInfo))]

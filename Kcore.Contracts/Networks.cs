@@ -170,6 +170,9 @@ public sealed record NetworkSummary(
     int Nodes,
     string? Conflict)
 {
+    /// <summary>True for a <c>bridge</c> network on all nodes, otherwise null.</summary>
+    public bool? AllNodes { get; init; }
+
     /// <summary>The request that creates this network. Null unless the list was requested with <c>specs=true</c>.</summary>
     public CreateNetworkRequest? Spec { get; init; }
 }

@@ -31,6 +31,9 @@ public sealed record AttachNicRequest
     /// <summary>If true, the guest may send with addresses other than its own. By default such packets are dropped at its port.</summary>
     public bool? AllowSpoofing { get; init; }
 
+    /// <summary>On a <c>bridge</c> network of all nodes: the VLANs whose tagged frames pass, such as <c>10,20-29</c>. Null means none.</summary>
+    public string? Vlans { get; init; }
+
     /// <summary>
     /// For containers and other short-lived guests: number of seconds after the end of the guest until another one can get its address. The NIC is detached by
     /// itself when its namespace is gone. Null for guests that keep their address until they are detached.
@@ -49,6 +52,13 @@ public sealed record AttachNicRequest
 
     /// <summary>Further names of the guest in the DNS. Several guests can have the same alias. The name of another guest has priority.</summary>
     public ImmutableArray<string>? Aliases { get; init; }
+}
+
+/// <summary>Request of <c>kctl set nic</c>. Any node can serve it.</summary>
+public sealed record SetNicRequest
+{
+    /// <summary>Replaces <see cref="AttachNicRequest.Vlans"/>. <c>none</c> removes all.</summary>
+    public required string Vlans { get; init; }
 }
 
 /// <summary>Request of <c>kctl reserve nic</c>. Any node can serve it.</summary>
@@ -102,6 +112,9 @@ public sealed record NicInfo(
 
     /// <summary>Whether the guest may send with addresses other than its own. Null for a NIC on another node, because only that node knows.</summary>
     public bool? AllowSpoofing { get; init; }
+
+    /// <summary>The VLANs of a trunk, such as <c>10,20-29</c>. Null if the NIC has none.</summary>
+    public string? Vlans { get; init; }
 
     /// <summary>The label of the request that attached the NIC. Null for a NIC on another node.</summary>
     public string? Owner { get; init; }

@@ -133,6 +133,12 @@ public sealed record VmNicRequest
 
     /// <summary>Whether the guest may send with other MAC and IP addresses, as a router does. Null means no for a new NIC, and no change otherwise.</summary>
     public bool? AllowSpoofing { get; init; }
+
+    /// <summary>
+    /// On a <c>bridge</c> network of all nodes: the VLANs whose tagged frames pass, such as <c>10,20-29</c>, or <c>none</c>. Null means none for a new NIC,
+    /// and no change otherwise.
+    /// </summary>
+    public string? Vlans { get; init; }
 }
 
 public sealed record VmDiskRequest
@@ -207,7 +213,13 @@ public sealed record SetVmRequest
     /// <summary>Sets <see cref="VmNicRequest.AllowSpoofing"/>. It takes effect at once.</summary>
     public bool? AllowSpoofing { get; init; }
 
-    /// <summary>The network of the NIC for <see cref="AllowSpoofing"/>. Null means all NICs.</summary>
+    /// <summary>Sets <see cref="VmNicRequest.Vlans"/>. It takes effect at once.</summary>
+    public string? Vlans { get; init; }
+
+    /// <summary>
+    /// The network of the NIC for <see cref="AllowSpoofing"/> and <see cref="Vlans"/>. Null means all NICs, and for a list of VLANs the only NIC that can have
+    /// some.
+    /// </summary>
     public string? Network { get; init; }
 
     /// <inheritdoc cref="CreateVmRequest.Protect"/>
@@ -380,6 +392,9 @@ public sealed record VmNicInfo(string Network, string Mac, string? Address, stri
 {
     /// <summary>True if the guest may send with other addresses. Otherwise null.</summary>
     public bool? AllowSpoofing { get; init; }
+
+    /// <inheritdoc cref="NicInfo.Vlans"/>
+    public string? Vlans { get; init; }
 
     /// <inheritdoc cref="NicInfo.Ipv6Address"/>
     public string? Ipv6Address { get; init; }

@@ -99,10 +99,10 @@ internal static class CommandLine
         root.Add(new Command("console", "Open the serial console or the screen of a VM.") { ConsoleCommand.Build(Open) });
         root.Add(ConsoleCommand.BuildLogs(Open));
         root.Add(SshCommand.Build(Open, () => surroundings.Variable(RemoteHost.Variable)));
-        root.Add(new Command("set", "Change a VM, a disk, a network, a group, a backup schedule or the cluster.")
+        root.Add(new Command("set", "Change a VM, a disk, a network, a NIC, a group, a backup schedule or the cluster.")
         {
             VmCommands.BuildSet(Open), DiskCommands.BuildSet(Open), SetNetwork.Build(Open), GroupCommands.BuildSet(Open), ScheduleCommands.BuildSet(Open),
-            SetCluster.Build(Open),
+            TrunkCommands.BuildSet(Open), SetCluster.Build(Open),
         });
         root.Add(new Command("pull", "Download an image.") { ImageCommands.BuildPull(Open) });
         root.Add(new Command("attach", "Attach a NIC (network interface of a guest) to a network, or a disk to a VM.") { NicCommands.BuildAttach(Open), DiskCommands.BuildAttach(Open) });

@@ -31,6 +31,7 @@ internal sealed class CreateVm
     private readonly Option<string[]> _ips = new("--ip") { Description = "address on the first network. Repeat the flag for the second one", HelpName = "IPV4" };
     private readonly Option<string[]> _macs = new("--mac") { Description = "MAC on the first network. Repeat the flag for the second one", HelpName = "MAC" };
     private readonly Option<bool> _spoofing = new("--allow-spoofing") { Description = "allow other MAC and IP addresses on all NICs, as a router needs" };
+    private readonly Option<string[]> _vlans = TrunkCommands.Vlans(". With several networks: NETWORK=VLANS");
     private readonly Option<string[]> _publish = new("--publish") { Description = "forward a port of the hosts to the VM: HOSTPORT:GUESTPORT[/udp]; repeatable. Needs --network", HelpName = "PORTS" };
     private readonly Option<string?> _target = new("--target-node") { Description = "the node that runs the VM (default: this one)", HelpName = "NODE" };
     private readonly Option<string?> _restart = new("--restart") { Description = "on-failure (default): start the VM again after a crash of the hypervisor; always: also after its guest has shut itself down; never: do not start it again", HelpName = "WHEN" };
@@ -62,7 +63,7 @@ internal sealed class CreateVm
         command.AddGroup("Description and login", flags._description, flags._labels, flags._password, flags._userData);
         command.AddGroup("Node and protection", flags._target, flags._anyNode, flags._protect, flags._copyOn);
         command.AddGroup("Start", flags._restart, flags._stopped, flags._start.After, flags._start.AfterTimeout);
-        command.AddGroup("Addresses and ports", flags._ips, flags._macs, flags._publish, flags._spoofing);
+        command.AddGroup("Addresses and ports", flags._ips, flags._macs, flags._publish, flags._spoofing, flags._vlans);
         command.AddGroup("Other sources of the system", flags._from, flags._sha256, flags._isos, flags._isoDigests);
         command.AddGroup("Hardware", flags._os, flags._boot, flags._firmware, flags._start.CpuType, flags._hypervisor);
         return command.Does(open, (parsed, session) => flags.Run(session, parsed));
@@ -205,6 +206,7 @@ internal sealed class CreateVm
                 "the first --ip and the first --mac are for the first --network");
         }
 
+        ImmutableArray<string?> vlans = TrunkCommands.ByNetwork(parsed, _vlans, networks);
         return networks.Length + ips.Length + macs.Length == 0
             ? null
             : [.. Enumerable.Range(0, count).Select(i => new VmNicRequest
@@ -212,6 +214,7 @@ internal sealed class CreateVm
                 Network = networks.ElementAtOrDefault(i),
                 Ip = ips.ElementAtOrDefault(i),
                 MacAddress = macs.ElementAtOrDefault(i),
+                Vlans = vlans.ElementAtOrDefault(i),
             })];
     }
 }

@@ -32,13 +32,14 @@ internal static class NicCommands
         var mac = new Option<string?>("--mac") { Description = "MAC (default: derived from the name)", HelpName = "MAC" };
         var target = new Option<string?>("--target-node") { Description = "the node of the guest (default: this one)", HelpName = "NODE" };
         var spoofing = new Option<bool>("--allow-spoofing") { Description = "allow the guest to use other MAC and IP addresses" };
+        Option<string[]> vlans = TrunkCommands.Vlans();
         var command = new CommandWithExamples(
             "nic",
             "Connect a VM (--vm) or another guest to a network. For a guest that Kcore did not create, such as a VM of another hypervisor or a network "
                 + "namespace, the command creates its network device and assigns an address.",
             "kctl attach nic --vm db-01 --network private",
             "kctl attach nic web --network private",
-            "kctl attach nic web --network private --netns web --ip 10.250.0.7") { name, vm, network, netns, ifname, ip, mac, target, spoofing };
+            "kctl attach nic web --network private --netns web --ip 10.250.0.7") { name, vm, network, netns, ifname, ip, mac, target, spoofing, vlans };
         return command.Does(open, (parsed, session) =>
         {
             if (VmIn(parsed, vm, "kctl attach nic --help", netns, ifname, target) is { } owner)
@@ -49,6 +50,7 @@ internal static class NicCommands
                     Ip = parsed.GetValue(ip),
                     MacAddress = parsed.GetValue(mac),
                     AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
+                    Vlans = TrunkCommands.Read(parsed, vlans),
                 };
                 session.Print(session.Client.AttachVmNic(owner, added), NicText.WriteAttached, n => n.Name);
                 return ExitCode.Done;
@@ -64,6 +66,7 @@ internal static class NicCommands
                 Mac = parsed.GetValue(mac),
                 // Omit the member if it is false, so that an older daemon accepts the request.
                 AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
+                Vlans = TrunkCommands.Read(parsed, vlans),
             };
             session.Print(session.Client.AttachNic(request, parsed.GetValue(target)), NicText.WriteAttached, n => n.Name);
             return ExitCode.Done;

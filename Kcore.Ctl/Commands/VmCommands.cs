@@ -63,7 +63,12 @@ internal static class VmCommands
             Description = "allow the guest to use other MAC and IP addresses, as a router needs, at once. --allow-spoofing=false drops such frames again",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var network = new Option<string?>("--network") { Description = "change --allow-spoofing only for the NIC on this network", HelpName = "NETWORK" };
+        Option<string[]> vlans = TrunkCommands.Vlans(", at once. none removes all");
+        var network = new Option<string?>("--network")
+        {
+            Description = "change --allow-spoofing or --vlans only for the NIC on this network",
+            HelpName = "NETWORK",
+        };
         Option<string?> description = NoteOptions.Description();
         Option<string[]> labels = NoteOptions.Labels(), removals = NoteOptions.Removals();
         var keys = new Option<string[]>("--ssh-key")
@@ -84,7 +89,7 @@ internal static class VmCommands
         command.AddGroup("Size", cpus, memory, disk);
         command.AddGroup("Description and login", description, labels, removals, keys, password);
         command.AddGroup("Protection and start", protect, copyOn, restart, start.After, start.AfterTimeout);
-        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, start.CpuType, spoofing, network);
+        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, start.CpuType, spoofing, vlans, network);
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
@@ -121,13 +126,14 @@ internal static class VmCommands
                 Protect = parsed.GetValue(protect),
                 CopyOn = parsed.GetValue(copyOn),
                 AllowSpoofing = parsed.GetValue(spoofing),
+                Vlans = TrunkCommands.Read(parsed, vlans),
                 Network = parsed.GetValue(network),
             };
             if (request == new SetVmRequest())
             {
                 throw CommandFailure.Invalid(
                     "nothing to change was given: --cpus, --memory, --disk, --description, --label, --remove-label, --ssh-key, --password, --restart, "
-                        + "--after, --cpu-type, --machine, --iso, --eject, --boot, --protect, --copy-on or --allow-spoofing",
+                        + "--after, --cpu-type, --machine, --iso, --eject, --boot, --protect, --copy-on, --allow-spoofing or --vlans",
                     $"kctl set vm {vm} --memory 4G");
             }
 

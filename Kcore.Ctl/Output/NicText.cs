@@ -89,6 +89,11 @@ internal static class NicText
             labels.Add("Aliases", string.Join(", ", aliases));
         }
 
+        if (nic.Vlans is { } vlans)
+        {
+            labels.Add("VLANs", vlans);
+        }
+
         if (nic.AllowSpoofing == true)
         {
             labels.Add("Spoofing", "allowed");

@@ -223,6 +223,7 @@ internal static class VmText
 
     private static string Line(VmNicInfo nic) =>
         $"{nic.Network}  {nic.Address ?? "-"}{(nic.Ipv6Address is null ? "" : $"  {nic.Ipv6Address}")}  {nic.Mac}  {nic.Device}  "
+        + (nic.Vlans is null ? "" : $"VLANs {nic.Vlans}  ")
         + $"{(nic.AllowSpoofing == true ? "spoofing allowed  " : "")}{nic.State}{(nic.Reason is null ? "" : $": {nic.Reason}")}";
 
     private static IEnumerable<string> Lines(VmDiskInfo disk)

@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Vms;
 using Microsoft.AspNetCore.Builder;
@@ -32,6 +33,15 @@ internal sealed class NicEndpoints(NicService nics, MoveService moves, AddressRe
             }
 
             await Reply(context, await nics.DetachAsync(network, name, context.Flag("keep"), context.RequestAborted), ApiJson.Default.ChangeReceipt);
+        });
+        routes.MapPatch(Routes.Nics + "/{network}/{name}", async context =>
+        {
+            string network = Value(context, "network"), name = Value(context, "name");
+            SetNicRequest request = await Body(context, ApiJson.Default.SetNicRequest);
+            vms.CheckFree(network, name, "set", $"kctl set vm {name} --vlans {TrunkRules.Read(request.Vlans)} --network {network}");
+            await (target.Other(NodeOf(network, name)) is { } other
+                ? proxy.ForwardAsync(context, other, $"NIC '{name}'", request, ApiJson.Default.SetNicRequest)
+                : Reply(context, await nics.SetAsync(network, name, request, context.RequestAborted), ApiJson.Default.NicInfo));
         });
         routes.MapPost(Routes.Reservations, Serve(ApiJson.Default.ReserveNicRequest, ApiJson.Default.NicReservation, (_, request, token) => reservations.ReserveAsync(request, token)));
         routes.MapDelete(Routes.Reservations + "/{network}/{name}", Serve(

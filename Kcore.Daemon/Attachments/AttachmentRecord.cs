@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
@@ -109,6 +110,9 @@ internal sealed record AttachmentRecord
     /// <summary>The user allows the guest to send packets with other source addresses than its own.</summary>
     public bool AllowSpoofing { get; init; }
 
+    /// <summary>The VLANs whose tagged frames the guest may send and receive, on a bridge network of all nodes.</summary>
+    public VlanList Vlans { get; init; }
+
     /// <summary>
     /// The first address of the IPv6 prefix that the network had when the guest was configured. Null without IPv6. Kcore can configure a namespace at any time, so
     /// there it has no effect.
@@ -177,7 +181,8 @@ internal static class AttachmentJson
             r.Wanted?.ToString(), r.Address?.ToString(), r.Releasing, r.Local, r.AllowSpoofing,
             r.Grant, r.Instead is { } instead ? instead.ToString() : null,
             r.PreparedFor is { } move ? move.ToString() : null, r.Since, r.NetnsIdentity, r.Keep, r.Port,
-            r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues),
+            r.Rest is { } rest ? (int)rest.TotalSeconds : null, r.HasRested, r.Owner, r.Prefix6?.ToString(), r.Aliases, r.UsesIpv6, r.Queues,
+            r.Vlans.Text),
         RowContext.Default.Row);
 
     /// <summary>Returns null if the row is damaged.</summary>
@@ -219,6 +224,7 @@ internal static class AttachmentJson
                 Aliases = row.Aliases,
                 UsesIpv6 = row.UsesIpv6,
                 Queues = row.Queues,
+                Vlans = VlanList.Read(row.Vlans).List,
             };
         }
         catch (Exception e) when (e is JsonException or FormatException or OverflowException)
@@ -232,7 +238,7 @@ internal static class AttachmentJson
         string? Wanted, string? Address, bool Releasing, bool Local = false, bool AllowSpoofing = false,
         ulong? Grant = null, string? Instead = null, string? PreparedFor = null, ulong Since = 0, string? NetnsIdentity = null,
         bool Keep = false, string? Port = null, int? RestSeconds = null, bool HasRested = false, string? Owner = null, string? Prefix6 = null, string? Aliases = null,
-        bool UsesIpv6 = false, int Queues = 1);
+        bool UsesIpv6 = false, int Queues = 1, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
 using Kcore.Daemon.Dataplane.Plan;
@@ -13,12 +14,22 @@ namespace Kcore.Daemon.Dataplane;
 /// <param name="Address">Null if the address is unknown because Kcore did not assign it. Then a RARP frame is sent, from which only switches learn.</param>
 internal sealed record Announcement(string Bridge, PhysicalAddress Mac, IPAddress? Address)
 {
-    public byte[] Frame() => Address is null ? ArpFrame.Reverse(Mac) : ArpFrame.Gratuitous(Mac, Address);
+    /// <summary>The VLAN of a tagged frame. Null for an untagged one.</summary>
+    public int? Vlan { get; init; }
+
+    public byte[] Frame()
+    {
+        byte[] frame = Address is null ? ArpFrame.Reverse(Mac) : ArpFrame.Gratuitous(Mac, Address);
+        return Vlan is { } id ? ArpFrame.Tagged(frame, id) : frame;
+    }
 }
 
 /// <summary>Decides which changes must be announced.</summary>
 internal static class Announcements
 {
+    /// <summary>The most VLANs in which one trunk is announced. The queue needs one second for them, and other guests wait meanwhile.</summary>
+    public const int VlansMax = 100;
+
     /// <summary>
     /// Announces a NIC whose device was created on this node or that was handed over to it. Physical switches behind the bridge and guests that knew another
     /// location learn it immediately. Also announces a remote address that now has another MAC, so that the local guests update their ARP caches. Announcements
@@ -49,6 +60,9 @@ internal static class Announcements
             {
                 // Some switches filter ARP announcements but always flood RARP, so send both. Hypervisors do the same.
                 told.Add(new Announcement(bridge, nic.Mac, null));
+
+                // Switches learn a MAC for each VLAN separately.
+                told.UnionWith(Announced(nic.Vlans ?? default).Select(id => new Announcement(bridge, nic.Mac, null) { Vlan = id }));
             }
         }
 
@@ -57,6 +71,10 @@ internal static class Announcements
         // A NIC that waits for its hand-over is still announced by the node that has it.
         IEnumerable<LocalNicIntent> Arrived(ImmutableArray<LocalNicIntent> nics) => nics.Where(n => arrived.Contains(n.Device) && !n.Arriving);
     }
+
+    /// <summary>Narrow ranges come first, because a wide one usually has few VLANs that exist.</summary>
+    private static IEnumerable<int> Announced(VlanList vlans) =>
+        vlans.Ranges.OrderBy(r => r.Last - r.First).SelectMany(r => Enumerable.Range(r.First, r.Last - r.First + 1)).Take(VlansMax);
 
     private static IPAddress? V4(IPAddress? address) => address is { AddressFamily: AddressFamily.InterNetwork } ? address : null;
 }
@@ -89,7 +107,8 @@ internal sealed class AnnouncementQueue
         {
             if (_known.Count < WaitingMax && _known.Add(announcement))
             {
-                _waiting.Enqueue((announcement, false), now);
+                // The many tagged frames of a trunk must not delay the untagged ones of the same pass.
+                _waiting.Enqueue((announcement, false), announcement.Vlan is null ? now : now + TimeSpan.FromTicks(1));
             }
         }
     }

@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
@@ -103,7 +104,11 @@ internal sealed record NicHealth(string AttachmentId, string? Failure)
     /// <inheritdoc cref="LocalNicIntent.LacksIpv6"/>
     public bool LacksIpv6 { get; init; }
 
-    public static NicHealth Of(LocalNicIntent nic, string? failure) => new(nic.AttachmentId, failure) { Attachment = nic.Attachment, IsClosed = nic.Arriving, LacksIpv6 = nic.LacksIpv6 };
+    /// <summary>The VLANs that the NIC had at the time of this result.</summary>
+    public VlanList Vlans { get; init; }
+
+    public static NicHealth Of(LocalNicIntent nic, string? failure) =>
+        new(nic.AttachmentId, failure) { Attachment = nic.Attachment, IsClosed = nic.Arriving, LacksIpv6 = nic.LacksIpv6, Vlans = nic.Vlans ?? default };
 
     /// <summary>
     /// True if this result is about the present attachment of the NIC. A NIC whose guest ended may have been connected to another namespace since.

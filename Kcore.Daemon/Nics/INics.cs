@@ -29,6 +29,9 @@ internal interface INics
     /// <inheritdoc cref="NicService.SetSpoofing"/>
     void SetSpoofing(string network, string name, bool isAllowed);
 
+    /// <inheritdoc cref="NicService.SetVlans"/>
+    void SetVlans(string network, string name, VlanList vlans);
+
     /// <inheritdoc cref="NicService.OpenedAsync"/>
     Task<bool> OpenedAsync(string name, TimeSpan limit, CancellationToken token);
 

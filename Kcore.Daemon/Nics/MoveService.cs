@@ -152,7 +152,10 @@ internal sealed class MoveService(
             movable.Lease is not null,
             nic.AllowSpoofing,
             place.Netns,
-            place.Ifname);
+            place.Ifname)
+        {
+            Vlans = nic.Vlans,
+        };
 
         // If the log does not answer, the outcome is unknown. A move that was recorded is resumed by the next request, or aborted by the leader.
         await ProposeAsync(new LedgerCommand.BeginMove(move, moving, proposals.KnownIndex + LedgerState.RequestLifetime), nic.Name, token);

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -117,6 +118,7 @@ internal sealed partial class NicLoop(
                 Address = nic.Address,
                 Local = network.Home is not null,
                 AllowSpoofing = nic.AllowSpoofing,
+                Vlans = VlanList.Read(nic.Vlans).List,
                 Prefix6 = before?.Prefix6 ?? (there is { HasIpv6: true } ? network.Prefix6?.BaseAddress : null),
                 UsesIpv6 = before?.UsesIpv6 ?? there is { UsesIpv6: true },
                 PreparedFor = move.Move,

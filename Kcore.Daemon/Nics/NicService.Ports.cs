@@ -73,6 +73,7 @@ internal sealed partial class NicService
             Name = request.Name,
             Device = request.Device!,
             Port = port,
+            Vlans = before.Port == port ? before.Vlans : default,
             Wanted = request.Address ?? before.Wanted,
             Rest = request.Rest,
             Owner = request.Owner,

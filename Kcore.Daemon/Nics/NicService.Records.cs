@@ -89,6 +89,7 @@ internal sealed partial class NicService
                 };
             }
 
+            TrunkRules.Check(request.Name, request.Vlans, network, now);
             LeaseFact? reserved = now.View.ReservationOf(network.Uid, request.Name);
             CheckReserved(request, reserved, network);
             IPAddress? given = network.Home is null ? null : LocalAddress(request, network, set);
@@ -118,6 +119,7 @@ internal sealed partial class NicService
                 Local = network.Home is not null,
                 Address = given,
                 AllowSpoofing = request.AllowSpoofing,
+                Vlans = request.Vlans,
                 Rest = request.Rest,
                 Keep = reserved is not null && request.Rest is not null,
                 Owner = request.Owner,
@@ -212,6 +214,7 @@ internal sealed partial class NicService
 
     private static bool IsSameOtherwise(AttachmentRecord existing, NicRequest request) =>
         existing.AllowSpoofing == request.AllowSpoofing
+        && existing.Vlans == request.Vlans
         && (request.Mac is null || request.Mac.Equals(existing.Mac))
         && (request.Address is null || request.Address.Equals(existing.Wanted ?? existing.Address));
 
@@ -225,6 +228,12 @@ internal sealed partial class NicService
             : throw new RefusedException(
                 ErrorCode.AlreadyExists,
                 $"NIC '{existing.Name}' exists on network '{existing.NetworkName}' of node {self.Name}, attached otherwise",
-                [$"device: {existing.Device}", $"netns: {existing.Netns ?? "(none)"}", $"mac: {DerivedNames.MacText(existing.Mac)}", $"allow-spoofing: {(existing.AllowSpoofing ? "yes" : "no")}"],
+                [
+                    $"device: {existing.Device}",
+                    $"netns: {existing.Netns ?? "(none)"}",
+                    $"mac: {DerivedNames.MacText(existing.Mac)}",
+                    $"allow-spoofing: {(existing.AllowSpoofing ? "yes" : "no")}",
+                    .. existing.Vlans == request.Vlans ? [] : (string[])[$"vlans: {existing.Vlans}, which kctl set nic changes"],
+                ],
                 $"kctl detach nic {existing.Name} --network {existing.NetworkName}");
 }

@@ -376,6 +376,7 @@ internal sealed partial class NicService(
         {
             Ipv6Address = fact is { HasIpv6: true, Address: { } address } && network?.Prefix6 is { } prefix ? $"{Ipv6.AddressOf(prefix, address)}/{Ipv6.PrefixLength}" : null,
             Ipv6Gateway = fact is { HasIpv6: true, Address: not null } && network?.Prefix6 is { } own ? Ipv6.AddressOf(own, network.Spec.Gateway).ToString() : null,
+            Vlans = fact.Vlans,
             Aliases = fact.Aliases is { } aliases ? [.. aliases.Split(' ')] : null,
         };
         return isOwn ? stated : AsHeard(stated, now.Gossip.Members.Find(nic.Node)?.Status);

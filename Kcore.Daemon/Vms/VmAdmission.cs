@@ -38,13 +38,17 @@ internal sealed class VmAdmission(
             CheckNic(request.Name, nic.Network, "created");
         }
 
-        CheckSpoofing(request.Name, request.Nics, []);
+        CheckPermissions(request.Name, request.Nics, []);
     }
 
-    /// <summary>Refuses a new permission to spoof while the cluster has an older node, which would drop it from the record of the VM.</summary>
+    /// <summary>
+    /// Refuses VLANs that a NIC cannot have. Refuses a new permission to spoof while the cluster has an older node, which would drop it from the record of
+    /// the VM.
+    /// </summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public void CheckSpoofing(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present)
+    public void CheckPermissions(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present)
     {
+        VmTrunks.Check(vm, wanted, present, self.Id, catalog.Current.Current);
         if (wanted.Any(nic => nic.AllowSpoofing && !present.Any(n => n.AllowSpoofing && n.Network == nic.Network))
             && OlderNodes.Below(VmNic.SpoofingLevel, catalog.Current.Current) is { } older)
         {
@@ -202,8 +206,9 @@ internal sealed class VmAdmission(
     }
 
     /// <summary>Refuses to change a NIC that belongs to a VM, because such NICs are changed through the VM.</summary>
+    /// <param name="next">The command to use. Null for the verbs <c>detach</c> and <c>move</c>.</param>
     /// <exception cref="RefusedException">FailedPrecondition. The error names the command to use.</exception>
-    public void CheckFree(string network, string nic, string verb)
+    public void CheckFree(string network, string nic, string verb, string? next = null)
     {
         CatalogSnapshot now = catalog.Current.Current;
         bool IsOfVm(HostedVm vm) => vm.Fact.Name == nic && now.View.Nics.Any(
@@ -215,7 +220,8 @@ internal sealed class VmAdmission(
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"NIC '{nic}' on network '{network}' belongs to VM '{nic}'",
-                next: verb == "detach" ? $"kctl detach nic --vm {nic} --network {network}" : other is not null ? $"kctl move vm {nic} --to {other}" : $"kctl describe vm {nic}");
+                next: next ?? (verb == "detach" ? $"kctl detach nic --vm {nic} --network {network}"
+                    : other is not null ? $"kctl move vm {nic} --to {other}" : $"kctl describe vm {nic}"));
         }
     }
 

@@ -56,7 +56,7 @@ internal sealed class VmChanges(
                 $"kctl get vm {vm.Name} -o yaml");
         }
 
-        admission.CheckSpoofing(vm.Name, request.Nics, vm.Nics);
+        admission.CheckPermissions(vm.Name, request.Nics, vm.Nics);
         admission.CheckVersions(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
@@ -81,15 +81,16 @@ internal sealed class VmChanges(
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
         MachineIdentity? identity = asksNewest ? admission.NewIdentity() : null;
         ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
+        ImmutableArray<VmNic> trunks = VmTrunks.Requested(vm, request, catalog.Current.Current.View);
         ImmutableArray<string>? keys = VmRequest.CheckNewKeys(request.SshKeys);
         string? passwordHash = request.Password is null ? null : GuestPassword.Hash(request.Password);
         VmProcessor? processor = await ProcessorAsync(vm, request.CpuType, token);
         StartOrder? after = StartOrders.Check(request.After, request.AfterTimeoutSeconds, vm.After);
         VmComparison Compare() =>
             VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing)
-                .AndNotes(vm, request).AndLogin(vm, keys, passwordHash).AndStart(vm, processor, after);
+                .AndVlans(vm, trunks).AndNotes(vm, request).AndLogin(vm, keys, passwordHash).AndStart(vm, processor, after);
         VmComparison difference = Compare();
-        admission.CheckSpoofing(name, difference.Apply(vm).Nics, vm.Nics);
+        admission.CheckPermissions(name, difference.Apply(vm).Nics, vm.Nics);
         admission.CheckVersions(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos"))
         {
@@ -168,7 +169,7 @@ internal sealed class VmChanges(
         }
 
         VmRecord stored = locals.Edit(vm, difference.Apply);
-        nics.ApplySpoofing(stored);
+        nics.ApplyPermissions(stored);
         if (difference.Changed.Contains("isos") && local.Monitor is QmpMonitor guest)
         {
             warning ??= await InsertAsync(stored, vm.Isos, guest, token);

@@ -28,14 +28,17 @@ internal sealed class VmNicService(VmTable table, LocalVms locals, VmAdmission a
             admission.CheckNic(vm, asked.Network);
         }
 
-        admission.CheckSpoofing(name, [asked], vm.Nics);
+        admission.CheckPermissions(name, [asked], vm.Nics);
         locals.Edit(vm, v => v.Nics.FirstOrDefault(n => n.Network == asked.Network) is not { } present ? VmNicRules.Add(v, asked)
-            : VmNicRules.IsSame(present, asked) && (request.AllowSpoofing ?? present.AllowSpoofing) == present.AllowSpoofing ? v
+            : VmNicRules.IsSame(present, asked) && (request.AllowSpoofing ?? present.AllowSpoofing) == present.AllowSpoofing
+                && (request.Vlans is null || asked.Vlans == present.Vlans) ? v
             : throw new RefusedException(
                 ErrorCode.AlreadyExists,
                 $"VM '{name}' has a NIC on network '{asked.Network}' already{(present.Stage == VmNicStage.Leaving ? ", which is being detached" : "")}",
                 ["a VM has one NIC on each network", .. request.AllowSpoofing is null ? [] : (string[])["kctl set vm changes --allow-spoofing"]],
-                $"kctl describe vm {name}"));
+                request.Vlans is null || asked.Vlans == present.Vlans
+                    ? $"kctl describe vm {name}"
+                    : $"kctl set vm {name} --vlans {asked.Vlans} --network {asked.Network}"));
         bool IsDone(VmStatus s) => !ReferenceEquals(Refusal(s), before) || s.Nics?.Wanted.Any(n => n.Network == asked.Network && n.Stage == VmNicStage.Attached) == true;
         await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsDone, t), Timeout, time, token);
         if (Refusal(local.Status.Current) is { } refusal && !ReferenceEquals(refusal, before))

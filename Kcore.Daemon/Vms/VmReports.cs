@@ -106,6 +106,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
                     {
                         Ipv6Address = info.Ipv6Address,
                         AllowSpoofing = nic.AllowSpoofing ? true : null,
+                        Vlans = nic.Vlans.Text,
                     }),
             ],
             Disks =

@@ -53,6 +53,9 @@ public static class ArpFrame
     /// </summary>
     public static byte[] Reverse(PhysicalAddress mac) => Build(0x8035, 3, mac, new byte[4], mac.GetAddressBytes(), new byte[4]);
 
+    /// <summary>Returns a frame with an IEEE 802.1Q tag, which follows the two MAC addresses.</summary>
+    public static byte[] Tagged(byte[] frame, int vlan) => [.. frame.AsSpan(0, 12), 0x81, 0x00, (byte)(vlan >> 8), (byte)vlan, .. frame.AsSpan(12)];
+
     private static byte[] Build(ushort type, ushort operation, PhysicalAddress mac, byte[] address, byte[] target, byte[] targetAddress)
     {
         byte[] source = mac.GetAddressBytes();

@@ -128,6 +128,13 @@ internal sealed class ForeignVm
     /// <summary>Adds a NIC. Nearly every guest has a driver for e1000, which replaces a model that Kcore cannot provide.</summary>
     public void AddNic(string key, VmNicRequest nic)
     {
+        (VlanList vlans, string? fault) = VlanList.Read(nic.Vlans);
+        nic = nic with { Vlans = vlans.Text };
+        if (fault is not null)
+        {
+            Lost.Add($"{key}: its trunk, because {fault}");
+        }
+
         bool isKnown = nic.Model is "virtio" or "e1000" or "e1000e" or "rtl8139" or "vmxnet3" or "pcnet" or "ne2k_pci";
         Nics.Add(new ForeignNic(key, isKnown ? nic : nic with { Model = "e1000" }));
         if (!isKnown)

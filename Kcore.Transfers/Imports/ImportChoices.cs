@@ -23,6 +23,9 @@ public sealed record ImportChoices
     /// <summary>The addresses of the NICs, in their order.</summary>
     public ImmutableArray<string> Addresses { get; init; } = [];
 
+    /// <summary>The networks of the cluster on which a NIC can have VLANs.</summary>
+    internal ImmutableHashSet<string> TrunkNetworks { get; init; } = [];
+
     /// <summary>Reads the values of an option of the form OLD=NEW.</summary>
     /// <exception cref="ProblemException">A value is empty, or a key is given twice.</exception>
     public static ImmutableDictionary<string, string> Pairs(string option, string[]? values) => (values ?? []).Aggregate(

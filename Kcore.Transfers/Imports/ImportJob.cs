@@ -27,13 +27,15 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
     {
         using var sources = new ImportSources(context, Choices);
         IImportSource source = sources.Open(Path, Input);
-        var plan = new ImportPlan(source.Vm, Choices, source.Sizes);
+        ImmutableArray<NetworkSummary> networks = context.Client.ListNetworks(all: true).Value;
+        ImmutableHashSet<string> forTrunks = [.. networks.Where(n => n is { AllNodes: true, Vlan: 0 }).Select(n => n.Name)];
+        var plan = new ImportPlan(source.Vm, Choices with { TrunkNetworks = forTrunks }, source.Sizes);
         CreateVmRequest request = plan.Request with { TargetNode = TargetNode };
         ImmutableArray<string> kept = [.. plan.Kept], changed = [.. plan.Changed], lost = [.. plan.Lost.Distinct(StringComparer.Ordinal)];
         Announce(context.Report, "Kept", kept);
         Announce(context.Report, "Changed", changed);
         Announce(context.Report, "Lost", lost);
-        CheckNetworks(context.Client, source.Vm);
+        CheckNetworks(networks, source.Vm);
         Reply<VmReceipt> planned = VmFromDisk.Check(context, request, source.DataBytes());
         return new ImportOutcome(IsDryRun ? planned : Create(context, source, request), plan.Request, kept, changed, lost);
     }
@@ -48,9 +50,9 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
     }
 
     /// <summary>The node would refuse these networks too, but it does not know their old names.</summary>
-    private void CheckNetworks(KcoreClient client, ForeignVm vm)
+    private void CheckNetworks(ImmutableArray<NetworkSummary> networks, ForeignVm vm)
     {
-        HashSet<string?> existing = [.. client.ListNetworks(all: true).Value.Select(n => n.Name)];
+        HashSet<string?> existing = [.. networks.Select(n => n.Name)];
         if (vm.Nics.Find(n => Choices.NetworkOf(n) == n.Nic.Network && !existing.Contains(n.Nic.Network)) is { } unmapped)
         {
             throw ProblemException.Invalid(

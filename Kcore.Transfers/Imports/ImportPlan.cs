@@ -137,7 +137,7 @@ internal sealed class ImportPlan
         {
             VmNicRequest nic = was.Nic with { Network = choices.NetworkOf(was) };
             Kept.Add($"{was.Key}: {nic.Model}{Part(" at ", nic.PciAddress)}{Part(", MAC ", nic.MacAddress)}, from {was.Nic.Network} to network {nic.Network}");
-            nics.Add(nic);
+            nics.Add(nic.Vlans is null ? nic : Trunk(was.Key, nic, choices));
         }
 
         Changed.AddRange(_vm.Nics.Where(n => n.Nic.MacAddress is null).Select(n => $"{n.Key}: it gets a new MAC, because the description has none"));
@@ -151,6 +151,18 @@ internal sealed class ImportPlan
         return choices.Addresses.Length <= nics.Count
             ? [.. nics.Select((nic, i) => nic with { Ip = choices.Addresses.ElementAtOrDefault(i) })]
             : throw ProblemException.Invalid($"--ip is given {choices.Addresses.Length} times, which is more than the VM has NICs", "kctl help import vm");
+    }
+
+    private VmNicRequest Trunk(string key, VmNicRequest nic, ImportChoices choices)
+    {
+        if (choices.TrunkNetworks.Contains(nic.Network!))
+        {
+            Kept.Add($"{key}: the trunk with the VLANs {nic.Vlans}");
+            return nic;
+        }
+
+        Lost.Add($"{key}: the trunk with the VLANs {nic.Vlans}, because it needs a bridge network on all nodes that is in no VLAN");
+        return nic with { Vlans = null };
     }
 
     private ImmutableSortedDictionary<string, string>? Labels()

@@ -130,6 +130,15 @@ internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
         vm.Disks.Add(new ForeignDisk(file, hardware, isInChipset || known.PciAddress is not null ? null : bus == "virtio" ? file.Key : $"{bus} {index}"));
     }
 
+    /// <summary>Several tags make a trunk too. The guest sees its native VLAN without a tag only in the mode <c>untagged</c>.</summary>
+    private static (string? Untagged, string? Tagged) VlansOf(Setting nic)
+    {
+        Setting[] tags = [.. nic.All("vlan/tag")];
+        bool isTrunk = nic["vlan/@trunk"] == "yes" || tags.Length > 1;
+        ILookup<bool, string?> byTagging = tags.ToLookup(tag => tag["@nativeMode"] != "untagged" && isTrunk, tag => tag["@id"]);
+        return (byTagging[false].FirstOrDefault(), isTrunk ? string.Join(',', byTagging[true]) : null);
+    }
+
     private void ReadNic(Setting nic, string key)
     {
         nic.Label = key;
@@ -141,9 +150,11 @@ internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
 
         string network = nic["source/@network"] ?? nic["source/@bridge"] ?? nic["source/@dev"] ?? "default";
         string model = nic["model/@type"]?.ToLowerInvariant() ?? "rtl8139";
+        (string? untagged, string? tagged) = VlansOf(nic);
         vm.AddNic(key, new VmNicRequest
         {
-            Network = nic["vlan/tag/@id"] is { } vlan ? $"{network}.{vlan}" : network,
+            Network = untagged is null ? network : $"{network}.{untagged}",
+            Vlans = tagged,
             Model = model.StartsWith("virtio", StringComparison.Ordinal) ? "virtio" : model,
             MacAddress = nic["mac/@address"],
             PciAddress = AddressOf(nic),

@@ -175,6 +175,7 @@ internal sealed class ProxmoxVm(Setting config)
             Model = model,
             MacAddress = nic["macaddr"] ?? nic[model],
             PciAddress = address,
+            Vlans = nic["trunks"],
         });
         _vm.Replace(ForeignVm.OwnTuning, nic, "queues");
     }

@@ -91,6 +91,10 @@ internal sealed class Fields
     /// </summary>
     public ImmutableArray<string>? Restriction(string name) => Texts(name) ?? (_given.ContainsKey(name) ? [] : null);
 
+    /// <summary>Reads a text, or a list whose values are joined by commas. A field without a value is an empty text here.</summary>
+    public string? JoinedTexts(string name) =>
+        _given.GetValueOrDefault(name) is YamlSequenceNode ? string.Join(',', Texts(name) ?? []) : RemovableText(name);
+
     public ImmutableArray<int>? Numbers(string name) => List(name, ListOfWords, node => NumberOf(name, node));
 
     /// <summary>Reads a list of mappings. Rejects fields that <paramref name="read"/> does not read.</summary>

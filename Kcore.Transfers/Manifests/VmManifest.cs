@@ -82,6 +82,7 @@ internal static class VmManifest
         MacAddress = nic.Text("macAddress"),
         Ip = nic.Text("ip"),
         AllowSpoofing = nic.Flag("allowSpoofing"),
+        Vlans = nic.JoinedTexts("vlans"),
         PciAddress = nic.Text("pciAddress"),
     };
 

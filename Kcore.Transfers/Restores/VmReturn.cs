@@ -91,7 +91,8 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         return receipt;
     }
 
-    private static VmNicRequest Moved(VmNicRequest nic, string network) => nic.Network == network ? nic : nic with { Network = network, Ip = null };
+    private static VmNicRequest Moved(VmNicRequest nic, string network) =>
+        nic.Network == network ? nic : nic with { Network = network, Ip = null, Vlans = null };
 
     /// <summary>A witness can have the backups, but runs no VM.</summary>
     private string? InsteadOfWitness(string serving, ImmutableArray<NodeSummary> nodes) =>
@@ -134,6 +135,11 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         foreach (VmNicRequest nic in (was.Nics ?? []).Skip(request.Nics!.Value.Length))
         {
             notes.Warn($"VM '{request.Name}' has no NIC in place of that on network '{nic.Network}'; --network can be repeated");
+        }
+
+        foreach ((VmNicRequest old, VmNicRequest nic) in (was.Nics ?? []).Zip(request.Nics.Value).Where(n => n.First.Vlans != n.Second.Vlans))
+        {
+            notes.Warn($"VM '{request.Name}' had the VLANs {old.Vlans} on network '{old.Network}', and has none on network '{nic.Network}'");
         }
 
         foreach (VmDiskRequest iso in was.Isos ?? [])

@@ -13,6 +13,7 @@ public sealed class RestoreVmTests
         VmNicRequest first = new() { Network = "private", Model = "virtio", MacAddress = "52:54:00:00:00:01", Ip = "10.0.0.5" };
         VmNicRequest second = new() { Network = "dmz" };
 
+        Assert.Equal(["10", null], ((string[])["lan", "lab"]).Select(to => VmReturn.NicsOf([new() { Network = "lan", Vlans = "10" }], [to], false)[0].Vlans));
         Assert.Equal<VmNicRequest>([first, second], VmReturn.NicsOf([first, second], [], isClone: false));
         Assert.Equal<VmNicRequest>([first with { Network = "lab", Ip = null }], VmReturn.NicsOf([first, second], ["lab"], isClone: false));
         Assert.Equal<VmNicRequest>([first with { Ip = null, MacAddress = null }, second], VmReturn.NicsOf([first], ["private", "dmz"], isClone: true));

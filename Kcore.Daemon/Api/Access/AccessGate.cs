@@ -44,6 +44,10 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
             if (caller?.Job is { Actor: { IsLimited: true } actor } job)
             {
                 AccessRules.CheckJob(actor.User, job.Vms, context.Request);
+                if (RouteTable.Find(context)?.Request == typeof(CreateVmRequest))
+                {
+                    return CreateForJobAsync(context, actor.User, serve);
+                }
             }
 
             return serve(context);
@@ -70,6 +74,22 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
         context.Request.Headers.Authorization is [{ } header] && header.StartsWith(Scheme + " ", StringComparison.OrdinalIgnoreCase)
             ? header[Scheme.Length..].Trim()
             : "";
+
+    private static async Task CreateForJobAsync(HttpContext context, string user, RequestDelegate serve)
+    {
+        AccessRules.CheckJob(user, RequestJson.Parse(await KeepBodyAsync(context), ApiJson.Default.CreateVmRequest));
+        await serve(context);
+    }
+
+    /// <summary>Returns the body of a request, which the handler can then read again.</summary>
+    private static async Task<byte[]> KeepBodyAsync(HttpContext context)
+    {
+        using var buffer = new MemoryStream();
+        await context.Request.Body.CopyToAsync(buffer, context.RequestAborted);
+        byte[] body = buffer.ToArray();
+        context.Request.Body = new MemoryStream(body);
+        return body;
+    }
 
     private Grant? Verify(string secret, CatalogSnapshot now) => new StoredAccounts(now.View).Verify(secret, time.GetUtcNow());
 
@@ -104,11 +124,7 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
 
         if (route.Request is { } type)
         {
-            using var buffer = new MemoryStream();
-            await context.Request.Body.CopyToAsync(buffer, context.RequestAborted);
-            byte[] body = buffer.ToArray();
-            context.Request.Body = new MemoryStream(body);
-            rules.CheckBody(type, body);
+            rules.CheckBody(type, await KeepBodyAsync(context));
         }
     }
 

@@ -29,6 +29,20 @@ internal sealed class AccessRules(Account account)
         }
     }
 
+    /// <summary>
+    /// Checks a VM that the worker of an operator's job creates. A clone would be a further trunk, and a backup can have VLANs that an admin has taken away.
+    /// </summary>
+    public static void CheckJob(string user, CreateVmRequest? request)
+    {
+        if ((request?.Nics ?? []).FirstOrDefault(nic => GivesVlans(nic.Vlans)) is { } trunk)
+        {
+            throw new RefusedException(
+                ErrorCode.PermissionDenied,
+                $"'{user}' may not create VM '{request!.Name}' with the VLANs {trunk.Vlans} on network '{trunk.Network}'",
+                ["this needs the role admin", "a clone with --network has no VLANs, and neither has a VM that is restored to another network"]);
+        }
+    }
+
     /// <summary>Checks the role, and the names in the path and in the query.</summary>
     public void CheckRoute(ApiRoute route, HttpRequest request)
     {
@@ -72,6 +86,8 @@ internal sealed class AccessRules(Account account)
         }
     }
 
+    private static bool GivesVlans(string? text) => !TrunkRules.Read(text).IsEmpty;
+
     /// <summary>Such names become parts of paths for a worker that runs as root.</summary>
     private static void PlainName(string? name, string what)
     {
@@ -92,9 +108,11 @@ internal sealed class AccessRules(Account account)
                 OptionalVm(set.After);
                 Images(set.Isos);
                 OnlyAdmins(set.AllowSpoofing == true, "allow spoofing");
+                OnlyAdmins(GivesVlans(set.Vlans), "give VLANs to a NIC");
                 break;
             case VmNicRequest nic:
                 OnlyAdmins(nic.AllowSpoofing == true, "allow spoofing");
+                OnlyAdmins(GivesVlans(nic.Vlans), "give VLANs to a NIC");
                 OnlyAdmins(!string.IsNullOrWhiteSpace(nic.MacAddress), "choose a MAC address");
                 break;
             case RenameVmRequest rename:

@@ -37,6 +37,7 @@ internal static class RouteTable
             "Describes a VM. `NAME@NODE` selects one of two VMs with the same name. Viewers get no `userData` and no `passwordHash`."),
         Patch<SetVmRequest, VmReceipt>(Operator, "/v1/vms/{name}", "setVm",
             "Changes the given settings of a VM. `isos` sets the content of the CD drives. `allowSpoofing` changes all NICs, or with `network` one. "
+            + "`vlans` changes the NIC on `network`, or the only one that can be a trunk. "
             + "`labels` adds or changes labels. `sshKeys` and `password` count from the next start. An empty `description` or `password` removes it."),
         Delete<VmReceipt>(Operator, "/v1/vms/{name}?force!&keepDisk!", "deleteVm", "Deletes a VM. `force` also deletes a running one."),
         Post<VmReceipt>(Operator, "/v1/vms/{name}/start", "startVm", "Starts a VM."),
@@ -140,6 +141,7 @@ internal static class RouteTable
         Get<ImmutableArray<NicInfo>>(Viewer, "/v1/nics?network&owner", "listNics",
             "Lists NICs. `owner` selects those of this node whose owner begins with the text. `state` is `Unknown` while a node does not answer."),
         Post<AttachNicRequest, NicInfo>(Admin, "/v1/nics?targetNode", "attachNic", "Attaches a NIC, and answers when it is ready."),
+        Patch<SetNicRequest, NicInfo>(Admin, "/v1/nics/{network}/{name}", "setNic", "Changes the VLANs of a NIC that belongs to no VM."),
         Delete<ChangeReceipt>(Admin, "/v1/nics/{network}/{name}?keep!", "detachNic", "Detaches a NIC. `keep` reserves its address."),
         Post<MoveNicRequest, MovedNic>(Admin, "/v1/nics/{network}/{name}/move", "moveNic", "Moves a NIC to another node."),
     ];

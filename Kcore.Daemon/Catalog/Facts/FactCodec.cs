@@ -137,6 +137,7 @@ internal static partial class FactCodec
         HasIpv6 = f.OptionalFlag(29, v?.HasIpv6),
         Aliases = f.OptionalText(32, v?.Aliases),
         NeverUsedIpv6 = f.OptionalFlag(33, v?.NeverUsedIpv6),
+        Vlans = f.OptionalText(34, v?.Vlans),
     };
 
     private static SettingFact Setting(ref MapFields f, SettingFact? v) => new(f.Text(1, v?.Name), f.Text(2, v?.Value, SettingFact.ValueBytesMax), Stamp(ref f, 3, v?.Stamp));
@@ -263,7 +264,13 @@ internal static partial class FactCodec
         var fact = new MoveFact(move, moving, f.Number(9, v?.Begun), f.Number(10, v?.HandedOver), f.OptionalFlag(11, v?.SourceKnows), f.OptionalFlag(12, v?.TargetKnows));
         return fact with
         {
-            Nic = moving with { AllowSpoofing = f.OptionalFlag(13, nic?.AllowSpoofing), Netns = f.OptionalText(14, nic?.Netns), Ifname = f.OptionalText(15, nic?.Ifname, DeviceName.MaxLength) },
+            Nic = moving with
+            {
+                AllowSpoofing = f.OptionalFlag(13, nic?.AllowSpoofing),
+                Netns = f.OptionalText(14, nic?.Netns),
+                Ifname = f.OptionalText(15, nic?.Ifname, DeviceName.MaxLength),
+                Vlans = f.OptionalText(16, nic?.Vlans),
+            },
         };
     }
 

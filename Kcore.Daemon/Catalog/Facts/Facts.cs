@@ -102,6 +102,9 @@ internal sealed record NicFact(
     /// <summary>The guest may send packets with other source addresses than its own.</summary>
     public bool AllowSpoofing { get; init; }
 
+    /// <summary>The VLANs of a trunk (<see cref="Contracts.VlanList.Text"/>).</summary>
+    public string? Vlans { get; init; }
+
     /// <summary>The guest was configured with its IPv6 address. False for guests that have not started again since their network has IPv6.</summary>
     public bool HasIpv6 { get; init; }
 
@@ -216,7 +219,11 @@ public sealed record MovingNic(
     bool IsLeased = false,
     bool AllowSpoofing = false,
     string? Netns = null,
-    string? Ifname = null);
+    string? Ifname = null)
+{
+    /// <summary>The VLANs of a trunk (<see cref="Contracts.VlanList.Text"/>).</summary>
+    public string? Vlans { get; init; }
+}
 
 /// <summary>A move of a NIC between nodes.</summary>
 /// <param name="Begun">Log index at which the move began.</param>

@@ -61,6 +61,7 @@ internal static class KctlCommand
             .. nics.SelectMany(n => Option("--ip", n.Ip)),
             .. nics.SelectMany(n => Option("--mac", n.MacAddress)),
             .. Flag("--allow-spoofing", spoofing > 0),
+            .. nics.SelectMany(n => Option("--vlans", n.Vlans is null || nics.Length == 1 ? n.Vlans : $"{n.Network}={n.Vlans}")),
             .. (request.Disks ?? []).SelectMany(disk => Option("--image", disk.Image).AddRange(Option("--image-sha256", disk.Sha256))),
             .. (request.Isos ?? []).SelectMany(iso => Option("--iso", iso.Image)),
             .. (request.Isos ?? []).SelectMany(iso => Option("--iso-sha256", iso.Sha256)),

@@ -17,6 +17,8 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
     /// <summary>The device of the guest, if another program has created it.</summary>
     public string? Device { get; private init; }
 
+    public VlanList Vlans { get; private init; }
+
     private const string DefaultIfname = "eth0";
     private const int RestMaxSeconds = 86_400;
     private const int OwnerMax = 256;
@@ -34,6 +36,7 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
         {
             Aliases = AliasesOf(request.Aliases),
             Device = DeviceOf(request),
+            Vlans = TrunkRules.Read(request.Vlans),
         };
     }
 
@@ -51,6 +54,7 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
         string.IsNullOrWhiteSpace(request.Device) ? null
         : !DeviceName.IsUsable(request.Device.Trim()) ? throw Invalid($"device must be 1 to {DeviceName.MaxLength} letters, digits, '.', '-' or '_'")
         : !string.IsNullOrWhiteSpace(request.Netns) ? throw Invalid("device cannot be combined with netns, for which Kcore creates the device")
+        : request.Vlans is not null ? throw Invalid("device cannot be combined with vlans, because it is a port before its rules exist")
         : request.ReuseAfterSeconds is null ? throw Invalid("device needs reuseAfterSeconds, because the NIC ends with its device")
         : request.Device.Trim();
 

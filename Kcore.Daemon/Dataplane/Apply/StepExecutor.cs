@@ -35,8 +35,8 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
             cancellationToken.ThrowIfCancellationRequested();
             switch (step)
             {
-                case DataplaneStep.CreateLink or DataplaneStep.ChangeLink { From: null } when GroupFilter.Closed.Any(s => unwritten?.Elements.GetValueOrDefault(s)?.Contains(step.Device) == true):
-                    results.Add(new StepResult(step, "the rules of its group could not be written"));
+                case var _ when MakesPort(step) && GroupFilter.Closed.Any(s => unwritten?.Elements.GetValueOrDefault(s)?.Contains(step.Device) == true):
+                    results.Add(new StepResult(step, "the rules of its port could not be written"));
                     break;
                 case DataplaneStep.WriteSysctl or DataplaneStep.RestoreSysctl or DataplaneStep.ReplaceNft
                     or DataplaneStep.Enslave or DataplaneStep.RaiseCard or DataplaneStep.ReleaseUplink
@@ -65,6 +65,9 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
         _lastIndex = pending.LastIndex;
         return results;
     }
+
+    private static bool MakesPort(DataplaneStep step) =>
+        step is DataplaneStep.CreateLink || (step is DataplaneStep.ChangeLink change && change.From?.Master != change.To.Master);
 
     /// <summary>Keeps systemd-networkd from releasing the cards that an earlier daemon made bridge ports.</summary>
     public void KeepPorts()

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.NetworkInformation;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Routing;
@@ -210,6 +211,9 @@ internal sealed record LocalNicIntent
 
     /// <summary>True if the guest may use foreign source addresses, because it is a router or has guests of its own.</summary>
     public bool AllowSpoofing { get; init; }
+
+    /// <summary>The VLANs whose tagged frames pass the port (<see cref="TrunkFilter"/>). Null on networks whose tags are not filtered.</summary>
+    public VlanList? Vlans { get; init; }
 
     /// <summary>Further names of the guest in the DNS, separated by spaces.</summary>
     public string? Aliases { get; init; }

@@ -32,8 +32,11 @@ internal sealed record Refusal(string Overlay, string? Nic, bool Blocks, string 
     /// <summary>The value of <see cref="Object"/> if guests have no IPv6 addresses.</summary>
     public const string Ipv6 = "ipv6";
 
-    /// <summary>True if the network is ready but a published port, the way to the outside or IPv6 does not work.</summary>
-    public bool IsShortfall => this is { Nic: null, Blocks: false, Object: PublishedPort.Object or Route or Ipv6 };
+    /// <summary>The value of <see cref="Object"/> if the tagged frames of a guest do not pass.</summary>
+    public const string Trunk = "trunk";
+
+    /// <summary>True if the network is ready but a published port, the way to the outside, IPv6 or a trunk does not work.</summary>
+    public bool IsShortfall => this is { Nic: null, Blocks: false, Object: PublishedPort.Object or Route or Ipv6 or Trunk };
 
     /// <summary>True if the guest has ended and its namespace no longer exists. This is not a fault of the node.</summary>
     public bool IsGuestGone { get; init; }

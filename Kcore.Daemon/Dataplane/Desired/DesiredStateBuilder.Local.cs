@@ -62,9 +62,11 @@ internal sealed partial class DesiredStateBuilder
             AddNat(network, translated);
             AddVlanRoutes(network, translated, intent, origin);
         }
-        else if (network.LocalNics.Any(n => n.Filter is not null))
+        else if (network.LocalNics.Any(HasRules))
         {
-            _nft = new NftContribution(network.Name, [.. Elements(network.LocalNics, n => n.Filter?.Elements(n.Device) ?? [])]);
+            // The port of a refused NIC stays if it exists. It passes no tagged frames then.
+            IEnumerable<string> filtered = network.LocalNics.Where(n => n.Vlans is not null).Select(n => n.Device).Where(DeviceName.IsUsable);
+            _nft = new NftContribution(network.Name, [.. Elements(network.LocalNics, RulesOf).Union(filtered.Select(port => (TrunkFilter.Ports, port)))]);
         }
     }
 

@@ -243,9 +243,14 @@ internal sealed partial class DesiredStateBuilder
         return nics.Where(n => made.Contains(n.Device) && !refused.Contains(n.Name)).SelectMany(of);
     }
 
-    /// <summary>Returns the rules of groups for a refused network. Its ports stay, and must not accept every connection.</summary>
+    /// <summary>Returns the rules of groups and of VLANs for a refused network. Its ports stay, and must not accept every connection.</summary>
     private NftContribution? RulesOfRefused(string network, ImmutableArray<LocalNicIntent> nics) => GroupFilter.RulesOf(new NftContribution(
-        network, [.. nics.Where(n => n.Filter is not null && DeviceName.IsUsable(n.Device) && _devices.Add(n.Device)).SelectMany(n => n.Filter!.Elements(n.Device))]));
+        network, [.. nics.Where(n => HasRules(n) && DeviceName.IsUsable(n.Device) && _devices.Add(n.Device)).SelectMany(RulesOf)]));
+
+    private static bool HasRules(LocalNicIntent nic) => nic.Filter is not null || nic.Vlans is not null;
+
+    private static IEnumerable<(string Set, string Element)> RulesOf(LocalNicIntent nic) =>
+        TrunkFilter.Elements(nic).Concat(nic.Filter?.Elements(nic.Device) ?? []);
 
     private static IEnumerable<(string Set, string Element)> ElementsOf(LocalNicIntent nic) =>
         (nic.AllowSpoofing ? GuestGuard.Watched(nic) : GuestGuard.Elements(nic)).Concat(nic.Filter?.Elements(nic.Device) ?? [])

@@ -136,7 +136,7 @@ internal static class GroupFilter
     public static readonly ImmutableArray<string> Remember = ["update @asked4 { ip daddr . ip saddr . udp dport . udp sport }", "update @asked6 { ip6 daddr . ip6 saddr . udp dport . udp sport }"];
 
     /// <summary>The sets of ports that must never be open by mistake, not even for a moment.</summary>
-    public static readonly ImmutableArray<string> Closed = [Filtered, OutgoingFilter.Limited];
+    public static readonly ImmutableArray<string> Closed = [Filtered, OutgoingFilter.Limited, TrunkFilter.Ports];
 
     public static IEnumerable<NftSkeleton.SetDefinition> Sets { get; } =
     [
@@ -219,9 +219,9 @@ internal static class GroupFilter
 
     public static IEnumerable<(string Set, string Element)> RelayElements { get; } = [(Relays, TransitIntent.Device), (Relays, TransitIntent.SecretDevice)];
 
-    /// <summary>Returns only the rules of groups for the guests of a network. Null if there are none.</summary>
+    /// <summary>Returns only the rules of groups and of VLANs for the guests of a network. Null if there are none.</summary>
     public static NftContribution? RulesOf(NftContribution network) =>
-        network.Elements.Where(e => e.Set is Filtered or Admitted or Admitted4 or Admitted6
+        network.Elements.Where(e => e.Set is Filtered or Admitted or Admitted4 or Admitted6 or TrunkFilter.Ports or TrunkFilter.Allowed
             or OutgoingFilter.Limited or OutgoingFilter.Reachable or OutgoingFilter.Reachable4 or OutgoingFilter.Reachable6).ToImmutableArray() is { IsEmpty: false } rules ? network with { Elements = rules } : null;
 
     private static NftSkeleton.SetDefinition Set(string name, string type) => new(NftSkeleton.Bridge, name, type, For: NftSkeleton.Uses.Groups);

@@ -315,6 +315,7 @@ internal sealed class IntentBuilder
         Device = record.Device,
         Attachment = Attachment(record),
         AllowSpoofing = record.AllowSpoofing,
+        Vlans = network.Spec.AllNodes ? record.Vlans : null,
         Aliases = record.Aliases,
         AsksHostServers = record is { Port: not null, Rest: not null },
         Arriving = isArriving,

@@ -198,8 +198,8 @@ internal static class NftSkeleton
     {
         public string Key => $"{Family} {Name}";
 
-        /// <summary>True if the elements contain ranges of ports.</summary>
-        public bool HasPorts => Interval && Type.Contains("inet_service", StringComparison.Ordinal);
+        /// <summary>True if the elements contain ranges of ports or of VLANs.</summary>
+        public bool HasPorts => Interval && (Type.Contains("inet_service", StringComparison.Ordinal) || Key == TrunkFilter.Allowed);
 
         /// <summary>Set if rules add the elements, and not Kcore.</summary>
         public SetMemory? Memory { get; init; }
@@ -247,6 +247,9 @@ internal static class NftSkeleton
 
         /// <summary>A nat network has a VLAN.</summary>
         Vlans = 512,
+
+        /// <summary>A guest on this node is on a bridge network of all nodes.</summary>
+        Trunks = 1 << 16,
     }
 
     /// <param name="For">The chain exists only if the tables have all of these uses.</param>
@@ -303,6 +306,7 @@ internal static class NftSkeleton
         .. SegmentLimit.Sets,
         .. GroupFilter.Sets,
         .. OutgoingFilter.Sets,
+        .. TrunkFilter.Sets,
     ];
 
     public static ImmutableArray<ChainDefinition> Chains { get; } =
@@ -415,6 +419,7 @@ internal static class NftSkeleton
         For: Uses.Tunnels),
         .. GroupFilter.Chains,
         .. OutgoingFilter.Chains,
+        .. TrunkFilter.Chains,
     ];
 
     /// <summary>The listing lines of the skeleton for each combination of uses and segment sizes that has occurred.</summary>
@@ -459,8 +464,9 @@ internal static class NftSkeleton
             | (Has(VlanGuests) ? Uses.Vlans : Uses.None)
             | (Has(Isolated) ? Uses.Isolation : Uses.None)
             | ((Has(Published) || Has(Published6)) && Has(Tunnels) ? Uses.FarPorts : Uses.None)
-            | (GroupFilter.Closed.Any(Has) ? Uses.Groups : Uses.None)
+            | (Has(GroupFilter.Filtered) || Has(OutgoingFilter.Limited) ? Uses.Groups : Uses.None)
             | (Has(OutgoingFilter.Limited) ? Uses.Outgoing : Uses.None)
+            | (Has(TrunkFilter.Ports) ? Uses.Trunks : Uses.None)
             | (Has(GroupFilter.Relays) ? Uses.Relays : Uses.None)
             | (Has(Routed6) || Has(Published6) || Has(GuestGuard.Checked6) || Has(GuestGuard.Quiet6) ? Uses.Ipv6 : Uses.None);
 

@@ -110,6 +110,7 @@ internal static class OwnFacts
         return new NicFact(record.Id, record.Network, record.Name, record.Mac, record.Address, index, record.Device, record.Netns, record.Ifname, state, reason)
         {
             AllowSpoofing = record.AllowSpoofing,
+            Vlans = record.Vlans.Text,
             HasIpv6 = hasIpv6,
             NeverUsedIpv6 = hasIpv6 && !record.UsesAddressIn(prefix),
             Aliases = record.Aliases,

@@ -54,7 +54,7 @@ internal static class Planner
             held ? [.. steps] : [.. steps, .. removals],
             held ? [.. removals] : [],
             held && removals.Count > 0 ? desired.DeletionsHeldBack : null,
-            [.. desired.Refusals, .. links.Refusals],
+            [.. desired.Refusals, .. links.Refusals, .. FilteringBridges.Refusals(desired, observed)],
             desired.Node.Self?.MissingGateway is { } missing
                 ? [.. observed.Advisories, $"gatewayInterface names {missing}, which this host does not have, so guests leave by {desired.Node.Self.EgressInterface}: correct it in /etc/kcore/kcored.yaml, then systemctl restart kcored"]
                 : observed.Advisories);
@@ -83,7 +83,7 @@ internal static class Planner
     }
 
     /// <summary>
-    /// Splits the change if it concerns ports that this plan deletes. A guest in a group with rules stays protected until its port is gone, so the second step
+    /// Splits the change if it concerns ports that this plan deletes or moves to another bridge. The rules of a port stay until it is gone, so the second step
     /// comes after the deletion.
     /// </summary>
     private static (DataplaneStep.ReplaceNft? First, DataplaneStep.ReplaceNft? Last) KeepClosed(DataplaneStep.ReplaceNft? nft, LinkComparison links)
@@ -97,7 +97,8 @@ internal static class Planner
         foreach (string set in GroupFilter.Closed.Where(seen.Elements.ContainsKey))
         {
             ImmutableSortedSet<string> closed = wanted.Elements.GetValueOrDefault(set) ?? [];
-            ImmutableSortedSet<string> going = seen.Elements[set].Intersect(links.Gone.Select(s => s.Device)).Except(closed);
+            ImmutableSortedSet<string> going = seen.Elements[set]
+                .Intersect(links.Gone.Concat(links.Replaced).Select(s => s.Device).Concat(seen.Elements[set].Where(links.IsMoved))).Except(closed);
             elements = going.IsEmpty ? elements : elements.SetItem(set, closed.Union(going));
         }
 

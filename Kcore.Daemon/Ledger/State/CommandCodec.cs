@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Raft;
 using static Kcore.Daemon.Ledger.State.CommandKind;
 using static Kcore.Daemon.Ledger.State.LedgerCommand;
@@ -65,6 +66,7 @@ public static class CommandCodec
             f.Attachment(c?.Attachment), f.Network(c?.Network), f.Text(c?.NicName), f.Mac(c?.Mac), f.Node(c?.NodeUid), f.Address(c?.Address))),
         Of<FinishRecovery>(50, 0, "finishing a recovery", static (ref _, _) => new()),
         Of<Keep>(52, 2, "keeping addresses of detached NICs", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Network(c?.Network))),
+        Of<BeginMove>(74, TrunkRules.Level, "moving NICs with VLANs", MoveFields, c => c.Nic.Vlans is not null),
         Of<BeginMove>(64, 0, "moving NICs", MoveFields),
         Of<HandOver>(65, 0, "handing over moved NICs", static (ref f, c) => new(f.Move(c?.Move))),
         Of<AbortMove>(66, 0, "aborting moves", static (ref f, c) => new(f.Move(c?.Move))),

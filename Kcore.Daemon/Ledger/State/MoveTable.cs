@@ -14,9 +14,10 @@ internal sealed class MoveTable
     private const byte Leased = 2;
     private const byte Spoofing = 4;
     private const byte InNamespace = 8;
+    private const byte IsTrunk = 64;
 
     /// <summary>The flags that describe the NIC itself, not the progress of the move.</summary>
-    public const byte NicFlags = HasAddress | Leased | Spoofing | InNamespace;
+    public const byte NicFlags = HasAddress | Leased | Spoofing | InNamespace | IsTrunk;
 
     private const byte SourceKnows = 16;
     private const byte TargetKnows = 32;
@@ -95,7 +96,8 @@ internal sealed class MoveTable
     public static MovingNic NicFields(ref LedgerFields f, MovingNic? nic, int more, out byte flags)
     {
         flags = f.U8(nic is null ? null : (byte)(
-            more | (nic.Address is null ? 0 : HasAddress) | (nic.IsLeased ? Leased : 0) | (nic.AllowSpoofing ? Spoofing : 0) | (nic.Netns is null ? 0 : InNamespace)));
+            more | (nic.Address is null ? 0 : HasAddress) | (nic.IsLeased ? Leased : 0) | (nic.AllowSpoofing ? Spoofing : 0)
+            | (nic.Netns is null ? 0 : InNamespace) | (nic.Vlans is null ? 0 : IsTrunk)));
         var read = new MovingNic(
             f.Attachment(nic?.Attachment),
             f.Network(nic?.Network),
@@ -107,6 +109,7 @@ internal sealed class MoveTable
             (flags & Leased) != 0,
             (flags & Spoofing) != 0);
         read = (flags & HasAddress) == 0 ? read : read with { Address = f.Address(nic?.Address) };
+        read = (flags & IsTrunk) == 0 ? read : read with { Vlans = f.Text(nic?.Vlans) };
         return (flags & InNamespace) == 0 ? read : read with { Netns = f.Text(nic?.Netns), Ifname = f.Text(nic?.Ifname ?? "") };
     }
 }

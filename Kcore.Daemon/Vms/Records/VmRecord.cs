@@ -243,6 +243,9 @@ internal sealed record VmNic(string Network, PhysicalAddress? Mac, IPAddress? Ad
     /// <summary>Whether the guest may send with other MAC and IP addresses. The attachment follows this value.</summary>
     public bool AllowSpoofing { get; init; }
 
+    /// <summary>The VLANs of a trunk. The attachment follows this value.</summary>
+    public VlanList Vlans { get; init; }
+
     /// <summary>Number of its PCIe port. With one, the guest can get and lose the NIC while it runs, and finds it at the same address after each start.</summary>
     public int? Port { get; init; }
 

@@ -32,6 +32,7 @@ internal static class ChangedSettings
             "isos" => Change("ISO files", v => string.Join(", ", v.Isos.Select(i => i.Asked)), isRenewed: !before.Isos.SequenceEqual(after.Isos)),
             "boot" => Change("boot", v => v.BootsFromIso ? "iso" : "disk"),
             "allowSpoofing" => Change("spoofing allowed on", v => string.Join(", ", v.Nics.Where(n => n.AllowSpoofing).Select(n => n.Network))),
+            "vlans" => Change("VLANs", v => string.Join(", ", v.Nics.Where(n => !n.Vlans.IsEmpty).Select(n => $"{n.Vlans} on {n.Network}"))),
             "protect" or "copyOn" => Change("protection", ProtectionOf),
             "description" => Change("description", v => v.Description is null ? null : $"\"{v.Description}\""),
             "labels" => Change("labels", v => v.Labels),

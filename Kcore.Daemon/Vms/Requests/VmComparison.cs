@@ -64,6 +64,8 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             bootsFromIso: asked.Boot is null ? null : request.BootsFromIso,
             spoofing: (asked.Nics is { IsDefault: false } nics ? nics : []).Zip(request.Nics).Where(n => n.First.AllowSpoofing is not null)
                 .ToImmutableDictionary(n => n.Second.Network, n => n.Second.AllowSpoofing, StringComparer.Ordinal))
+            .AndVlans(vm, [.. (asked.Nics is { IsDefault: false } listed ? listed : []).Zip(request.Nics)
+                .Where(n => n.First.Vlans is not null).Select(n => n.Second)])
             .And(vm, "description", v => asked.Description is null ? v : v with { Description = request.Description })
             .And(vm, "labels", v => asked.Labels is null ? v : v with { Labels = request.Labels })
             .AndLogin(vm, hasOtherKeys ? request.SshKeys : null, request.PasswordHash);
@@ -93,6 +95,9 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
     public VmComparison AndLogin(VmRecord vm, ImmutableArray<string>? keys, string? passwordHash) =>
         And(vm, "sshKeys", v => keys is { } wanted ? v with { SshKeys = wanted, SshKeysRevision = v.SshKeysRevision + 1 } : v)
             .And(vm, "password", v => v with { PasswordHash = passwordHash ?? v.PasswordHash });
+
+    /// <summary>Adds the changes of the VLANs of these NICs.</summary>
+    public VmComparison AndVlans(VmRecord vm, ImmutableArray<VmNic> wanted) => And(vm, "vlans", v => VmTrunks.With(v, wanted));
 
     /// <summary>Adds the changes of the processor and of the start order.</summary>
     public VmComparison AndStart(VmRecord vm, VmProcessor? processor, StartOrder? after) =>

@@ -207,6 +207,7 @@ internal sealed record VmRequest
         MacAddress = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac),
         Ip = nic.Address?.ToString(),
         AllowSpoofing = nic.AllowSpoofing ? true : null,
+        Vlans = nic.Vlans.Text,
     };
 
     /// <summary>Returns the requested values of <see cref="VmNic.AllowSpoofing"/> by network.</summary>
@@ -216,8 +217,8 @@ internal sealed record VmRequest
         string? network = request.Network?.Trim();
         if (request.AllowSpoofing is not { } isAllowed)
         {
-            return network is null ? null : throw Invalid(
-                "network only selects the NIC for allowSpoofing", $"kctl describe vm {vm.Name}", "kctl attach nic --vm gives a VM another network");
+            return network is null || request.Vlans is not null ? null : throw Invalid(
+                "network only selects the NIC for allowSpoofing and vlans", $"kctl describe vm {vm.Name}", "kctl attach nic --vm gives a VM another network");
         }
 
         VmNic[] nics = [.. vm.Nics.Where(n => network is null || n.Network == network)];
@@ -316,7 +317,8 @@ internal sealed record VmRequest
     {
         string network = string.IsNullOrWhiteSpace(asked.Network) ? DefaultNetwork : asked.Network;
         NicRequest nic = NicRequest.Check(new AttachNicRequest { Name = "vm", Network = network, Mac = asked.MacAddress, Ip = asked.Ip });
-        return HardwareRequest.CheckCard(new VmNic(nic.Network, nic.Mac, nic.Address) { AllowSpoofing = asked.AllowSpoofing == true }, asked, isImported);
+        var plain = new VmNic(nic.Network, nic.Mac, nic.Address) { AllowSpoofing = asked.AllowSpoofing == true, Vlans = TrunkRules.Read(asked.Vlans) };
+        return HardwareRequest.CheckCard(plain, asked, isImported);
     }
 
     private static VmImage CheckImage(string vm, ImmutableArray<VmDiskRequest>? asked, PathCaller? caller)

@@ -36,7 +36,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
     public async Task TurnAsync(VmRecord vm, RunningProcess? process, CancellationToken token)
     {
         // Use the present record, because a command may have changed the permission since this turn began.
-        nics.ApplySpoofing(table.Current.Current.Find(vm.Name) ?? vm);
+        nics.ApplyPermissions(table.Current.Current.Find(vm.Name) ?? vm);
         if (process is null && !vm.IsWanted)
         {
             GuestTaps.Reserve(vm.Name, nics.Of(vm).OfType<NicInfo>().Select(nic => nic.Device));

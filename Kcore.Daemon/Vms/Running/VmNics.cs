@@ -48,17 +48,19 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
             Mac = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac),
             Ip = nic.Address?.ToString(),
             AllowSpoofing = nic.AllowSpoofing,
+            Vlans = nic.Vlans.Text,
         };
         NicInfo made = await nics.AttachAsync(request, token);
         await nics.SetQueuesAsync(made.Device, NicQueues.For(vm), token);
     }
 
-    /// <summary>Gives the attached NICs the <see cref="VmNic.AllowSpoofing"/> of the record. Idempotent.</summary>
-    public void ApplySpoofing(VmRecord vm)
+    /// <summary>Gives the attached NICs the <see cref="VmNic.AllowSpoofing"/> and the <see cref="VmNic.Vlans"/> of the record. Idempotent.</summary>
+    public void ApplyPermissions(VmRecord vm)
     {
         foreach (VmNic nic in vm.Nics)
         {
             nics.SetSpoofing(nic.Network, vm.Name, nic.AllowSpoofing);
+            nics.SetVlans(nic.Network, vm.Name, nic.Vlans);
         }
     }
 

@@ -110,6 +110,30 @@ public sealed class ImportPlanTests
         Assert.Equal(networks, string.Join(' ', plan.Request.Nics!.Value.Select(n => n.Network)));
     }
 
+    [Theory]
+    [InlineData("trunks=20-29;10", "lan", "10,20-29", null)]
+    [InlineData("trunks=10", "private", null, "net1: the trunk with the VLANs 10, because it needs a bridge network on all nodes")]
+    [InlineData("trunks=10;x", "lan", null, "net1: its trunk, because 'x' is no VLAN")]
+    public void A_trunk_of_Proxmox_is_kept_or_named_as_lost(string setting, string network, string? vlans, string? loss)
+    {
+        ImportPlan plan = Plan($"{Descriptions.Proxmox}net1: e1000,bridge=br1,{setting}", $"br1={network}");
+
+        Assert.Equal(vlans, plan.Request.Nics!.Value[1].Vlans);
+        Assert.Equal(loss, plan.Lost.Find(line => line.StartsWith("net1", StringComparison.Ordinal))?[..loss!.Length]);
+    }
+
+    [Theory]
+    [InlineData("<vlan trunk='yes'><tag id='42'/></vlan>", "br0", "42")]
+    [InlineData("<vlan><tag id='42'/><tag id='7' nativeMode='tagged'/></vlan>", "br0", "7,42")]
+    [InlineData("<vlan trunk='yes'><tag id='42'/><tag id='7' nativeMode='untagged'/></vlan>", "br0.7", "42")]
+    [InlineData("<vlan><tag id='42'/></vlan>", "br0.42", null)]
+    public void The_tags_of_libvirt_name_a_trunk_or_a_VLAN(string element, string network, string? vlans)
+    {
+        VmNicRequest nic = ForeignVm.Read(Descriptions.Libvirt.Replace("</interface>", $"{element}</interface>", StringComparison.Ordinal)).Nics[0].Nic;
+
+        Assert.Equal((network, vlans), (nic.Network, nic.Vlans));
+    }
+
     private static void Refuses(string cause, string text) =>
         Assert.Contains(cause, Assert.Throws<ProblemException>(() => Plan(text)).Message, StringComparison.Ordinal);
 
@@ -120,7 +144,7 @@ public sealed class ImportPlanTests
     private static ImportPlan Plan(string text, params string[] networks)
     {
         var vm = ForeignVm.Read(text);
-        var choices = new ImportChoices { Networks = ImportChoices.Pairs("--network", networks) };
+        var choices = new ImportChoices { Networks = ImportChoices.Pairs("--network", networks), TrunkNetworks = ["lan"] };
         choices.LeaveOut(vm);
         return new ImportPlan(vm, choices, [.. vm.Disks.Select(_ => ByteSize.GiB)]);
     }

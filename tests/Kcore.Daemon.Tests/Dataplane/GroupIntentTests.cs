@@ -335,7 +335,8 @@ public sealed class GroupIntentTests
             kernel.Apply(step);
             Assert.All(
                 kernel.State.Links.Select(l => l.Name).Where(n => n is "tap-00000004" or "tap-00000005"),
-                port => Assert.All(GroupFilter.Closed, set => Assert.Contains(port, kernel.State.Nft!.Elements.GetValueOrDefault(set) ?? [])));
+                port => Assert.All(
+                    [GroupFilter.Filtered, OutgoingFilter.Limited], set => Assert.Contains(port, kernel.State.Nft!.Elements.GetValueOrDefault(set) ?? [])));
         }
 
         Assert.Empty(Planner.Plan(desired, kernel.Observe(desired)).Steps);

@@ -22,7 +22,7 @@ public sealed class VmRecordTests : IDisposable
             UserData = "#!/bin/sh\necho ü",
             Phase = VmPhase.Deleting,
             KeepDisk = true,
-            Nics = VmSample.Record.Nics.SetItem(0, VmSample.Record.Nics[0] with { AllowSpoofing = true }),
+            Nics = VmSample.Record.Nics.SetItem(0, VmSample.Record.Nics[0] with { AllowSpoofing = true, Vlans = VlanList.Read("10,20-29").List }),
             IsRestarting = true,
             Starts = 3,
             Restart = VmRestart.Never,

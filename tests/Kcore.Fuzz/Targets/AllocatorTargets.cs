@@ -31,6 +31,10 @@ internal static class AllocatorTargets
         new LedgerCommand.AcknowledgeMove(new MoveId(Uid(20)), new NodeId(RaftTargets.Id(3).NodeUid)),
         new LedgerCommand.BeginMove(new MoveId(Uid(21)), new MovingNic(new AttachmentId(Uid(22)), new NetworkUid(Uid(23)), "pc", Mac(9), null, new NodeId(RaftTargets.Id(3).NodeUid), new NodeId(RaftTargets.Id(2).NodeUid), IsLeased: false, AllowSpoofing: true, Netns: "/run/netns/pc", Ifname: "eth0"), LedgerState.RequestLifetime),
         new LedgerCommand.AbortMove(new MoveId(Uid(24))),
+        new LedgerCommand.BeginMove(
+            new MoveId(Uid(25)),
+            new MovingNic(new(Uid(26)), new(Uid(23)), "gw", Mac(8), null, new(RaftTargets.Id(3).NodeUid), new(RaftTargets.Id(2).NodeUid)) { Vlans = "5-9" },
+            LedgerState.RequestLifetime),
         new LedgerCommand.HandOverAll([new MoveId(Uid(21)), new MoveId(Uid(20))]),
         new LedgerCommand.PutProtection(new ProtectionFact(Uid(30), "web-03", new NodeId(RaftTargets.Id(2).NodeUid), new NodeId(RaftTargets.Id(3).NodeUid), true, true), 0),
         new LedgerCommand.PutProtection(new ProtectionFact(Uid(31), "web-04", new NodeId(RaftTargets.Id(3).NodeUid), new NodeId(RaftTargets.Id(2).NodeUid), true, false), 0),

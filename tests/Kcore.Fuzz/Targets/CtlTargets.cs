@@ -21,7 +21,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Files that users pass to kctl, and the output of kctl as its input.</summary>
 internal static class CtlTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Manifests, Networks, Vms, DockerRequests, BackupDisks];
+    public static readonly Func<FuzzTarget>[] All = [Manifests, Networks, Vms, DockerRequests, BackupDisks, VlanLists];
 
     private static FuzzTarget Manifests() => new(
         "ctl-manifest",
@@ -85,6 +85,7 @@ internal static class CtlTargets
             """{"name":"web-01","cpu":2,"memoryBytes":"512Mi","storageSizeBytes":4194304,"nics":[{"network":"a","ip":"10.0.0.9/24","macAddress":"52-54-00-00-00-01"},{"network":"b"}],"disks":[{"image":"debian-12"}]}""",
             """{"name":"b","disks":[{"image":"https://example.org/d.qcow2","sha256":"0123456789012345678901234567890123456789012345678901234567890123","format":"qcow2"}],"userData":"#cloud-config\nhostname: 'no'\n# \u00e9\t\n","restart":"always","desiredState":"stopped"}""",
             """{"name":"e","disks":[{"image":"a"}],"description":" Web: \"shop\"\n","labels":{"env":"no","a_b/c":""},"passwordHash":"!"}""",
+            """{"name":"gw","disks":[{"image":"a"}],"nics":[{"network":"a","vlans":"20-29; 10"},{"network":"b","vlans":"7"}]}""",
             """{"name":"d","os":"windows","boot":"iso","firmware":"bios","isos":[{"image":"/srv/w.iso"},{"image":"drivers"}]}""",
             """{"name":"c","cpu":null,"disks":[{"image":"/srv/d.raw"}],"sshKeys":["ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMMs7JGe62jOB8k/FRSXjw6vnlWBhiD8vwUKE/+Maj1u me@laptop"]}""",
         ],
@@ -130,6 +131,16 @@ internal static class CtlTargets
 
         // No image has the name of a placeholder, but only the image store knows this.
         IsRefusal = exception => exception is JsonException or RefusedException or FormatException or ProblemException,
+    };
+
+    private static FuzzTarget VlanLists() => new(
+        "vlan-list",
+        new ByteMutator(isBigEndian: true),
+        ["10,20-29"u8.ToArray(), "1-4094"u8.ToArray(), "none"u8.ToArray()],
+        bytes => VlanList.Read(Encoding.UTF8.GetString(bytes)) is (var list, null) ? list : null)
+    {
+        Write = list => Encoding.UTF8.GetBytes($"{list}"),
+        AllocationPerByte = 256,
     };
 
     /// <summary>What dockerd sends to the socket of the plugin.</summary>

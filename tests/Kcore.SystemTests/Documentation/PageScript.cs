@@ -204,6 +204,13 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Between = [("kctl failover vm", 1, "until kctl describe vm db-01 | grep -q 'Protected: *yes'; do sleep 0.5; done")],
         },
         new("docs/publish.md", Private),
+        new("docs/trunks.md",
+            "ip link add eth1 up type veth peer name lan1 && ip link set lan1 up",
+            "kctl create network lan --type bridge --all-nodes --uplink eth1")
+        {
+            Skipped = [("kctl create network office", "needs VLANs: TrunkTests")],
+            After = "kctl delete vm gw --force; kctl delete network lan; ip link delete eth1",
+        },
         new("docs/troubleshooting.md") { Skipped = [("iptables", "needs Docker")], After = "rm /etc/sysctl.d/50-forward.conf" },
         new("docs/vm-networks.md", Private, "kctl attach nic web-01 --network private", "kctl create vm db-01 --image tiny-12 --memory 192 --stopped"),
         new("docs/vms.md")

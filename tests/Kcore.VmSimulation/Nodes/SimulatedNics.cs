@@ -62,6 +62,11 @@ internal sealed class SimulatedNics(SimulatedNode node, ClusterView view, Attach
         // The simulated guests send no packets.
     }
 
+    public void SetVlans(string network, string name, VlanList vlans)
+    {
+        // The simulated guests send no packets.
+    }
+
     public Task<bool> OpenedAsync(string name, TimeSpan limit, CancellationToken token) => Task.FromResult(true);
 
     public void NoteStart(string name)

@@ -47,6 +47,10 @@ public sealed class RoleTests
         POST /v1/vms {'name':'shop-2','hardware':{}}
         PATCH /v1/vms/shop-1 {'after':'bank'}
         PATCH /v1/vms/shop-1 {'allowSpoofing':true}
+        POST /v1/vms {'name':'shop-2','nics':[{'vlans':'10'}]}
+        PATCH /v1/vms/shop-1 {'vlans':'all'}
+        POST /v1/vms/shop-1/nics {'network':'lan','vlans':'10'}
+        POST /v1/vms/shop-1/copy {'name':'shop-2','settings':{'name':'shop-2','nics':[{'vlans':'10'}]}}
         PATCH /v1/vms/shop-1 {'isos':[{'image':'/nowhere/a.iso'}]}
         POST /v1/vms/shop-1/nics {'macAddress':'52:54:00:00:00:01'}
         POST /v1/vms/shop-1/rename {'name':'bank-2'}

@@ -170,6 +170,18 @@ public sealed class MoveTests
     }
 
     [Fact]
+    public void The_move_of_a_trunk_has_its_VLANs_and_needs_nodes_that_know_them()
+    {
+        LedgerState state = Held(), restored = new();
+        MovingNic trunk = Nic() with { Attachment = new(Commands.Id(50)), Network = new(Commands.Id(51)), Address = null, IsLeased = false, Vlans = "1,5-9" };
+
+        Assert.Equal(16, Assert.Single(state.Do(With(trunk), 10).Changes.Facts<LogLevelFact>()).Level);
+        restored.Restore(state.TakeSnapshot());
+
+        Assert.Equal(trunk, Assert.Single(restored.EnumerateAll().Facts<MoveFact>()).Nic);
+    }
+
+    [Fact]
     public void Moves_and_what_is_remembered_of_them_outlive_a_snapshot_and_not_their_time()
     {
         LedgerState state = Held();

@@ -1,0 +1,61 @@
+using System.Collections.Immutable;
+using System.CommandLine;
+using Kcore.Contracts;
+using Kcore.Ctl.Output;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>The option <c>--vlans</c>, and <c>kctl set nic</c>. The daemon validates the lists.</summary>
+internal static class TrunkCommands
+{
+    private const string Name = "--vlans";
+
+    /// <param name="more">The end of the description.</param>
+    public static Option<string[]> Vlans(string more = "") =>
+        new(Name) { Description = $"VLANs whose tagged frames the guest may send and receive, such as 10,20-29 (a trunk){more}", HelpName = "VLANS" };
+
+    /// <summary>Returns the list of all occurrences of the option, or null.</summary>
+    public static string? Read(ParseResult parsed, Option<string[]> option) => Joined(parsed.GetValue(option) ?? []);
+
+    /// <summary>Returns the list for each NIC of a new VM. With several networks, each value names its own. A guess could open the wrong LAN.</summary>
+    /// <exception cref="Client.ProblemException">A value belongs to none of the networks.</exception>
+    public static ImmutableArray<string?> ByNetwork(ParseResult parsed, Option<string[]> option, string[] networks)
+    {
+        ILookup<string, string> lists = (parsed.GetValue(option) ?? []).Select(value => value.Split('=', 2, StringSplitOptions.TrimEntries)).ToLookup(
+            parts => (parts, networks) switch
+            {
+                (_, []) => throw CommandFailure.Invalid($"{Name} needs --network: a bridge network on all nodes", "kctl get networks"),
+                ([_], [var only]) => only,
+                ([var named, _], _) when networks.Contains(named, StringComparer.Ordinal) => named,
+                _ => throw CommandFailure.Invalid(
+                    $"{Name} must name one of the networks of the VM", "kctl create vm --help", $"for example: {Name} {networks[^1]}={parts[^1]}"),
+            },
+            parts => parts[^1],
+            StringComparer.Ordinal);
+        return [.. networks.Select(network => Joined([.. lists[network]]))];
+    }
+
+    public static Command BuildSet(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create("the NIC (network interface of a guest)");
+        var network = new Option<string?>("--network") { Description = "its network, if several have a NIC of this name", HelpName = "NETWORK" };
+        Option<string[]> vlans = Vlans(", at once. none removes all (required)");
+        var command = new CommandWithExamples(
+            "nic",
+            "Change the VLANs of a guest that Kcore did not create. For a VM of Kcore, use kctl set vm.",
+            "kctl set nic router --vlans 10,20-29",
+            "kctl set nic router --network lan --vlans none") { name, network, vlans };
+        return command.Does(open, (parsed, session) =>
+        {
+            string nic = parsed.Required(name);
+            var request = new SetNicRequest
+            {
+                Vlans = Read(parsed, vlans) ?? throw CommandFailure.Invalid($"nothing to change was given: {Name}", "kctl set nic --help"),
+            };
+            string on = parsed.GetValue(network) ?? NicCommands.Find(session, nic, null).Value.Network;
+            session.Print(session.Client.SetNic(on, nic, request), NicText.WriteDetail, n => n.Name);
+        });
+    }
+
+    private static string? Joined(string[] values) => values.Length == 0 ? null : string.Join(',', values);
+}

@@ -1,0 +1,69 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
+
+namespace Kcore.Daemon.Catalog.Validation;
+
+/// <summary>Decides which NICs can have VLANs. Pure.</summary>
+internal static class TrunkRules
+{
+    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep the VLANs of NICs.</summary>
+    public const int Level = 16;
+
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static VlanList Read(string? text) => VlanList.Read(text) switch
+    {
+        (_, { } fault) => throw new RefusedException(ErrorCode.InvalidArgument, $"vlans is not valid: {fault}", ["for example: 10,20-29, all or none"]),
+        var (list, _) => list,
+    };
+
+    /// <summary>The tags of a trunk in a VLAN would be inner tags, which a switch can take for outer ones.</summary>
+    public static bool CarriesTrunks(NetworkSpec spec) => spec is { AllNodes: true, VlanId: 0 };
+
+    /// <summary>Checks VLANs that a NIC does not have yet.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition: the network carries no trunks, or a node is too old.</exception>
+    public static void Check(string nic, VlanList vlans, Network network, CatalogSnapshot now)
+    {
+        if (vlans.IsEmpty)
+        {
+            return;
+        }
+
+        if (!CarriesTrunks(network.Spec))
+        {
+            throw WrongNetwork(nic, network, now.View);
+        }
+
+        if (OlderNodes.Below(Level, now) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"NIC '{nic}' cannot have VLANs, because node {older.Name} runs version {older.Version}, which does not know trunks",
+                [$"it is possible after an upgrade of kcored on {older.Name}"],
+                "kctl get nodes -o wide");
+        }
+    }
+
+    private static RefusedException WrongNetwork(string nic, Network network, CatalogView view)
+    {
+        string cause = network.Spec switch
+        {
+            { Type: not NetworkType.Bridge } => $"is of type {network.Spec.TypeName}",
+            { VlanId: > 0 and var id } => $"is in VLAN {id} itself",
+            _ => "belongs to one node, and passes all tagged frames of all its guests",
+        };
+        string message = $"NIC '{nic}' cannot have VLANs, because network '{network.Name}' {cause}";
+        if (view.AllNetworks.Where(n => CarriesTrunks(n.Spec)).Select(n => n.Name).Order(StringComparer.Ordinal).FirstOrDefault() is { } lan)
+        {
+            return new RefusedException(
+                ErrorCode.FailedPrecondition, message, [$"a NIC on network '{lan}' can have VLANs: use --network {lan}"], $"kctl describe network {lan}");
+        }
+
+        string free = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? "lan" : $"lan{i}").First(name => view.AllNetworks.All(n => n.Name != name));
+        return new RefusedException(
+            ErrorCode.FailedPrecondition,
+            message,
+            ["a trunk needs a bridge network on all nodes that is in no VLAN"],
+            $"kctl create network {free} --type bridge --all-nodes");
+    }
+}
