@@ -221,6 +221,9 @@ public sealed record NetworkDetail
     /// <summary>Port forwards in the form <c>ADDRESS:PORT/PROTOCOL -> NIC:PORT</c>, sorted.</summary>
     public ImmutableArray<string> Published { get; init; } = [];
 
+    /// <summary>Where clients reach each of <see cref="Published"/>. Null without published ports, and from older nodes.</summary>
+    public ImmutableArray<PublishedUrls>? PublishedUrls { get; init; }
+
     /// <summary>First and last address that a <c>nat</c> network allocates to guests.</summary>
     public string? DhcpRange { get; init; }
 

@@ -376,7 +376,11 @@ public sealed record VmGroupInfo(string Name, ImmutableArray<string>? Allow);
 
 /// <summary>A published port of a VM.</summary>
 /// <param name="Rule">As in <see cref="CreateNetworkRequest.Publish"/>, such as <c>8080:web-01:80/tcp</c>.</param>
-public sealed record VmPortInfo(string Network, string Rule);
+public sealed record VmPortInfo(string Network, string Rule)
+{
+    /// <summary>Where clients reach the port, such as <c>http://192.0.2.11:8080</c>. Null from older nodes.</summary>
+    public ImmutableArray<string>? Urls { get; init; }
+}
 
 /// <summary>The copy of the disks of a protected VM.</summary>
 /// <param name="Node">The node with the copy. Null until Kcore has chosen one.</param>

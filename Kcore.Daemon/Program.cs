@@ -8,8 +8,10 @@ using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger.Recovery;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Rooms;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tasks;
@@ -29,6 +31,11 @@ if (args is [TransferWorker.Verb])
     var input = new StreamReader(Console.OpenStandardInput());
     var output = new StreamWriter(Console.OpenStandardOutput()) { AutoFlush = true };
     return TransferWorker.Run(input, output, TimeProvider.System);
+}
+
+if (args is [TableUnlock.Verb])
+{
+    return await TableUnlock.RunAsync(HomeNamespace.OfProcess, Console.Error);
 }
 
 HostAuthorities.Hide();

@@ -57,7 +57,8 @@ internal static class NetworkText
 
         if (!network.Published.OrEmpty().IsEmpty)
         {
-            labels.Add("Published ports", $"{network.Published.Length}").Indent(network.Published);
+            labels.Add("Published ports", $"{network.Published.Length}")
+                .Indent(network.Published.SelectMany(p => PortText.Lines(p, network.PublishedUrls?.FirstOrDefault(u => u.Port == p)?.Urls)));
         }
 
         if (network.DhcpRange is { } range)

@@ -198,7 +198,8 @@ internal static class VmText
 
         if (vm.Published is { IsDefault: false } ports)
         {
-            labels.Add("Published", ports.IsEmpty ? "(none)" : $"{ports.Length}").Indent(ports.Select(p => $"{p.Network}  {p.Rule}"));
+            labels.Add("Published", ports.IsEmpty ? "(none)" : $"{ports.Length}")
+                .Indent(ports.SelectMany(p => PortText.Lines($"{p.Network}  {p.Rule}", p.Urls)));
         }
     }
 

@@ -96,6 +96,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         now.View.Pools.TryGetValue(network.Uid, out PoolFact? pool);
         Underlay link = underlay.Current;
         string? parent = spec.Uplink == NetworkSpec.NoUplink ? link.Advertised.Interface : network.Home != self.Id ? spec.Uplink : spec.Uplink ?? link.Gateway ?? options.GatewayInterface ?? link.Advertised.Interface;
+        ImmutableArray<PublishedUrls> ports = [.. Published(network, now)];
         return new NetworkDetail
         {
             Name = network.Name,
@@ -116,7 +117,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             Uplink = (spec.Type == NetworkType.Bridge && spec.Uplink != NetworkSpec.NoUplink) || spec.VlanId != 0 ? parent : null,
             VlanDevice = spec.VlanId != 0 && parent is not null ? DerivedNames.VlanDevice(parent, spec.VlanId) : null,
             VlanRouter = spec.VlanRouter?.ToString(),
-            Published = [.. Published(network, now)],
+            Published = [.. ports.Select(p => p.Port)],
+            PublishedUrls = ports.IsEmpty ? null : ports,
             DhcpRange = spec.IsTranslated && GuestRange.Of(spec) is var range ? $"{range.First} - {range.Last}" : null,
             Vni = overlay ? (int)vni : null,
             VxlanDevice = overlay ? DerivedNames.VxlanDevice(vni) : null,
@@ -167,13 +169,15 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
     private IPNetwork? Subnet6Of(Network network, int? mtu, CatalogSnapshot now) =>
         network.Prefix6 is { } prefix && mtu >= Ipv6.MtuMin && HostSubnets.HasIpv6 && SubnetOf(network, self.Id, now) is { } subnet ? NodeSubnets.Ipv6Of(prefix, subnet) : null;
 
-    private static IEnumerable<string> Published(Network network, CatalogSnapshot now)
+    private static IEnumerable<PublishedUrls> Published(Network network, CatalogSnapshot now)
     {
         // A vxlan network publishes a port at the address of every host, or of the host that the rule names.
         IPAddress? external = network.Home is { } home ? LocalNetworkChecks.ExternalOf(network.Spec, home, now.View) : network.Spec.ExternalIp;
-        return PortChecks.Named(network.Spec, now).Ports.Rules.Where(r => r.Nic is not null).Select(r => string.Create(
-            CultureInfo.InvariantCulture,
-            $"{r.Host ?? external?.ToString() ?? (network.Home is null ? "*" : "?")}:{r.Port}/{r.ProtocolName} -> {r.Nic}:{r.TargetPort}"));
+        return PortChecks.Named(network.Spec, now).Ports.Rules.Where(r => r.Nic is not null).Select(r => new PublishedUrls(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{r.Host ?? external?.ToString() ?? (network.Home is null ? "*" : "?")}:{r.Port}/{r.ProtocolName} -> {r.Nic}:{r.TargetPort}"),
+            PortUrls.Of(r, network, now)));
     }
 
     /// <summary>The MTU that guests get; null if unknown. Of the devices on another node, only the MTU of its underlay is known.</summary>

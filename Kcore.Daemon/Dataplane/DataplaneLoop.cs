@@ -1,10 +1,12 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
+using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
@@ -19,6 +21,7 @@ namespace Kcore.Daemon.Dataplane;
 /// intent changes, when the kernel reports a relevant change, and at least every 30 s. Stopping the loop
 /// changes nothing in the kernel.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "RunAsync disposes the tables when it ends.")]
 internal sealed partial class DataplaneLoop(
     HomeNamespace home,
     SysctlJournal journal,
@@ -27,7 +30,8 @@ internal sealed partial class DataplaneLoop(
     TimeProvider time,
     Random random,
     ILogger<DataplaneLoop> logger,
-    NetworkdPorts? networkd = null)
+    NetworkdPorts? networkd = null,
+    DataplaneOptions? options = null)
 {
     /// <summary>
     /// How long to collect further notifications before a pass. A deleted bridge raises dozens of them, and so does each repair. The delay applies only if the
@@ -54,7 +58,7 @@ internal sealed partial class DataplaneLoop(
     /// <summary>The shortest interval between two reads of other programs' firewall rules. These change in bursts, and reading them starts a process.</summary>
     private static readonly TimeSpan _foreignPause = TimeSpan.FromSeconds(1);
 
-    private readonly NftProcess _nft = new(home, time);
+    private readonly LockedTables _nft = new(home, new NftProcess(home, time), options?.LockTables ?? true);
     private readonly RulesetCommits _commits = new();
     private readonly AnnouncementQueue _announcements = new();
     private readonly DataplaneInputs _inputs = new();
@@ -81,6 +85,9 @@ internal sealed partial class DataplaneLoop(
 
     /// <summary>The result of the last pass. The object is immutable and is replaced as a whole.</summary>
     public ReconcileStatus Status => _status;
+
+    /// <inheritdoc cref="Apply.Locking"/>
+    public Locking Locking => _nft.Locking;
 
     /// <summary>Sets the wanted state of the kernel. Only the newest intent is used. Thread-safe.</summary>
     public void Intend(DataplaneIntent intent) => _inputs.Intend(intent);
@@ -121,6 +128,8 @@ internal sealed partial class DataplaneLoop(
         using RouteSocket socket = home.OpenRoute();
         SysctlFiles sysctls = new(home, journal);
         using PacketSocket? packets = OpenPackets();
+        using LockedTables tables = _nft;
+        tables.Adopt();
         using RulesetReader rulesets = new(home, _nft, _commits);
         StepExecutor executor = new(home, socket, sysctls, uplinks, rulesets, networkd);
         executor.KeepPorts();
@@ -280,7 +289,7 @@ internal sealed partial class DataplaneLoop(
                 readForeign: foreign,
                 step => inputs.Intent is null ? _fights.AllowedAt(Key(step), now) : now,
                 // Count each repair immediately. Otherwise a program that reverts it within the same pass would make this pass repeat it without a limit.
-                step => made.Add((step, drift ? _fights.Note(Key(step.Step), now) : 0)),
+                step => made.Add((step, drift && step.Step is not DataplaneStep.ForgetFlows ? _fights.Note(Key(step.Step), now) : 0)),
                 now,
                 cancellationToken,
                 async isAgain =>
@@ -400,7 +409,7 @@ internal sealed partial class DataplaneLoop(
             }
 
             string key = Key(applied.Step);
-            bool repair = drift && !IsUnsettled(applied.Step.Origin);
+            bool repair = drift && applied.Step is not DataplaneStep.ForgetFlows && !IsUnsettled(applied.Step.Origin);
             if (applied.Error is { } error)
             {
                 if (_failedSteps.IsNews(key, error))

@@ -11,12 +11,13 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Dataplane;
 
 /// <summary>Receives the kernel's notifications, and passes those on that concern the data plane.</summary>
-/// <param name="nft">The nft processes of this daemon, whose changes are no news.</param>
+/// <param name="nft">Knows the transactions of this daemon, which are no news.</param>
 /// <param name="commits">Receives every nftables transaction.</param>
 /// <param name="filter">Returns the present filter.</param>
 /// <param name="pause">Pauses between attempts if the notifications cannot be received.</param>
 internal sealed partial class KernelListener(
-    HomeNamespace home, NftProcess nft, RulesetCommits commits, DataplaneInputs inputs, Func<ChangeFilter> filter, Backoff pause, TimeProvider time, ILogger logger)
+    HomeNamespace home, LockedTables nft, RulesetCommits commits, DataplaneInputs inputs, Func<ChangeFilter> filter,
+    Backoff pause, TimeProvider time, ILogger logger)
 {
     public async Task RunAsync(CancellationToken cancellationToken)
     {

@@ -24,4 +24,10 @@ internal sealed class DataplaneOptions
 
     /// <summary>Creates the nat network <c>default</c> on this node.</summary>
     public bool DefaultNetwork { get; set; } = true;
+
+    /// <summary>The host may forward between its own cards, although it was Kcore that turned forwarding on.</summary>
+    public bool Router { get; set; }
+
+    /// <summary>Keeps other programs from changing or flushing the nftables tables of Kcore, if the kernel can.</summary>
+    public bool LockTables { get; set; } = true;
 }

@@ -56,6 +56,7 @@ internal static class DataplaneRoom
         .AddUpkeep<DhcpLoop>()
         .AddUpkeep<HostBridgeLoop>()
         .AddUpkeep<FirewallLoop>()
+        .AddUpkeep<ReloadCheck>()
         .AddUpkeep<MeshLoop>();
 
     private static SupervisorKind KindOf(NodeOptions options) => options.Supervisor switch

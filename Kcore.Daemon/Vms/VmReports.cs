@@ -250,7 +250,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         where (network.Home ?? self.Id) == self.Id && vm.Nics.Any(n => n.Network == network.Name)
         from rule in PortChecks.Named(network.Spec, now).Ports.Rules
         where (rule.Nic ?? (now.View.NicsOf(network.Uid) is [var only] ? only.Fact.Name : null)) == vm.Name
-        select new VmPortInfo(network.Name, (rule with { Nic = vm.Name }).ToString());
+        select new VmPortInfo(network.Name, (rule with { Nic = vm.Name }).ToString()) { Urls = PortUrls.Of(rule, network, now) };
 
     /// <summary>Returns the nodes that have a VM with this name, starting with this node.</summary>
     private (NodeId Node, UInt128 Id)[] Places(string name)

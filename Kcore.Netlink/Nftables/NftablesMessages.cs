@@ -12,22 +12,38 @@ internal static class NftablesMessages
     internal const ushort ListTable = 1;
     internal const ushort ListSet = 2;
 
+    internal const ushort TableName = 1;
+    internal const ushort TableFlags = 2;
+
+    /// <summary>NFNL_MSG_BATCH_BEGIN and NFNL_MSG_BATCH_END (linux/netfilter/nfnetlink.h).</summary>
+    internal const ushort BatchBegin = 16, BatchEnd = 17;
+
+    internal const ushort NewTable = Subsystem;
+    internal const ushort GetTable = Subsystem | 1;
+    internal const ushort DeleteTable = Subsystem | 2;
+    internal const ushort NewChain = Subsystem | 3;
+    internal const ushort NewRule = Subsystem | 6;
+    internal const ushort NewSet = Subsystem | 9;
     internal const ushort NewSetElements = Subsystem | 12;
     internal const ushort GetSetElements = Subsystem | 13;
+    internal const ushort DeleteSetElements = Subsystem | 14;
     internal const ushort NewGeneration = Subsystem | 15;
     internal const ushort GetGeneration = Subsystem | 16;
 
     /// <summary>NFNL_SUBSYS_NFTABLES, which is the upper byte of the message type.</summary>
-    private const ushort Subsystem = 10 << 8;
+    internal const ushort Subsystem = 10 << 8;
+
+    internal const ushort ListElement = 1;
+    internal const ushort ListElements = 3;
+    internal const ushort ElementKey = 1;
+    internal const ushort ElementData = 2;
+    internal const ushort DataValue = 1;
 
     private const ushort GenerationId = 1;
-    private const ushort ListElements = 3;
-    private const ushort ElementKey = 1;
     private const ushort ElementExpiration = 5;
     private const ushort ElementExpression = 7;
     private const ushort ElementLastKey = 10;
     private const ushort ElementExpressions = 11;
-    private const ushort DataValue = 1;
     private const ushort ExpressionName = 1;
     private const ushort ExpressionData = 2;
     private const ushort CounterBytes = 1;
@@ -128,7 +144,7 @@ internal static class NftablesMessages
         return isCounter ? (packets, bytes) : null;
     }
 
-    private static ReadOnlySpan<byte> Find(AttributeReader attributes, ushort type)
+    internal static ReadOnlySpan<byte> Find(AttributeReader attributes, ushort type)
     {
         while (attributes.TryRead(out NetlinkAttribute attribute))
         {

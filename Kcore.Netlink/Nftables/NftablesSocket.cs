@@ -8,11 +8,11 @@ using Kcore.Netlink.Route;
 namespace Kcore.Netlink.Nftables;
 
 /// <summary>
-/// Reads the ruleset generation and the element counters of nftables in the network namespace in which the socket was opened. It does not read or write rules.
+/// Reads the ruleset generation and the element counters of nftables, and sends transactions, in the network namespace in which the socket was opened.
 /// Requires CAP_NET_ADMIN.
 /// </summary>
 /// <remarks>The socket can be used from any thread, but only by one caller at a time.</remarks>
-public sealed class NftablesSocket : IDisposable
+public sealed partial class NftablesSocket : IDisposable
 {
     private const int SendBytes = 512;
     private const int BufferBytesWanted = 1024 * 1024;
@@ -25,7 +25,7 @@ public sealed class NftablesSocket : IDisposable
 
     private NftablesSocket(SafeSocketHandle handle) => _handle = handle;
 
-    private delegate bool Answer(scoped in NetlinkMessage message);
+    internal delegate bool Answer(scoped in NetlinkMessage message);
 
     /// <summary>Opens a socket in the namespace of the calling thread.</summary>
     /// <exception cref="NetlinkException">The kernel does not support nfnetlink.</exception>
@@ -100,13 +100,13 @@ public sealed class NftablesSocket : IDisposable
 
     public void Dispose() => _handle.Dispose();
 
-    private delegate void RequestBody(ref MessageWriter writer);
+    internal delegate void RequestBody(ref MessageWriter writer);
 
     /// <summary>
     /// Sends one request and reads answers until the last one. The last answer is an acknowledgement, the end of a dump, or the message for which
     /// <paramref name="answer"/> returns true. Returns true if the ruleset changed during a dump (NLM_F_DUMP_INTR).
     /// </summary>
-    private bool Ask(string operation, ushort type, ushort flags, RequestBody body, Answer answer, byte family = 0)
+    internal bool Ask(string operation, ushort type, ushort flags, RequestBody body, Answer answer, byte family = 0)
     {
         Span<byte> buffer = stackalloc byte[SendBytes];
         var writer = new MessageWriter(buffer, type, (ushort)(flags | Nlm.Request));

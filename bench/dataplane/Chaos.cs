@@ -28,7 +28,8 @@ internal static partial class Chaos
         foreach (LanNode node in lan.Nodes)
         {
             await StrangerAsync(node);
-            node.Start(new DaemonSettings { DefaultNetwork = true });
+            // Locked tables could not be damaged.
+            node.Start(new DaemonSettings { DefaultNetwork = true, LocksTables = false });
         }
 
         await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromMinutes(2));

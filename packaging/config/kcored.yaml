@@ -111,6 +111,14 @@ dataplane:
   # KCORE_DATAPLANE__DEFAULTNETWORK, --no-default-network
   #defaultNetwork: true
 
+  # true: this host is a router between its network cards. false: if Kcore has turned forwarding on, it drops such packets.
+  # KCORE_DATAPLANE__ROUTER
+  #router: false
+
+  # true: other programs cannot change or flush Kcore's nftables tables while the daemon runs. This needs Linux 6.9.
+  # KCORE_DATAPLANE__LOCKTABLES
+  #lockTables: true
+
   # If this file exists when the daemon starts, it has the same effect as disableVxlan: true.
   # KCORE_DATAPLANE__DISABLEMARKER
   #disableMarker: /etc/kcore/disable-vxlan

@@ -58,8 +58,9 @@ internal static partial class FactCodec
         IPAddress? router = f.OptionalAddress(24, v?.VlanRouter);
         bool allNodes = f.OptionalFlag(25, v?.AllNodes);
         NodeUplinks uplinks = f.Value(26, v is { NodeUplinks.Entries.IsEmpty: false } ? v.NodeUplinks : null, WriteUplinks, ReadUplinks) ?? NodeUplinks.None;
+        ulong onAllCards = f.OptionalNumber(28, v?.Ports.OnAllCards);
         return v ?? Validated(
-            spec with { Ports = Completed(spec.Ports, hosts, ids, atIpv6), VlanRouter = router, AllNodes = allNodes, NodeUplinks = uplinks });
+            spec with { Ports = Completed(spec.Ports, hosts, ids, atIpv6, onAllCards), VlanRouter = router, AllNodes = allNodes, NodeUplinks = uplinks });
     }
 
     private static NetworkSpec Validated(NetworkSpec spec)
@@ -192,7 +193,8 @@ internal static partial class FactCodec
 
     /// <param name="ids">Null if a version wrote the rules that knew only the names of hosts.</param>
     /// <param name="atIpv6">0 if a version wrote the rules that published no ports at IPv6 addresses.</param>
-    private static PortRules Completed(PortRules ports, string[]? hosts, UInt128[]? ids, ulong atIpv6)
+    /// <param name="onAllCards">0 if a version wrote the rules that published ports only on the card of the advertised address.</param>
+    private static PortRules Completed(PortRules ports, string[]? hosts, UInt128[]? ids, ulong atIpv6, ulong onAllCards)
     {
         int count = ports.Rules.Length;
         if ((hosts?.Length ?? count) != count || (ids?.Length ?? count) != count)
@@ -205,6 +207,7 @@ internal static partial class FactCodec
             Host = hosts?[i] is { Length: > 0 } host ? host : null,
             HostId = hosts?[i] is { Length: > 0 } && ids?[i] is { } id && id != 0 ? new NodeId(id) : null,
             AtIpv6 = ((atIpv6 >> i) & 1) != 0,
+            OnAllCards = ((onAllCards >> i) & 1) != 0,
         })]);
     }
 

@@ -1,10 +1,12 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
@@ -112,6 +114,14 @@ internal static partial class FactCodec
             AnswersInMesh = f.OptionalFlag(22, v?.AnswersInMesh),
             InMaintenance = f.OptionalFlag(23, v?.InMaintenance),
             IsWitness = f.OptionalFlag(24, v?.IsWitness),
+            CardAddresses = new AddressList([.. f.List(
+                25,
+                v is { CardAddresses.All.IsEmpty: false } ? v.CardAddresses.All.ToArray() : null,
+                AddressList.Max,
+                static (ref writer, address) => writer.WriteBinary(address.GetAddressBytes()),
+                static (ref reader) => reader.ReadBinary(4) is { Length: 4 } bytes
+                    ? new IPAddress(bytes)
+                    : throw new WireFormatException("not an IPv4 address")) ?? []]),
         };
     }
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Facts;
@@ -62,6 +63,9 @@ internal sealed record NodeFact(
 
     /// <summary>As <see cref="LocalNode.IsWitness"/>. Older versions see only that VXLAN is disabled.</summary>
     public bool IsWitness { get; init; }
+
+    /// <summary>The IPv4 addresses of the node's other cards, at which it publishes ports as well. Empty for versions that do not.</summary>
+    public AddressList CardAddresses { get; init; } = AddressList.Empty;
 }
 
 /// <summary>How other nodes reach this node through WireGuard, at its tunnel address.</summary>

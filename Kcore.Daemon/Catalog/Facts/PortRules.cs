@@ -26,6 +26,9 @@ internal sealed record PublishRule(TransportProtocol Protocol, int Port, string?
     /// <summary>False if the port is open only at the IPv4 address of a host, because the version that published it knew no others.</summary>
     public bool AtIpv6 { get; init; } = true;
 
+    /// <summary>False if the port is open only on the card of the advertised address, because the version that published it used no others.</summary>
+    public bool OnAllCards { get; init; } = true;
+
     public string ProtocolName => Protocol == TransportProtocol.Udp ? "udp" : "tcp";
 
     /// <summary>True if both rules would forward the same port of a host.</summary>
@@ -55,7 +58,10 @@ internal sealed record PortRules(ImmutableArray<PublishRule> Rules)
     public IReadOnlyCollection<UInt128>? HostIds => Rules.All(r => r.HostId is null) ? null : [.. Rules.Select(r => r.HostId?.Value ?? 0)];
 
     /// <summary>A number with one bit for each rule, which is set if the port is open at IPv6 addresses as well.</summary>
-    public ulong AtIpv6 => Rules.Index().Aggregate(0ul, (bits, rule) => rule.Item.AtIpv6 ? bits | (1ul << rule.Index) : bits);
+    public ulong AtIpv6 => Bits(r => r.AtIpv6);
+
+    /// <summary>A number with one bit for each rule, which is set if the port is open on all cards.</summary>
+    public ulong OnAllCards => Bits(r => r.OnAllCards);
 
     /// <summary>Sorts the rules, so that the same rules in another order are equal.</summary>
     public static PortRules Sorted(IEnumerable<PublishRule> rules) => new([.. rules.OrderBy(r => r.Protocol).ThenBy(r => r.Port).ThenBy(r => r.Host, StringComparer.Ordinal)]);
@@ -67,4 +73,6 @@ internal sealed record PortRules(ImmutableArray<PublishRule> Rules)
     public override int GetHashCode() => Rules.Length;
 
     public override string ToString() => Text ?? "none";
+
+    private ulong Bits(Func<PublishRule, bool> isSet) => Rules.Index().Aggregate(0ul, (bits, rule) => isSet(rule.Item) ? bits | (1ul << rule.Index) : bits);
 }

@@ -40,10 +40,13 @@ internal static class PortChecks
         IEnumerable<NodeId> hosts = home is { } only ? [only] : now.View.Nodes.Keys.Where(spec.Nodes.Contains).Order();
         foreach (NodeId host in hosts)
         {
-            IPAddress? external = LocalNetworkChecks.ExternalOf(spec, host, now.View);
-            foreach (PublishRule rule in On(spec, host, now))
+            // Null stands for the address of a node that has not announced it yet.
+            IEnumerable<IPAddress?> Addresses(PublishRule rule, NetworkSpec network) => PortAddresses.Of(rule, network, host, now.View).DefaultIfEmpty();
+            foreach ((PublishRule rule, IPAddress? external) in On(spec, host, now).SelectMany(r => Addresses(r, spec), (r, a) => (r, a)))
             {
-                if (Array.Find(others, n => IsOn(n, host) && Equals(LocalNetworkChecks.ExternalOf(n.Spec, host, now.View), external) && On(n.Spec, host, now).Any(rule.Overlaps)) is { } other)
+                bool Takes(Network network) => IsOn(network, host)
+                    && On(network.Spec, host, now).Any(r => rule.Overlaps(r) && Addresses(r, network.Spec).Contains(external));
+                if (Array.Find(others, Takes) is { } other)
                 {
                     throw InUse(ErrorCode.AlreadyExists, rule, $"port {rule.Port}/{rule.ProtocolName} of {external} is published by network '{other.Name}'");
                 }
@@ -65,10 +68,10 @@ internal static class PortChecks
     {
         HostPorts ports = new();
         IPAddress? external = spec.Nodes.Contains(self) ? LocalNetworkChecks.ExternalOf(spec, self, now.View) : null;
-        IPAddress[] addresses = external is null ? [] : [external, .. spec.Prefix6 is null || spec.HasExternalIp ? [] : UnderlayWatch.Ipv6Beside(external)];
+        IPAddress[] second = external is null || spec.Prefix6 is null || spec.HasExternalIp ? [] : [.. UnderlayWatch.Ipv6Beside(external)];
         foreach (PublishRule rule in external is null ? [] : Added(On(spec, self, now), present))
         {
-            foreach (IPAddress address in addresses)
+            foreach (IPAddress address in PortAddresses.Of(rule, spec, self, now.View).Concat(second))
             {
                 if (ports.HolderOf(rule.Protocol, address, rule.Port) is { } holder)
                 {
@@ -108,7 +111,7 @@ internal static class PortChecks
             }
 
             PublishRule settled = rule with { Host = now.NameOf(node), HostId = node };
-            return settled with { AtIpv6 = Known(settled) is not { AtIpv6: false } };
+            return settled with { AtIpv6 = Known(settled) is not { AtIpv6: false }, OnAllCards = Known(settled) is not { OnAllCards: false } };
         }
 
         // A rule that only gets another target, as after the rename of a VM, keeps its host and its addresses.
@@ -128,7 +131,11 @@ internal static class PortChecks
     /// <summary>Returns the port rules that concern a node. A host that was installed again has a new id, and takes over the rules for its name.</summary>
     public static ImmutableArray<PublishRule> On(NetworkSpec spec, NodeId host, CatalogSnapshot now) => spec.Ports.Hosts is null
         ? spec.Ports.Rules
-        : [.. spec.Ports.Rules.Where(r => HostOf(r, now) is { } only ? only == host : r.Host is null || r.Host == now.NameOf(host))];
+        : [.. spec.Ports.Rules.Where(r => IsFor(r, host, now))];
+
+    /// <summary>True if the rule names this node or none.</summary>
+    public static bool IsFor(PublishRule rule, NodeId host, CatalogSnapshot now) =>
+        HostOf(rule, now) is { } only ? only == host : rule.Host is null || rule.Host == now.NameOf(host);
 
     /// <summary>Returns the node that a rule names by its id. Null if there is no id, or if the node has left the cluster.</summary>
     private static NodeId? HostOf(PublishRule rule, CatalogSnapshot now) =>

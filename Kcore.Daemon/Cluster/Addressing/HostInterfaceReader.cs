@@ -34,8 +34,8 @@ internal static class HostInterfaceReader
     public static ImmutableArray<HostInterface> Read(RouteSocket socket) => Read(socket, socket.DumpLinks(), socket.DumpAddresses());
 
     /// <summary>
-    /// Returns the devices that may lead to other hosts: those with an IPv4 address or a default route, and the ports of bridges among them. The host can have
-    /// thousands of other devices.
+    /// Returns the devices that may lead to other hosts: those with an IPv4 address, a global IPv6 address or a default route, and the ports of
+    /// bridges among them. The host can have thousands of other devices.
     /// </summary>
     /// <param name="also">The names of further devices.</param>
     /// <exception cref="NetlinkException">The kernel did not return the devices.</exception>
@@ -43,7 +43,8 @@ internal static class HostInterfaceReader
     {
         LinkInfo[] links =
         [
-            .. addresses.Where(a => a.Address.AddressFamily == AddressFamily.InterNetwork).Select(a => a.LinkIndex).Distinct().Select(socket.FindLink).OfType<LinkInfo>(),
+            .. addresses.Where(a => a.Address.AddressFamily == AddressFamily.InterNetwork || a.Scope == 0)
+                .Select(a => a.LinkIndex).Distinct().Select(socket.FindLink).OfType<LinkInfo>(),
             .. ReadDefaultRoutes().Keys.Concat(also).Distinct().Where(LinkName.IsValid).Select(socket.FindLink).OfType<LinkInfo>(),
         ];
         return [.. links.Concat(links.Where(l => l.Kind == "bridge" && l.Group != KcoreMark.LinkGroup).SelectMany(b => socket.DumpLinks(master: b.Index))).DistinctBy(l => l.Index)];
@@ -80,9 +81,12 @@ internal static class HostInterfaceReader
     /// Returns the IPv6 addresses of the device that has the given address. Temporary ones are left out (RFC 8981), because nobody connects to them, and those that only
     /// neighbours can use.
     /// </summary>
-    public static ImmutableArray<IPAddress> Ipv6Beside(IPAddress address, IReadOnlyList<AddressInfo> addresses)
+    public static ImmutableArray<IPAddress> Ipv6Beside(IPAddress address, IReadOnlyList<AddressInfo> addresses) =>
+        Ipv6Of(addresses.FirstOrDefault(a => a.Address.Equals(address))?.LinkIndex, addresses);
+
+    /// <summary>Like <see cref="Ipv6Beside"/>, for the device with this index.</summary>
+    public static ImmutableArray<IPAddress> Ipv6Of(int? device, IReadOnlyList<AddressInfo> addresses)
     {
-        int? device = addresses.FirstOrDefault(a => a.Address.Equals(address))?.LinkIndex;
         return
         [
             .. addresses

@@ -16,6 +16,8 @@ internal sealed record Underlay(AdvertisedAddress.Chosen Advertised, int Mtu)
     /// </summary>
     public ImmutableArray<IPAddress> Addresses6 { get; init; } = [];
 
+    public HostCards Cards { get; init; } = HostCards.None;
+
     /// <summary>The device of the default route. If the route disappears, the last device stays. Null if there never was one.</summary>
     public string? DefaultRouteDevice { get; init; }
 

@@ -197,6 +197,10 @@ internal sealed partial class UnderlayWatch : HostUpkeep
             AdvertisedAddress.Refused refused => last with { Obstacle = refused.Reason },
             _ => last,
         };
+        var cards = HostCards.Of(links, interfaces, addresses, next);
+
+        // Keep the object while nothing changes, because the data plane compares the array of names by reference.
+        next = cards == last.Cards ? next : next with { Cards = cards };
         _router = HostInterfaceReader.ReadGateway(socket);
         ImmutableArray<IPAddress> second = HostInterfaceReader.Ipv6Beside(next.Advertised.Address, addresses);
         return WithGateway(next.On(interfaces) with { Addresses6 = second.SequenceEqual(last.Addresses6) ? last.Addresses6 : second });

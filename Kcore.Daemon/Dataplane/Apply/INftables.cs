@@ -2,7 +2,7 @@ using Kcore.Daemon.Dataplane.Observed;
 
 namespace Kcore.Daemon.Dataplane.Apply;
 
-/// <summary>Reads and replaces complete nftables tables. Each call starts a process.</summary>
+/// <summary>Reads and replaces complete nftables tables. Each call may start a process.</summary>
 internal interface INftables
 {
     /// <summary>Returns the tables of Kcore. Null if there are none.</summary>
@@ -18,7 +18,7 @@ internal interface INftables
     /// <exception cref="DataplaneException">The kernel refused the transaction and changed nothing.</exception>
     Task ReplaceAsync(NftTables? tables, NftTables? before, CancellationToken cancellationToken);
 
-    /// <summary>Applies a text of <see cref="Desired.NftText"/> in one transaction.</summary>
+    /// <summary>Removes and adds elements in one transaction.</summary>
     /// <exception cref="DataplaneException">The kernel refused the transaction and changed nothing.</exception>
-    Task ApplyAsync(string text, CancellationToken cancellationToken);
+    Task ChangeAsync(IEnumerable<(string Set, string Element)> gone, IEnumerable<(string Set, string Element)> added, CancellationToken cancellationToken);
 }

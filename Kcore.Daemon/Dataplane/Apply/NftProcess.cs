@@ -6,6 +6,8 @@ using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Netlink;
+using Kcore.Netlink.Nftables;
 using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Dataplane.Apply;
@@ -90,6 +92,25 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time) : INftab
         await ApplyAsync(NftText.Render(tables, before?.Counts), cancellationToken);
     }
 
+    public Task ChangeAsync(
+        IEnumerable<(string Set, string Element)> gone, IEnumerable<(string Set, string Element)> added, CancellationToken cancellationToken) =>
+        ApplyAsync(NftText.Change(gone, added), cancellationToken);
+
+    /// <summary>Lets nft translate a text of <see cref="NftText"/> into netlink messages, and adds them to the batch. Changes nothing in the kernel.</summary>
+    /// <exception cref="DataplaneException">nft refused the text.</exception>
+    /// <exception cref="NetlinkException">nft printed the messages in an unknown format.</exception>
+    public async Task CompileAsync(string text, NftablesBatch batch, CancellationToken cancellationToken)
+    {
+        // nft prints the messages and then asks the kernel about them. If the tables are locked, the kernel refuses, and the exit code is 1.
+        (int code, string output, string error) = await RunAsync(["--check", "--debug=mnl", "-f", "-"], text, cancellationToken);
+        if (code is not (0 or 1) || !batch.AddTrace(output))
+        {
+            throw code == 0 ? new NetlinkException("understand the output of nft", new NetlinkError(Errno.EBADMSG)) : Failed(error, code);
+        }
+    }
+
+    /// <summary>Applies a text of <see cref="NftText"/> in one transaction.</summary>
+    /// <exception cref="DataplaneException">The kernel refused the transaction and changed nothing.</exception>
     public async Task ApplyAsync(string text, CancellationToken cancellationToken)
     {
         (int code, _, string error) = await RunAsync(["-f", "-"], text, cancellationToken);

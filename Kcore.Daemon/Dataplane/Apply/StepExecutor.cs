@@ -1,9 +1,11 @@
+using System.Net.Sockets;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Daemon.Programs;
 using Kcore.Netlink;
+using Kcore.Netlink.Conntrack;
 using Kcore.Netlink.Namespaces;
 using Kcore.Netlink.Route;
 using Kcore.Netlink.Tap;
@@ -38,7 +40,7 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
                 case var _ when MakesPort(step) && GroupFilter.Closed.Any(s => unwritten?.Elements.GetValueOrDefault(s)?.Contains(step.Device) == true):
                     results.Add(new StepResult(step, "the rules of its port could not be written"));
                     break;
-                case DataplaneStep.WriteSysctl or DataplaneStep.RestoreSysctl or DataplaneStep.ReplaceNft
+                case DataplaneStep.WriteSysctl or DataplaneStep.RestoreSysctl or DataplaneStep.ReplaceNft or DataplaneStep.ForgetFlows
                     or DataplaneStep.Enslave or DataplaneStep.RaiseCard or DataplaneStep.ReleaseUplink
                     or DataplaneStep.ConfigureGuest or DataplaneStep.CreateLink { Link: Link.Tap or Link.Veth }
                     or DataplaneStep.ChangeLink { From: null }:
@@ -116,6 +118,8 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
                 case DataplaneStep.ReplaceNft s:
                     await rulesets.ReplaceAsync(s.Tables, s.Observed, cancellationToken);
                     return null;
+                case DataplaneStep.ForgetFlows s:
+                    return home.Run(() => Forget(s));
                 case DataplaneStep.Enslave s:
                     uplinks.Remember(s.Device, s.WasUp);
                     networkd?.Keep(s.Device, s.Index);
@@ -142,6 +146,17 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
         {
             return e.Message;
         }
+    }
+
+    private static string? Forget(DataplaneStep.ForgetFlows step)
+    {
+        foreach (IGrouping<AddressFamily, UdpForward> family in step.Changes.GroupBy(c => c.External.AddressFamily))
+        {
+            ILookup<int, UdpForward> byPort = family.ToLookup(c => c.External.Port);
+            UdpFlows.Delete(family.Key, flow => byPort[flow.Destination.Port].Concat(byPort[flow.SeenSource.Port]).Any(c => c.IsStale(flow)));
+        }
+
+        return null;
     }
 
     private string? Change(int index, LinkChange change)

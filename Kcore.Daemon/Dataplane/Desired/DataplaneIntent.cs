@@ -57,7 +57,7 @@ internal sealed record NodeIntent
     /// <summary>The device of the advertised address, which receives the packets of other nodes. Null if it is not known.</summary>
     public string? UnderlayInterface { get; init; }
 
-    /// <summary>The device through which guests reach the outside. Packets that leave there are masqueraded. At most 15 bytes.</summary>
+    /// <summary>The device through which guests reach the outside. At most 15 bytes.</summary>
     public required string EgressInterface { get; init; }
 
     /// <summary>
@@ -71,6 +71,9 @@ internal sealed record NodeIntent
     /// route. Networks that need the chosen device are not connected to another one instead.
     /// </summary>
     public string? MissingGateway { get; init; }
+
+    /// <summary>The cards between which the host must not forward because of Kcore. Empty if the host has one card or is a router.</summary>
+    public ImmutableArray<string> SeparateCards { get; init; } = [];
 
     /// <summary>The device of the host's present or last default route. Null if it never had one.</summary>
     public string? DefaultRouteDevice { get; init; }

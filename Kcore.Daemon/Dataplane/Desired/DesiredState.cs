@@ -17,7 +17,11 @@ internal readonly record struct Wanted<T>(T Value, Origin Origin)
     where T : class;
 
 /// <summary>The nftables set elements that a network needs.</summary>
-internal sealed record NftContribution(string Overlay, ImmutableArray<(string Set, string Element)> Elements);
+internal sealed record NftContribution(string Overlay, ImmutableArray<(string Set, string Element)> Elements)
+{
+    /// <summary>True for a nat network with a VLAN.</summary>
+    public bool HasVlan { get; init; }
+}
 
 /// <summary>Something that cannot be done, and the consequences.</summary>
 /// <param name="Overlay">The affected network.</param>
@@ -232,7 +236,7 @@ internal sealed class DesiredState
 
         bool tunnels = active.Any(c => c.Elements.Any(e => e.Set == NftSkeleton.Tunnels));
         ILookup<string, string> elements = active.SelectMany(c => c.Elements).Concat(tunnels ? NftShared : []).Concat(NftGroups)
-            .ToLookup(e => e.Set, e => e.Element, StringComparer.Ordinal);
+            .Concat(CardFilter.Elements(Node.Self)).ToLookup(e => e.Set, e => e.Element, StringComparer.Ordinal);
         return NftSkeleton.With(NftSkeleton.Sets.ToImmutableSortedDictionary(
             set => set.Key,
             set => Subnets.Collapse(elements[set.Key], set),

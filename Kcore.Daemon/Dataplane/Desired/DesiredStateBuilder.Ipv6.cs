@@ -80,7 +80,7 @@ internal sealed partial class DesiredStateBuilder
         [
             (NftSkeleton.Routed6, subnet),
             .. overlay.Encrypted ? [(NftSkeleton.SecretSubnets6, subnet)] : Array.Empty<(string, string)>(),
-            .. Exits(_self.EgressInterface).Where(_ => overlay.OutboundNat).SelectMany(device => Translation(subnet, device, v6: true)),
+            .. overlay.OutboundNat ? Translation(prefix) : [],
         ];
     }
 

@@ -166,18 +166,13 @@ internal sealed partial class DesiredStateBuilder
             ("inet bridges", network.Bridge),
             (NftSkeleton.NatBridges, network.Bridge),
             ("inet within", $"{network.Bridge} . {network.Bridge}"),
-            .. exits.SelectMany(device => Translation(nat.Gateway, nat.PrefixLength, device).Prepend(("inet egress", device))),
-            .. network.Prefix6 is { } prefix ? exits.SelectMany(device => Translation(Subnets.Element(prefix), device, v6: true)) : [],
+            .. exits.Select(device => ("inet egress", device)),
+            .. Translation(Subnets.Of(nat.Gateway, nat.PrefixLength)),
+            .. network.Prefix6 is { } prefix ? Translation(prefix) : [],
             .. Elements(network.LocalNics, ElementsOf),
         ];
-        if (hasVlan)
-        {
-            elements.AddRange([(NftSkeleton.Vlans, nat.Egress), (NftSkeleton.VlanGuests, Subnets.Element(Subnets.Of(nat.Gateway, nat.PrefixLength)))]);
-            elements.AddRange(network.Prefix6 is { } six ? [(NftSkeleton.VlanGuests6, Subnets.Element(six))] : []);
-        }
-
         elements.AddRange(Publish(network.Name, network.Bridge, nat.Ports));
-        _nft = new NftContribution(network.Name, [.. elements]);
+        _nft = new NftContribution(network.Name, [.. elements]) { HasVlan = hasVlan };
     }
 
     /// <summary>Adds the published ports of the network that is being built, and returns their nftables elements.</summary>

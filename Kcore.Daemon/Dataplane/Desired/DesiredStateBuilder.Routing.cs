@@ -91,7 +91,7 @@ internal sealed partial class DesiredStateBuilder
             [
                 (NftSkeleton.Tunnels, TransitIntent.Device),
                 (NftSkeleton.Routed, range),
-                .. Exits(_self.EgressInterface).Where(_ => routed.OutboundNat).SelectMany(device => Translation(range, device)),
+                .. routed.OutboundNat ? Translation(routed.Range) : [],
                 .. routed.Prefix6 is { } six ? AddRouted6(routed, six, origin) : [],
             ]);
         return Take();
@@ -109,8 +109,7 @@ internal sealed partial class DesiredStateBuilder
             }
         }
 
-        string range = Subnets.Element(prefix);
-        return Exits(_self.EgressInterface).Where(_ => routed.OutboundNat).SelectMany(device => Translation(range, device, v6: true)).Append((NftSkeleton.Routed6, range));
+        return [.. routed.OutboundNat ? Translation(prefix) : [], (NftSkeleton.Routed6, Subnets.Element(prefix))];
     }
 
     /// <summary>The remedy if the address range of the transit network overlaps another subnet.</summary>

@@ -405,12 +405,8 @@ internal sealed partial class DesiredStateBuilder
             elements.AddRange(Exits(_self.EgressInterface).Where(_ => overlay.OutboundNat).Select(device => (NftSkeleton.WaysOut, $"{overlay.Bridge} . {device}")));
         }
 
-        foreach (string device in Exits(_self.EgressInterface))
-        {
-            elements.Add(("inet egress", device));
-            elements.AddRange(overlay.OutboundNat ? Translation(overlay.Gateway, overlay.PrefixLength, device) : []);
-        }
-
+        elements.AddRange(Exits(_self.EgressInterface).Select(device => ("inet egress", device)));
+        elements.AddRange(overlay.OutboundNat ? Translation(Subnets.Of(overlay.Gateway, overlay.PrefixLength)) : []);
         if (!overlay.Published.IsEmpty)
         {
             elements.AddRange(Publish(overlay.Name, overlay.Bridge, Reachable(overlay)));
@@ -439,13 +435,11 @@ internal sealed partial class DesiredStateBuilder
         return devices.OfType<string>().Where(DeviceName.IsUsable);
     }
 
-    /// <summary>Returns the elements that masquerade packets from the subnet if they leave it through this device.</summary>
-    private static IEnumerable<(string Set, string Element)> Translation(IPAddress gateway, int prefixLength, string egress)
+    /// <summary>Returns the elements that masquerade packets from the subnet on every device that does not lead to other guests.</summary>
+    private static IEnumerable<(string Set, string Element)> Translation(IPNetwork guests)
     {
-        bool v6 = gateway.AddressFamily == AddressFamily.InterNetworkV6;
-        return Translation(Subnets.Element(Subnets.Of(gateway, prefixLength)), egress, v6);
+        string subnet = Subnets.Element(guests);
+        bool v6 = guests.BaseAddress.AddressFamily == AddressFamily.InterNetworkV6;
+        return [(v6 ? NftSkeleton.Nat6 : NftSkeleton.Nat4, subnet), (v6 ? "inet inside6" : "inet inside4", $"{subnet} . {subnet}")];
     }
-
-    private static IEnumerable<(string Set, string Element)> Translation(string subnet, string egress, bool v6 = false) =>
-        [(v6 ? "inet nat6" : "inet nat4", $"{egress} . {subnet}"), (v6 ? "inet inside6" : "inet inside4", $"{subnet} . {subnet}")];
 }

@@ -29,6 +29,9 @@ internal sealed class IntentBuilder
     /// <summary>Returns why this host cannot have a network with an IPv6 prefix, or null.</summary>
     public Func<IPNetwork, string?> ObstacleTo { get; init; } = _ => null;
 
+    /// <summary>True if the host may forward between its cards.</summary>
+    public bool IsRouter { get; init; }
+
     /// <summary>An overlay and what its NICs were built from.</summary>
     /// <param name="Nics">The intent of each record. Null for a NIC that is not here or has no address. While a record does not change, its intent stays the same object.</param>
     /// <param name="HasPrepared">True if NICs are or were prepared for a move. Whether they are here depends on the leases as well.</param>
@@ -56,6 +59,7 @@ internal sealed class IntentBuilder
             EgressInterface = egress,
             MissingGateway = underlay.MissingGateway,
             DefaultRouteDevice = underlay.DefaultRouteDevice,
+            SeparateCards = IsRouter || underlay.Cards.Names.Length < 2 ? [] : underlay.Cards.Names,
             LanInterface = gatewayInterface is null && underlay.Advertised.Interface != egress ? underlay.Advertised.Interface : null,
             UnderlayMtu = underlay.Mtu,
             VxlanDisabled = self.VxlanDisabled,

@@ -58,16 +58,11 @@ internal static class NftSkeleton
     /// <summary>The bridges of nat networks.</summary>
     public const string NatBridges = "inet nat_bridges";
 
-    /// <summary>The VLAN devices of nat networks. All guests with outbound NAT have the address of the host there.</summary>
-    public const string Vlans = "inet vlans";
+    /// <summary>The subnets of networks with outbound NAT.</summary>
+    public const string Nat4 = "inet nat4";
 
-    /// <summary>
-    /// The subnets of nat networks with a VLAN. Their guests have the address of the host on every device that does not lead to other guests.
-    /// </summary>
-    public const string VlanGuests = "inet vlan_guests4";
-
-    /// <inheritdoc cref="VlanGuests"/>
-    public const string VlanGuests6 = "inet vlan_guests6";
+    /// <inheritdoc cref="Nat4"/>
+    public const string Nat6 = "inet nat6";
 
     /// <summary>
     /// Only answers, published ports and the guests of this host enter a nat network. Otherwise every machine with a route by the host would reach all ports.
@@ -90,20 +85,15 @@ internal static class NftSkeleton
         "iifname @egress oifname @bridges accept",
     ];
 
+    /// <summary>Matches every device that does not lead to guests of Kcore, also one that the host gets later.</summary>
+    private static readonly string _outwards = $"oifname != @bridges oifname != \"{TransitIntent.Device}\" oifname != \"{TransitIntent.SecretDevice}\" "
+        + $"oifname != \"{ContainerBridge.Prefix}*\"";
+
     /// <summary>The kernel does not translate packets that fit no connection, such as a late FIN. They would leave with the address of the guest.</summary>
     private static readonly ImmutableArray<string> _untranslated =
     [
-        "ct state invalid oifname . ip saddr @nat4 drop",
-        "ct state invalid oifname . ip6 saddr @nat6 drop",
-    ];
-
-    /// <summary>Packets that are translated because of <see cref="Vlans"/> and <see cref="VlanGuests"/>.</summary>
-    private static readonly ImmutableArray<string> _onVlans =
-    [
-        "oifname != @bridges ip saddr @vlan_guests4",
-        "oifname != @bridges ip6 saddr @vlan_guests6",
-        "oifname @vlans ip saddr . ip saddr @inside4",
-        "oifname @vlans ip6 saddr . ip6 saddr @inside6",
+        $"ct state invalid ip saddr @nat4 {_outwards} drop",
+        $"ct state invalid ip6 saddr @nat6 {_outwards} drop",
     ];
 
     /// <summary>The VXLAN identifier (RFC 7348 §5): 24 bits, after the UDP header and 4 bytes of the VXLAN header. nft has no name for this field.</summary>
@@ -245,9 +235,6 @@ internal static class NftSkeleton
         /// <summary>A guest on this node is in a group that limits what it may connect to. <see cref="Groups"/> is set as well.</summary>
         Outgoing = 256,
 
-        /// <summary>A nat network has a VLAN.</summary>
-        Vlans = 512,
-
         /// <summary>A guest on this node is on a bridge network of all nodes.</summary>
         Trunks = 1 << 16,
     }
@@ -276,17 +263,14 @@ internal static class NftSkeleton
         new(Inet, "nat_bridges", "ifname"),
         new(Inet, "within", "ifname . ifname"),
         new(Inet, "egress", "ifname"),
-        new(Inet, "nat4", "ifname . ipv4_addr", Interval: true),
-        new(Inet, "nat6", "ifname . ipv6_addr", Interval: true),
+        new(Inet, "nat4", "ipv4_addr", Interval: true),
+        new(Inet, "nat6", "ipv6_addr", Interval: true),
         new(Inet, "inside4", "ipv4_addr . ipv4_addr", Interval: true),
         new(Inet, "inside6", "ipv6_addr . ipv6_addr", Interval: true),
         new(Inet, "routed4", "ipv4_addr", Interval: true),
         new(Inet, "secret4", "ipv4_addr", Interval: true),
         new(Inet, "routed6", "ipv6_addr", Interval: true, For: Uses.Ipv6),
         new(Inet, "secret6", "ipv6_addr", Interval: true, For: Uses.Ipv6),
-        new(Inet, "vlans", "ifname", For: Uses.Vlans),
-        new(Inet, "vlan_guests4", "ipv4_addr", Interval: true, For: Uses.Vlans),
-        new(Inet, "vlan_guests6", "ipv6_addr", Interval: true, For: Uses.Vlans),
         new(Inet, "isolated", "ifname"),
         new(Inet, "ways_out", "ifname . ifname"),
         new(Inet, "published4", "ipv4_addr . inet_proto . inet_service", Data: "ipv4_addr . inet_service"),
@@ -302,6 +286,7 @@ internal static class NftSkeleton
         new(Bridge, "guest_macs", "ifname . ether_addr"),
         new(Bridge, "guest_ips", "ifname . ipv4_addr"),
         new(Bridge, "guest_pairs", "ifname . ether_addr . ipv4_addr"),
+        .. CardFilter.Sets,
         .. GuestGuard.Sets,
         .. SegmentLimit.Sets,
         .. GroupFilter.Sets,
@@ -364,12 +349,13 @@ internal static class NftSkeleton
         new(Inet, "pre", "nat", "prerouting", -100, [ToGuests, ToResolver], For: Uses.Translation) { Rules6 = [ToGuests6] },
         // Translates packets that the host itself sends to a published port.
         new(Inet, "pre_host", "nat", "output", -100, [ToGuests], For: Uses.Translation) { Rules6 = [ToGuests6] },
-        new(Inet, "forward", "filter", "forward", -10, _forwarded, NotFor: Uses.Translation),
-        new(Inet, "forward", "filter", "forward", -10, [.. _untranslated, .. _unpublished, .. _forwarded], For: Uses.Translation),
-        new(Inet, "vlan_forward", "filter", "forward", -11, [.. _onVlans.Select(packets => $"ct state invalid {packets} drop")], For: Uses.Vlans),
+        new(Inet, "forward", "filter", "forward", -10, [.. _forwarded, CardFilter.Drop], NotFor: Uses.Translation),
+        new(Inet, "forward", "filter", "forward", -10,
+            [.. _untranslated, .. _unpublished, .. _forwarded, CardFilter.AcceptTranslated, CardFilter.Drop], For: Uses.Translation),
         // The MTU of an overlay is smaller than that of the host. A container inside a VM often does not know this, and the ICMP errors that would tell the other side
         // are lost on some ways through the internet. So the largest segment that a guest asks for is limited to what the route to it can carry.
-        new(Inet, "segments", "filter", "forward", -150, ["tcp flags & (syn | rst) == syn iifname @bridges oifname @egress tcp option maxseg size set rt mtu"], For: Uses.Tunnels),
+        new(Inet, "segments", "filter", "forward", -150,
+            [$"tcp flags & (syn | rst) == syn iifname @bridges {_outwards} tcp option maxseg size set rt mtu"], For: Uses.Tunnels),
         // Reject packets instead of dropping them, so that the sender receives an error.
         new(Inet, "isolation", "filter", "forward", -15,
         [
@@ -389,11 +375,10 @@ internal static class NftSkeleton
             "ip saddr . ip daddr @inside4 return",
             "ip6 saddr . ip6 daddr @inside6 return",
             $"{_toOtherHosts} ip saddr != @routed4 masquerade",
-            "oifname . ip saddr @nat4 masquerade",
-            "oifname . ip6 saddr @nat6 masquerade",
+            $"ip saddr @nat4 {_outwards} masquerade",
+            $"ip6 saddr @nat6 {_outwards} masquerade",
         ],
         For: Uses.Translation) { Rules6 = [$"oifname {{ \"{TransitIntent.Device}\", \"{TransitIntent.SecretDevice}\" }} ip6 saddr != @routed6 masquerade"] },
-        new(Inet, "vlan_post", "nat", "postrouting", 101, [.. _onVlans.Select(packets => $"{packets} masquerade")], For: Uses.Vlans),
         // The answers of a guest on another host must return to this host, which translates them back. So all clients of published ports get its address.
         // With masquerade, the kernel would end the connection when the guest moves to this host, because its packets then leave by another device.
         new(Inet, "far_ports", "nat", "postrouting", 99, [$"ct status dnat {ToOpened} @opened4 snat ip to oifname map @router4"], For: Uses.FarPorts)
@@ -434,9 +419,6 @@ internal static class NftSkeleton
             SetsOf(uses).ToImmutableSortedDictionary(s => s.Key, s => elements.GetValueOrDefault(s.Key) ?? [], StringComparer.Ordinal));
     }
 
-    /// <summary>True for the elements of a nat network with a VLAN.</summary>
-    public static bool HasVlan(NftContribution network) => network.Elements.Any(e => e.Set == VlanGuests);
-
     public static IEnumerable<SetDefinition> SetsOf(NftTables tables) => SetsOf(UsesOf(tables.Elements));
 
     public static IEnumerable<ChainDefinition> ChainsOf(NftTables tables) => ChainsOf(UsesOf(tables.Elements), SizesOf(tables.Elements));
@@ -460,8 +442,7 @@ internal static class NftSkeleton
     {
         return (Has(Tunnels) ? Uses.Tunnels : Uses.None)
             | (Has(SecretVnis) ? Uses.Mesh : Uses.None)
-            | (Has("inet nat4") || Has("inet nat6") || Has(Published) || Has(Published6) || Has(Resolvers) ? Uses.Translation : Uses.None)
-            | (Has(VlanGuests) ? Uses.Vlans : Uses.None)
+            | (Has(Nat4) || Has(Nat6) || Has(Published) || Has(Published6) || Has(Resolvers) ? Uses.Translation : Uses.None)
             | (Has(Isolated) ? Uses.Isolation : Uses.None)
             | ((Has(Published) || Has(Published6)) && Has(Tunnels) ? Uses.FarPorts : Uses.None)
             | (Has(GroupFilter.Filtered) || Has(OutgoingFilter.Limited) ? Uses.Groups : Uses.None)

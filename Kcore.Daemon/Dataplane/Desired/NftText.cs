@@ -1,3 +1,4 @@
+using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
@@ -9,27 +10,33 @@ internal static class NftText
 {
     /// <summary>Declares, deletes and declares each table again, so that the text works whether the table exists or not. Null removes the tables.</summary>
     /// <param name="counts">The counters of the tables that are replaced. Counting continues from these values.</param>
-    public static string Render(NftTables? tables, ImmutableDictionary<(string Set, string Element), FrameCount>? counts = null)
-    {
-        counts ??= ImmutableDictionary<(string Set, string Element), FrameCount>.Empty;
-        StringBuilder text = new();
-        foreach (string family in NftSkeleton.Families)
-        {
-            text.Append(CultureInfo.InvariantCulture, $"table {family} {NftSkeleton.TableName} {{\n}}\n");
-            text.Append(CultureInfo.InvariantCulture, $"delete table {family} {NftSkeleton.TableName}\n");
-        }
+    public static string Render(NftTables? tables, ImmutableDictionary<(string Set, string Element), FrameCount>? counts = null) =>
+        Removal(present: []) + Definition(tables, counts, leftOut: FrozenSet<(string, string)>.Empty);
 
+    /// <summary>Deletes the tables.</summary>
+    /// <param name="present">The families whose table is known to exist. The others are declared first, which fails for a table with flags.</param>
+    public static string Removal(IReadOnlyCollection<string> present) => string.Concat(NftSkeleton.Families.Select(family =>
+        $"{(present.Contains(family) ? "" : $"table {family} {NftSkeleton.TableName} {{\n}}\n")}delete table {family} {NftSkeleton.TableName}\n"));
+
+    /// <summary>Creates the tables. Empty for null.</summary>
+    /// <param name="leftOut">Elements that the caller adds itself.</param>
+    public static string Definition(
+        NftTables? tables, ImmutableDictionary<(string Set, string Element), FrameCount>? counts, IReadOnlySet<(string Set, string Element)> leftOut)
+    {
         if (tables is null)
         {
-            return text.ToString();
+            return "";
         }
 
+        counts ??= ImmutableDictionary<(string Set, string Element), FrameCount>.Empty;
+        StringBuilder text = new();
         foreach (string family in NftSkeleton.Families)
         {
             text.Append(CultureInfo.InvariantCulture, $"table {family} {NftSkeleton.TableName} {{\n");
             foreach (NftSkeleton.SetDefinition set in NftSkeleton.SetsOf(tables).Where(s => s.Family == family))
             {
-                RenderSet(text, set, tables.Elements.GetValueOrDefault(set.Key) ?? [], counts);
+                IEnumerable<string> elements = (tables.Elements.GetValueOrDefault(set.Key) ?? []).Where(e => !leftOut.Contains((set.Key, e)));
+                RenderSet(text, set, [.. elements.Select(e => Spell(e, set) + Counted(counts, set, e))]);
             }
 
             foreach (NftSkeleton.ChainDefinition chain in NftSkeleton.ChainsOf(tables).Where(c => c.Family == family))
@@ -47,7 +54,10 @@ internal static class NftText
     /// Returns the element changes from one state of the tables to another, as one transaction. All other objects and their counters stay unchanged. With many
     /// networks this text is much shorter than the complete one. Returns null if more than elements differ.
     /// </summary>
-    public static string? Change(NftTables from, NftTables to)
+    public static string? Change(NftTables from, NftTables to) => Gone(from, to) is { } gone ? Change(gone, to.Except(from)) : null;
+
+    /// <summary>Returns the elements that a change of the tables removes. Null if the tables must be replaced, because more than elements differ.</summary>
+    public static (string Set, string Element)[]? Gone(NftTables from, NftTables to)
     {
         if (!from.Skeleton.AsSpan().SequenceEqual(to.Skeleton.AsSpan()))
         {
@@ -56,7 +66,7 @@ internal static class NftText
 
         // Another program may have added elements in a form that Kcore does not write.
         (string Set, string Element)[] gone = [.. from.Except(to)];
-        return Array.TrueForAll(gone, e => NftSkeleton.IsPlainElement(e.Set, e.Element)) ? Change(gone, to.Except(from)) : null;
+        return Array.TrueForAll(gone, e => NftSkeleton.IsPlainElement(e.Set, e.Element)) ? gone : null;
     }
 
     /// <summary>Removes and adds elements of sets, as one transaction.</summary>
@@ -82,7 +92,7 @@ internal static class NftText
         }
     }
 
-    private static void RenderSet(StringBuilder text, NftSkeleton.SetDefinition set, ImmutableSortedSet<string> elements, ImmutableDictionary<(string Set, string Element), FrameCount> counts)
+    private static void RenderSet(StringBuilder text, NftSkeleton.SetDefinition set, string[] elements)
     {
         text.Append(set.Expression is { } expression
             ? $"  set {set.Name} {{\n    typeof {expression}\n"
@@ -104,10 +114,9 @@ internal static class NftText
             text.Append("    counter\n");
         }
 
-        if (!elements.IsEmpty)
+        if (elements.Length > 0)
         {
-            text.Append(CultureInfo.InvariantCulture,
-                $"    elements = {{ {string.Join(", ", elements.Select(e => Spell(e, set) + Counted(counts, set, e)))} }}\n");
+            text.Append(CultureInfo.InvariantCulture, $"    elements = {{ {string.Join(", ", elements)} }}\n");
         }
 
         text.Append("  }\n");

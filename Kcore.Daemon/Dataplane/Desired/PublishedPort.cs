@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
 
 namespace Kcore.Daemon.Dataplane.Desired;
@@ -18,18 +19,10 @@ internal sealed record PublishedPort(IPAddress External, TransportProtocol Proto
 
     /// <summary>Returns the ports that a rule opens on this host: one for each address, because a program can have the port at another one.</summary>
     /// <param name="target6">The IPv6 address of the guest. Null if the guest is not known to use one.</param>
-    public static IEnumerable<PublishedPort> Of(PublishRule rule, NetworkSpec spec, Underlay underlay, IPAddress target, IPAddress? target6)
-    {
-        IPAddress external = ExternalOf(spec, underlay.Advertised.Address);
-        yield return At(external);
-        foreach (IPAddress address in target6 is null || !rule.AtIpv6 || spec.HasExternalIp ? [] : underlay.Addresses6.Where(a => !a.Equals(external)))
-        {
-            yield return At(address);
-        }
-
-        PublishedPort At(IPAddress address) =>
-            new(address, rule.Protocol, rule.Port, address.AddressFamily == AddressFamily.InterNetworkV6 ? target6 ?? target : target, rule.TargetPort);
-    }
+    public static IEnumerable<PublishedPort> Of(PublishRule rule, NetworkSpec spec, Underlay underlay, IPAddress target, IPAddress? target6) =>
+        from address in PortAddresses.Of(rule, spec, underlay.Advertised.Address, underlay.Addresses6, underlay.Cards.Addresses, hasIpv6: target6 is not null)
+        let guest = address.AddressFamily == AddressFamily.InterNetworkV6 ? target6 ?? target : target
+        select new PublishedPort(address, rule.Protocol, rule.Port, guest, rule.TargetPort);
 
     /// <summary>Returns the ports of a guest to which published ports lead. Publishing is a permission, on whatever host a connection arrives.</summary>
     public static IEnumerable<PortRange> OpenAt(string nic, PortRules ports) =>

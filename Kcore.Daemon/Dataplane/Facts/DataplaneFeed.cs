@@ -9,6 +9,7 @@ using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
+using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -39,13 +40,14 @@ internal sealed partial class DataplaneFeed(
     MeshKeys keys,
     Published<MeshStatus> mesh,
     NodeIdentity identity,
+    DataplaneOptions options,
     TimeProvider time,
     ILogger logger) : HostUpkeep("the facts of this node", time, logger, _recheck)
 {
     private static readonly TimeSpan _recheck = TimeSpan.FromSeconds(1);
 
     private readonly OwnNicFacts _nics = new(time);
-    private readonly IntentBuilder _builder = new() { ObstacleTo = HostSubnets.ObstacleTo };
+    private readonly IntentBuilder _builder = new() { ObstacleTo = HostSubnets.ObstacleTo, IsRouter = options.Router };
     private DataplaneIntent? _intended;
     private DataplaneIntent? _last;
     private (CatalogSnapshot, Underlay, AttachmentSet, HostObservations) _builtFrom;

@@ -78,6 +78,7 @@ internal static class OwnFacts
             AnswersInMesh = key is not null,
             InMaintenance = duty == Duty.Drained,
             IsWitness = self.IsWitness,
+            CardAddresses = underlay.Cards.Addresses.Ipv4(),
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
             n.Home is null ? !self.VxlanDisabled && n.Spec.Type == NetworkType.Vxlan && n.Spec.Nodes.Contains(self.Id) : n.Home == self.Id))

@@ -122,6 +122,11 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
             Guests = ReadGuests(desired, byName),
             AbsentSysctls = Absent(desired, values),
             RememberedSysctls = sysctls.Remembered,
+            OwnForwarding =
+            [
+                .. ((string[])[Sysctl.Forwarding, Sysctl.Forwarding6])
+                    .Where(s => (sysctls.Remembered.GetValueOrDefault(s) ?? values.GetValueOrDefault(s)) == "0"),
+            ],
             IsIpv6Router = values.GetValueOrDefault(Sysctl.Forwarding6) == "1" && !sysctls.Remembered.ContainsKey(Sysctl.Forwarding6),
             BridgedFramesPassFirewall = values.GetValueOrDefault(BridgeNetfilter) == "1",
             Advisories = [.. Advisories(ownedInfos, values.GetValueOrDefault(BridgeNetfilter) == "1", desired.Of?.Routed ?? [])],

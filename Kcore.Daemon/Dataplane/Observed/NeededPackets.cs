@@ -94,9 +94,7 @@ internal static class NeededPackets
 
     private static IEnumerable<NeededPacket> Guests(NftTables tables, bool bridgedPasses, DesiredState? desired)
     {
-        ImmutableSortedSet<string> egress = Elements(tables, "inet egress");
-        HashSet<string> translated = [.. Elements(tables, "inet nat4").Select(e => e.Split(" . ")[0])];
-        string[] exits = [.. egress.Where(translated.Contains)];
+        string[] exits = [.. Elements(tables, NftSkeleton.Nat4).IsEmpty ? [] : Elements(tables, "inet egress")];
         Dictionary<string, WantedNetwork> networks = (desired?.Networks ?? []).Where(n => !n.Links.IsEmpty).DistinctBy(n => n.Links[0].Value.Name).ToDictionary(n => n.Links[0].Value.Name, StringComparer.Ordinal);
         HashSet<string> routed = [.. (desired?.Networks ?? []).Where(n => !n.Routes.IsEmpty && !n.Links.IsEmpty).Select(n => n.Links[0].Value.Name)];
         foreach (string bridge in Elements(tables, "inet bridges").Take(Max))

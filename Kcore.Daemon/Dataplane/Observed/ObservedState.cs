@@ -41,6 +41,9 @@ internal sealed record ObservedState
     /// <summary>The values of host-wide settings before Kcore changed them, by path below /proc/sys.</summary>
     public FrozenDictionary<string, string> RememberedSysctls { get; init; } = FrozenDictionary<string, string>.Empty;
 
+    /// <summary>The settings for forwarding that Kcore has turned on or is about to turn on.</summary>
+    public ImmutableArray<string> OwnForwarding { get; init; } = [];
+
     /// <summary>True if the host forwards IPv6 packets without Kcore. It then ignores router advertisements on purpose.</summary>
     public bool IsIpv6Router { get; init; }
 

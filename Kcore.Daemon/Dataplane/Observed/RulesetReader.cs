@@ -108,7 +108,7 @@ internal sealed class RulesetReader(HomeNamespace home, INftables nft, RulesetCo
             return tables;
         }
 
-        await nft.ApplyAsync(NftText.Change(gone, added), cancellationToken);
+        await nft.ChangeAsync(gone, added, cancellationToken);
         NftTables changed = tables.With(gone, added);
         Committed(number, changed);
         return changed;

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
 
@@ -20,6 +21,9 @@ internal abstract record DataplaneStep(string Device, Origin Origin)
 
     /// <param name="Tables">The wanted tables. Null removes the tables of Kcore.</param>
     public sealed record ReplaceNft(NftTables? Tables, NftTables? Observed, Origin Origin) : DataplaneStep(NftSkeleton.TableName, Origin);
+
+    /// <summary>Deletes the tracked flows that changes of published UDP ports have made stale.</summary>
+    public sealed record ForgetFlows(ImmutableArray<UdpForward> Changes, Origin Origin) : DataplaneStep("-", Origin);
 
     /// <param name="Guest">For a veth pair: the other end, which the same netlink message creates in the guest's namespace.</param>
     public sealed record CreateLink(Link Link, GuestInterface? Guest, Origin Origin) : DataplaneStep(Link.Name, Origin);

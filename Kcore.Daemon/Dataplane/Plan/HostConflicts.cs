@@ -15,8 +15,8 @@ internal static class HostConflicts
 {
     private static readonly string[] _routedSets =
     [
-        "inet nat4", "inet nat6", "inet inside4", "inet inside6",
-        NftSkeleton.Published, NftSkeleton.Published6, NftSkeleton.VlanGuests, NftSkeleton.VlanGuests6,
+        NftSkeleton.Nat4, NftSkeleton.Nat6, "inet inside4", "inet inside6",
+        NftSkeleton.Published, NftSkeleton.Published6,
     ];
 
     /// <summary>Returns the desired state without the objects that conflict with the host. Returns the same object if there is no conflict.</summary>
@@ -107,17 +107,17 @@ internal static class HostConflicts
             yield break;
         }
 
-        // The elements have the form "device . subnet". Skip networks without outbound NAT, and those with a router in their VLAN.
-        string[] devices = [.. nft.Elements.Where(e => e.Set == "inet nat4").Select(e => e.Element.Split(" . ")[0])];
-        if (!devices.Contains(self.EgressInterface))
+        // Skip networks without outbound NAT, and those with a router in their VLAN.
+        if (!nft.Elements.Any(e => e.Set == NftSkeleton.Nat4) || !nft.Elements.Contains(("inet egress", self.EgressInterface)))
         {
             yield break;
         }
 
         string? reason = exit is null
             ? self.DefaultRouteDevice is { } last ? $"guests do not get out: this host has no default route any more; ip route add default via ROUTER dev {last}" : null
-            : devices.Contains(exit) || NftSkeleton.HasVlan(nft) ? null
-            : $"guests do not get out: they leave by {exit}, but have this host's address only on {self.EgressInterface}; set gatewayInterface: {exit} in /etc/kcore/kcored.yaml, then systemctl restart kcored";
+            : !nft.Elements.Any(e => e.Set == NftSkeleton.Isolated) || nft.Elements.Contains(("inet egress", exit)) ? null
+            : $"guests do not get out: their route leads to {exit}, but an isolated network may leave only by {self.EgressInterface}; "
+                + $"set gatewayInterface: {exit} in /etc/kcore/kcored.yaml, then systemctl restart kcored";
         if (reason is not null)
         {
             yield return new Refusal(nft.Overlay, null, Blocks: false, Refusal.Route, gateway.Device, reason);

@@ -58,6 +58,7 @@ internal static class PlanRenderer
         DataplaneStep.WriteSysctl s => ('~', "sysctl", $"{s.Sysctl.Path} {s.OldValue ?? "default"} -> {s.Sysctl.Value}"),
         DataplaneStep.RestoreSysctl s => ('~', "sysctl", $"{s.Path} -> {s.Value} as before"),
         DataplaneStep.ReplaceNft s => Nft(s),
+        DataplaneStep.ForgetFlows s => ('-', "flows", $"stale UDP flows of {string.Join(", ", s.Changes.Select(c => c.External).Take(ElementsShown))}"),
         DataplaneStep.CreateLink s => ('+', "link", Describe(s.Link)),
         DataplaneStep.ChangeLink { From: null } s => ('~', "link", $"adopt {Describe(s.To)}"),
         DataplaneStep.ChangeLink s => ('~', "link", Differences(s.From, s.To)),

@@ -18,12 +18,14 @@ internal static class Planner
         LinkComparison links = new(desired, observed);
         EntryComparison entries = new(desired, observed, links);
         Dictionary<string, string> settings = observed.Owned.Sysctls.ToDictionary(s => s.Path, s => s.Value, StringComparer.Ordinal);
-        (DataplaneStep.ReplaceNft? nft, DataplaneStep.ReplaceNft? opened) = KeepClosed(Nft(desired, observed.Owned.Nft, links), links);
+        (DataplaneStep.ReplaceNft? nft, DataplaneStep.ReplaceNft? opened) = KeepClosed(Nft(desired, observed, links), links);
+        DataplaneStep[] filter = nft is { Tables: not null } ? [nft] : [], hostWide = [.. Sysctls(w => w.Value.Device is null)];
         List<DataplaneStep> steps =
         [
             .. RouterAdvertisements.Keep(desired, observed),
-            .. Sysctls(w => w.Value.Device is null),
-            .. nft is { Tables: not null } ? (DataplaneStep[])[nft] : [],
+
+            // The rules that keep the LANs of the host apart must exist before it forwards.
+            .. nft?.Tables?.Elements[CardFilter.Unrouted] is { IsEmpty: false } ? filter.Concat(hostWide) : hostWide.Concat(filter),
             .. links.Replaced,
             .. links.Bridges,
             .. links.Cards,
@@ -50,8 +52,9 @@ internal static class Planner
             .. GoneSysctls(desired, observed),
         ];
         bool held = desired.DeletionsHeldBack is not null;
+        steps.AddRange(held ? [] : removals);
         return new DataplanePlan(
-            held ? [.. steps] : [.. steps, .. removals],
+            [.. steps, .. UdpForward.Steps(desired, observed.Owned.Nft, steps)],
             held ? [.. removals] : [],
             held && removals.Count > 0 ? desired.DeletionsHeldBack : null,
             [.. desired.Refusals, .. links.Refusals, .. FilteringBridges.Refusals(desired, observed)],
@@ -68,17 +71,20 @@ internal static class Planner
             select new DataplaneStep.WriteSysctl(wanted.Value, value, wanted.Origin);
     }
 
-    private static DataplaneStep.ReplaceNft? Nft(DesiredState desired, NftTables? seen, LinkComparison links)
+    private static DataplaneStep.ReplaceNft? Nft(DesiredState desired, ObservedState observed, LinkComparison links)
     {
+        NftTables? seen = observed.Owned.Nft;
+
         // A nat network that has lost the card of its VLAN keeps its rules. Otherwise its guests would leave untranslated by another card.
         HashSet<string> without =
-            [.. links.OverlaysLeftAlone.Where(name => !desired.Networks.Any(n => n.Nft is { } nft && nft.Overlay == name && NftSkeleton.HasVlan(nft)))];
+            [.. links.OverlaysLeftAlone.Where(name => !desired.Networks.Any(n => n.Nft is { HasVlan: true } nft && nft.Overlay == name))];
         NftTables? wanted = desired.NftWithout(without);
         if (wanted is not null && desired.DeletionsHeldBack is not null && seen is not null)
         {
             wanted = WithElementsOf(wanted, seen);
         }
 
+        wanted = wanted is null ? null : CardFilter.With(wanted, desired.Node.Self, observed.OwnForwarding);
         return Equals(wanted, seen) ? null : new(wanted, seen, new Origin("", null, wanted is null ? "no network of this node needs them" : "networks are on this node"));
     }
 

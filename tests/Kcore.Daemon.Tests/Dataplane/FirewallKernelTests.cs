@@ -147,7 +147,7 @@ public sealed class FirewallKernelTests
     {
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
-        node.Start();
+        node.Start(locksTables: false);
         await node.ConvergeAsync(LabNode.Overlay(Intents.Tap("vm", 5)));
         string before = KernelLab.In(node.Namespace, "nft list ruleset");
 

@@ -102,11 +102,20 @@ public sealed class HostConflictTests
         Assert.Single(kernel.State.Nft!.Elements["inet published4"]);
     }
 
+    [Fact]
+    public void Guests_of_an_isolated_network_do_not_get_out_by_another_device()
+    {
+        ModelKernel kernel = new() { Host = HostReach.Nothing with { GuestExits = new Dictionary<string, string?> { ["kbr-prod"] = "tun0" } } };
+
+        Refusal refusal = Assert.Single(Converge(kernel, Intents.With(Intents.Prod with { Isolated = true })).Refusals);
+        Assert.Contains("an isolated network may leave only by eth0; set gatewayInterface: tun0", refusal.Reason, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("eth0", null)]
-    [InlineData("tun0", "guests do not get out: they leave by tun0, but have this host's address only on eth0; set gatewayInterface: tun0 in /etc/kcore/kcored.yaml, then systemctl restart kcored")]
+    [InlineData("tun0", null)]
     [InlineData(null, "guests do not get out: this host has no default route any more; ip route add default via ROUTER dev eth0")]
-    public void Guests_that_leave_by_a_device_without_translation_or_have_no_route_do_not_get_out(string? exit, string? reason)
+    public void Guests_get_out_by_any_device_but_not_without_a_route(string? exit, string? reason)
     {
         ModelKernel kernel = new() { Host = HostReach.Nothing with { GuestExits = new Dictionary<string, string?> { ["kbr-prod"] = exit, ["kbr-lan"] = exit } } };
         DataplaneIntent intent = Intents.With(Intents.Prod) with { Self = Intents.Self with { DefaultRouteDevice = "eth0" }, Locals = [Intents.Lan] };

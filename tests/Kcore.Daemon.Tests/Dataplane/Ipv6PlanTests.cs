@@ -163,7 +163,7 @@ public sealed class Ipv6PlanTests
         Assert.Contains("~ sysctl - net/ipv6/conf/all/forwarding 0 -> 1", more);
         NftTables tables = DesiredStateBuilder.From(dual).State.Nft!;
         Assert.Contains("fd00:1:2:3::/64", tables.Elements[NftSkeleton.Routed6]);
-        Assert.Contains("eth0 . fd00:1:2:3::/64", tables.Elements["inet nat6"]);
+        Assert.Contains("fd00:1:2:3::/64", tables.Elements["inet nat6"]);
         Assert.DoesNotContain(more, l => l.Contains("kbr-", StringComparison.Ordinal));
 
         DataplanePlan without = Plan(Kernel(), Routed(pods with { Obstacle6 = "the MTU is too small" }, false));
@@ -199,7 +199,7 @@ public sealed class Ipv6PlanTests
         Assert.Equal(["tap-00000001 . 0xfd00000100020003000000000a58000b"], tables.Elements["bridge targets6"]);
         Assert.Equal(["tap-00000001"], tables.Elements["bridge not_ip6"]);
         Assert.Equal(["tap-00000001"], tables.Elements["bridge not_nd"]);
-        Assert.Equal(["eth0 . fd00:1:2:3::/64"], tables.Elements["inet nat6"]);
+        Assert.Equal(["fd00:1:2:3::/64"], tables.Elements["inet nat6"]);
     }
 
     [Fact]

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Gossip;
 using Kcore.Netlink.Namespaces;
@@ -142,12 +143,13 @@ internal sealed class LabNode(string ns, int number, string journal) : IDataplan
         UnderlayMtu = 1500,
     };
 
-    public void Start(TimeProvider? time = null)
+    /// <param name="locksTables">False lets a test damage the tables, as other programs can on older kernels.</param>
+    public void Start(TimeProvider? time = null, bool locksTables = true)
     {
         _running = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
         Loop = new DataplaneLoop(
             new HomeNamespace(NetworkNamespace.Named(ns)), new SysctlJournal(journal), new UplinkJournal(journal + ".uplinks"), this,
-            time ?? TimeProvider.System, new Random(1), NullLogger<DataplaneLoop>.Instance)
+            time ?? TimeProvider.System, new Random(1), NullLogger<DataplaneLoop>.Instance, options: new DataplaneOptions { LockTables = locksTables })
         {
             // No test lasts that long, so only a notification of the kernel can lead to a repair.
             FullPass = TimeSpan.FromHours(1),

@@ -7,6 +7,7 @@ using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Namespaces;
 using Kcore.TestKit;
+using Kcore.TestKit.Lan;
 
 namespace Kcore.Daemon.Tests.Dataplane;
 
@@ -21,7 +22,7 @@ public sealed class KernelTests
         LabNode b = lab.AddNode(2);
         string web = lab.AddNamespace("web");
         string db = lab.AddNamespace("db");
-        a.Start();
+        a.Start(locksTables: false);
         b.Start();
         string before = Snapshot(a);
         OverlayIntent onA = LabNode.Overlay(Intents.Netns("web", 1, $"/run/netns/{web}"), Intents.Tap("vm", 5)) with
@@ -468,7 +469,7 @@ public sealed class KernelTests
         .. Fdb(node, "tap-00000005"),
         KernelLab.Ip(node.Namespace, "-4 route show table all").Replace(" linkdown", "", StringComparison.Ordinal),
         KernelLab.Ip(node.Namespace, "neigh show nud permanent"),
-        KernelLab.In(node.Namespace, "nft list ruleset"),
+        HostDump.WithoutOwners(KernelLab.In(node.Namespace, "nft list ruleset")),
     ]);
 
     private static string WithoutIndexes(string state) =>

@@ -124,7 +124,8 @@ public sealed class LocalNetworkTests
         LocalNetworkIntent lan = Intents.Lan with { Vlan = Intents.Tagged.Vlan, Nat = Intents.Lan.Nat! with { Egress = "eth0.120" } };
         DesiredState desired = DesiredStateBuilder.From(Intents.With() with { Locals = [lan] });
 
-        Assert.Equal(["eth0 . 10.99.0.0/24", "eth0.120 . 10.99.0.0/24"], desired.State.Nft!.Elements["inet nat4"]);
+        Assert.Equal(["10.99.0.0/24"], desired.State.Nft!.Elements[NftSkeleton.Nat4]);
+        Assert.Equal(["eth0", "eth0.120"], desired.State.Nft!.Elements["inet egress"]);
         Link.Vlan vlan = Assert.Single(desired.State.Links.OfType<Link.Vlan>());
         Assert.Null(vlan.Master);
     }
@@ -164,7 +165,7 @@ public sealed class LocalNetworkTests
         kernel.Foreign.RemoveAll(f => f.Name == "eth1");
         Run(kernel, Routed("eth1"));
 
-        Assert.Equal(["10.99.0.0/24"], kernel.State.Nft!.Elements[NftSkeleton.VlanGuests]);
+        Assert.Equal(["10.99.0.0/24"], kernel.State.Nft!.Elements[NftSkeleton.Nat4]);
     }
 
     [Theory]

@@ -129,6 +129,8 @@ internal sealed class ModelKernel
             case DataplaneStep.ReplaceNft s:
                 _nft = s.Tables;
                 break;
+            case DataplaneStep.ForgetFlows:
+                break;
             case DataplaneStep.CreateLink s:
                 Assert.False(_links.ContainsKey(s.Link.Name) || Foreign.Exists(f => f.Name == s.Link.Name), $"EEXIST {s.Link.Name}");
                 if (s.Link.Master is { } master)

@@ -26,7 +26,7 @@ public sealed class NftTests
     [Fact]
     public void Masquerade_is_there_by_default_and_absent_when_switched_off_041()
     {
-        Assert.Equal(["eth0 . 10.88.0.0/24"], Tables(Intents.Prod).Elements["inet nat4"]);
+        Assert.Equal(["10.88.0.0/24"], Tables(Intents.Prod).Elements["inet nat4"]);
         Assert.Empty(Tables(Intents.Prod with { OutboundNat = false }).Elements["inet nat4"]);
     }
 
@@ -41,7 +41,7 @@ public sealed class NftTests
         }).State.Nft!;
 
         Assert.Equal(["eth0", "lte0"], tables.Elements["inet egress"]);
-        Assert.Equal(["eth0 . 10.88.0.0/24", "eth0 . 10.99.0.0/24", "lte0 . 10.88.0.0/24", "lte0 . 10.99.0.0/24"], tables.Elements["inet nat4"]);
+        Assert.Equal(["10.88.0.0/24", "10.99.0.0/24"], tables.Elements["inet nat4"]);
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class NftTests
         Assert.DoesNotContain("4789", text, StringComparison.Ordinal);
         Assert.Empty(tables.Elements["inet vteps4"]);
         Assert.Contains("iifname @bridges accept", text, StringComparison.Ordinal);
-        Assert.Equal(["eth0 . 10.99.0.0/24"], tables.Elements["inet nat4"]);
+        Assert.Equal(["10.99.0.0/24"], tables.Elements["inet nat4"]);
     }
 
     [Fact]
@@ -161,7 +161,7 @@ public sealed class NftTests
             LocalNics = [],
         };
 
-        Assert.Equal(["eth0 . 10.88.0.0/16"], Tables(Intents.Prod, wide).Elements["inet nat4"]);
+        Assert.Equal(["10.88.0.0/16"], Tables(Intents.Prod, wide).Elements["inet nat4"]);
         Assert.Equal(["10.88.0.0/16 . 10.88.0.0/16"], Tables(Intents.Prod, wide).Elements["inet inside4"]);
     }
 

@@ -332,7 +332,7 @@ public sealed class PassTests
         LabNode node = lab.AddNode(1);
         string web = lab.AddNamespace("web");
         OverlayIntent overlay = LabNode.Overlay(Intents.Netns("web", 1, $"/run/netns/{web}"));
-        node.Start();
+        node.Start(locksTables: false);
         await node.ConvergeAsync(overlay);
         KernelLab.Ip(web, "addr add 10.88.0.77/32 dev eth0");
         KernelLab.TryRun("ip", $"netns exec {web} ping -c 2 -i 0.1 -W 1 -I 10.88.0.77 10.88.0.1");
@@ -396,7 +396,9 @@ public sealed class PassTests
             return real.ReplaceAsync(tables, before, cancellationToken);
         }
 
-        public Task ApplyAsync(string text, CancellationToken cancellationToken) => real.ApplyAsync(text, cancellationToken);
+        public Task ChangeAsync(
+            IEnumerable<(string Set, string Element)> gone, IEnumerable<(string Set, string Element)> added, CancellationToken cancellationToken) =>
+            real.ChangeAsync(gone, added, cancellationToken);
     }
 
     private static void Remove(RouteSocket socket)

@@ -135,7 +135,7 @@ public sealed class SpoofingKernelTests
         LabNode node = lab.AddNode(1);
         string web = lab.AddNamespace("web");
         OverlayIntent overlay = LabNode.Overlay(Intents.Netns("web", 1, $"/run/netns/{web}"));
-        node.Start();
+        node.Start(locksTables: false);
         await node.ConvergeAsync(overlay);
         KernelLab.Ip(web, "addr add 10.88.0.77/32 dev eth0");
         KernelLab.TryRun("ip", $"netns exec {web} ping -c 3 -i 0.1 -W 1 -I 10.88.0.77 10.88.0.1");

@@ -106,18 +106,10 @@ public sealed class WayOutKernelTests
     {
         await using KernelLab lab = new();
         LabNode node = WithRouter(lab);
-        AddCard(node, "eth1", "10.8.0.1/24");
         node.Start();
         Intend();
         await ReportsAsync("");
 
-        // A separate rule routes the guests of this subnet.
-        KernelLab.Ip(node.Namespace, "route add default via 10.8.0.2 dev eth1 table 100");
-        KernelLab.Ip(node.Namespace, "rule add from 10.99.0.0/24 lookup 100");
-        Intend();
-        await ReportsAsync("they leave by eth1");
-
-        KernelLab.Ip(node.Namespace, "rule del from 10.99.0.0/24 lookup 100");
         KernelLab.Ip(node.Namespace, "route del default");
         Intend();
         await ReportsAsync("no default route any more");

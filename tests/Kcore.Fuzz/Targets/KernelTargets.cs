@@ -5,9 +5,11 @@ using System.Text;
 using System.Text.Json;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Fuzz.Mutators;
 using Kcore.Netlink;
+using Kcore.Netlink.Conntrack;
 using Kcore.Netlink.Messages;
 using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Nftables;
@@ -31,7 +33,10 @@ internal static class KernelTargets
         () => Decoder("nftables-counts", static (in message) => Counts(message)),
         () => Changes("netlink-route-changes", netfilter: false),
         () => Changes("netlink-filter-changes", netfilter: true),
+        () => Decoder("conntrack-flow", static (in message) => UdpFlow.Decode(message)),
         ForeignRules,
+        Trace,
+        FirewallFile,
     ];
 
     private delegate object? Decode(scoped in NetlinkMessage message);
@@ -64,6 +69,36 @@ internal static class KernelTargets
         })
     {
         IsRefusal = exception => exception is NetlinkException,
+    };
+
+    /// <summary>The messages that nft prints for a table that it deletes.</summary>
+    private static FuzzTarget Trace() => new(
+        "nft-trace",
+        new ByteMutator(isBigEndian: false, lengthMax: 4096),
+        [
+            Encoding.UTF8.GetBytes(
+                "|  0000000020  |\t| message length |\n| 00016 | R--- |\t|  type | flags  |\n| 00 00 00 0a  |\t|  extra header  |\n"
+                + "|  0000000028  |\t| message length |\n| 02562 | R--- |\t|  type | flags  |\n| 01 00 00 00  |\t|  extra header  |\n"
+                + "|\e[1;31m00006\e[0m|--|00001|\t|len |flags| type|\n| 6b 00 00 00  |\t|      data      |\t k\n"),
+
+            // An element whose header is omitted.
+            Encoding.UTF8.GetBytes(
+                "|  0000000020  |\t| message length |\n| 00016 | R--- |\t|  type | flags  |\n"
+                + "|  0000000040  |\t| message length |\n| 02572 | R--- |\t|  type | flags  |\n| 01 00 00 00  |\t|\n"
+                + "|00020|N-|00003|\t|\n|00012|N-|00001|\t|\n|00008|--|00001|\t|\n| 0a 00 00 01  |\t|\n"),
+        ],
+        bytes => new NftablesBatch().AddTrace(Encoding.UTF8.GetString(bytes)))
+    {
+        IsRefusal = exception => exception is NetlinkException,
+    };
+
+    private static FuzzTarget FirewallFile() => new(
+        "nftables-file",
+        new ByteMutator(isBigEndian: false, lengthMax: 4096),
+        ["# a\nflush \\\n ruleset; include \"a/*\"\ntable inet filter { chain a { } }\n"u8.ToArray()],
+        bytes => NftablesFile.Read(Encoding.UTF8.GetString(bytes)))
+    {
+        AllocationPerByte = 256,
     };
 
     /// <summary>Firewall rules of the host's administrator, in any form that nft accepts.</summary>
@@ -131,6 +166,11 @@ internal static class KernelTargets
             Bytes("20000000 0C0A 0000 00000000 00000000 01000000 0A000100 6B636F726500 0000"),
             Bytes("740000000C0A000000000000000000000700000006000100740000000A000200706F7274730000004C0003804800018018000180140001007461702D3100000000000000000000002C0007800C000100636F756E746572001C0002800C00010000000000000001260C0002000000000000000007"),
             Bytes("2C000000 0F0A 0000 00000000 00000000 00000001 08000100 00000007 08000200 000004D2 08000300 6E667400"),
+
+            // A tracked UDP flow.
+            Bytes("7C000000 0001 0000 00000000 00000000 02000000"
+                + "34000180 14000180 08000100 0A000001 08000200 0A000002 1C000280 05000100 11000000 06000200 04000000 06000300 02020000"
+                + "34000280 14000180 08000100 0A000002 08000200 0A000001 1C000280 05000100 11000000 06000200 02020000 06000300 04000000"),
         ];
     }
 

@@ -28,6 +28,11 @@ public sealed class ThreeNodes : SharedFixture
         foreach (LanNode node in Lan.Nodes)
         {
             node.Resume();
+            if (node is { IsRunning: true, Settings.LocksTables: false })
+            {
+                await node.TerminateAsync();
+            }
+
             if (!node.IsRunning)
             {
                 node.Start(new DaemonSettings { Mdns = true });

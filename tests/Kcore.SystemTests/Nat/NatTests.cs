@@ -258,6 +258,8 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
     public async Task A_bridge_an_address_a_table_or_a_file_taken_away_by_hand_comes_back_and_DHCP_with_it()
     {
         await ReadyAsync();
+        await A.RestartAsync(locksTables: false);
+        await NodeLan.OneClusterAsync(Lan.Nodes, Until.Patience);
         await using NatNetwork lan = await NatNetwork.CreateAsync(Lan, A, "drift", Three.NextSubnet());
         Guest web = await lan.AttachAsync("web");
         string ns = A.Namespace;

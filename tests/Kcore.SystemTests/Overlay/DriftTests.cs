@@ -17,6 +17,8 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
     public async Task A_hand_deleted_entry_port_address_or_table_is_back_and_logged_once()
     {
         await ReadyAsync();
+        await A.RestartAsync(locksTables: false);
+        await NodeLan.OneClusterAsync(Lan.Nodes, Until.Patience);
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "drift", Three.NextSubnet());
         Guest far = await network.AttachAsync(B, "far");
         await network.ForwardingIsExactAsync();
@@ -52,7 +54,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
     }
 
     [SkippableFact]
-    public async Task A_flushed_ruleset_is_restored_and_a_full_pass_without_changes_starts_no_process()
+    public async Task The_tables_are_there_after_a_flush_and_a_full_pass_without_changes_starts_no_process()
     {
         await ReadyAsync();
         await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "quiet", Three.NextSubnet());
@@ -60,6 +62,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
         (string Family, string Name)[] tables = await OwnTablesAsync(A.Namespace);
         Assert.NotEmpty(tables);
 
+        // An older kernel lets the flush remove the tables, and the daemon restores them.
         // Flush before the quiet time, not after it. Three repairs of one object within ten seconds count as a conflict with another program, and the
         // repairs of other tests count too.
         (await Netns.ExecAsync(A.Namespace, "nft", "flush", "ruleset")).OrThrow();

@@ -71,7 +71,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
     public Task If_nft_fails_the_old_rules_stay_and_status_says_so_and_deleted_rules_come_back() => OwnLan.OnAsync(1, output, async lan =>
     {
         LanNode node = lan.Nodes[0];
-        node.Start();
+        node.Start(new DaemonSettings { LocksTables = false });
         await NodeLan.OneClusterAsync(lan.Nodes, Patience);
         await using TestNetwork network = await TestNetwork.CreateAsync(lan, lan.Nodes, "kept", "10.95.0");
         Guest db = await network.AttachAsync(node, "db"), web = await network.AttachAsync(node, "web");
@@ -84,6 +84,8 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
             await Netns.ExecAsync(node.Namespace, "nft", "list", "set", "bridge", "kcore", "filtered") is var set && set.Stdout.Contains($"\"{db.Nic.Device}\"", StringComparison.Ordinal) ? null : set.ToString());
         output.WriteLine($"deleted rules are back after {repaired.TotalMilliseconds:0} ms");
         await RulesHoldAsync();
+
+        await node.RestartAsync(locksTables: true);
 
         // Only the daemon sees this program instead of nft.
         string[] inDaemon = ["--target", $"{node.Pid}", "--mount"];

@@ -32,8 +32,11 @@ public static partial class HostDump
 
         // Remove values that change by themselves: the timers of bridges, and the key that the kernel creates when a program such as dnsmasq first uses
         // TCP Fast Open.
-        return FastOpenKey().Replace(BridgeTimers().Replace(all.ToString(), "timer"), "tcp_fastopen_key");
+        return FastOpenKey().Replace(BridgeTimers().Replace(WithoutOwners(all.ToString()), "timer"), "tcp_fastopen_key");
     }
+
+    /// <summary>Removes the owner and the flags of Kcore's tables from a listing of nft. They only show whether a daemon runs.</summary>
+    public static string WithoutOwners(string listing) => TableOwner().Replace(listing, "kcore {\n");
 
     /// <summary>Waits until no IPv6 address is tentative. Addresses and their multicast groups appear some seconds after a new device.</summary>
     /// <inheritdoc cref="TakeAsync" path="/param"/>
@@ -54,6 +57,9 @@ public static partial class HostDump
 
     [GeneratedRegex(@"\w+_timer +[\d.]+", RegexOptions.None, matchTimeoutMilliseconds: 1000)]
     private static partial Regex BridgeTimers();
+
+    [GeneratedRegex(@"kcore \{.*\n\tflags.*\n+", RegexOptions.None, matchTimeoutMilliseconds: 1000)]
+    private static partial Regex TableOwner();
 
     [GeneratedRegex(@"tcp_fastopen_key = [\da-f-]+", RegexOptions.None, matchTimeoutMilliseconds: 1000)]
     private static partial Regex FastOpenKey();

@@ -21,6 +21,9 @@ public sealed record DaemonSettings
     /// <summary>If true, the node creates its network 'default'.</summary>
     public bool DefaultNetwork { get; init; }
 
+    /// <summary>The setting <c>lockTables</c>.</summary>
+    public bool LocksTables { get; init; } = true;
+
     /// <summary>Name that the node is started with. Null means its name on the LAN.</summary>
     public string? Name { get; init; }
 
@@ -87,6 +90,15 @@ public sealed class LanNode : IAsyncDisposable
     /// <summary>The settings of the last start of the daemon.</summary>
     public DaemonSettings Settings { get; private set; } = new();
 
+    /// <summary>Restarts the daemon, and waits until it has nothing to do. Without the lock, a test can damage the tables, as on an older kernel.</summary>
+    public async Task RestartAsync(bool locksTables)
+    {
+        await TerminateAsync();
+        Start(Settings with { LocksTables = locksTables });
+        await AnswersAsync();
+        await Until.SeenAsync($"nothing is left to do on {Name}", async () => await KctlAsync("plan") is { ExitCode: not 0 } plan ? plan.ToString() : null);
+    }
+
     /// <summary>Starts the daemon without waiting until it answers.</summary>
     public void Start(DaemonSettings? settings = null)
     {
@@ -132,7 +144,9 @@ public sealed class LanNode : IAsyncDisposable
             command = AbsentFiles.For(Settings.Absent, scratch, arguments);
         }
 
-        _daemon = BackgroundProcess.Start("ip", ["netns", "exec", Namespace, .. command], LogPath, Settings.Variables);
+        ImmutableDictionary<string, string> variables =
+            Settings.LocksTables ? Settings.Variables : Settings.Variables.SetItem("KCORE_DATAPLANE__LOCKTABLES", "false");
+        _daemon = BackgroundProcess.Start("ip", ["netns", "exec", Namespace, .. command], LogPath, variables);
     }
 
     public void Pause() => _daemon!.Signal(Signal.Stop);

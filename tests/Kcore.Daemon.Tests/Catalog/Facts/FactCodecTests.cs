@@ -30,7 +30,7 @@ public sealed class FactCodecTests
     private static readonly PortRules OnHosts = new([new PublishRule(TransportProtocol.Tcp, 443, "web", 443), new PublishRule(TransportProtocol.Udp, 53, "dns", 53) { Host = "node-a", HostId = TestFacts.A }]);
 
     /// <summary>Rules without the fields that newer versions write.</summary>
-    private static readonly PortRules Older = new([.. OnHosts.Rules.Select(r => r with { HostId = null, AtIpv6 = false })]);
+    private static readonly PortRules Older = new([.. OnHosts.Rules.Select(r => r with { HostId = null, AtIpv6 = false, OnAllCards = false })]);
 
     private static readonly MovingNic Moving = new(new AttachmentId(1), new NetworkUid(2), "web-01", TestFacts.Mac(1), null, TestFacts.A, TestFacts.B);
 

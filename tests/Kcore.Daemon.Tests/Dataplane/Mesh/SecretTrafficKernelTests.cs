@@ -104,7 +104,7 @@ public sealed partial class SecretTrafficKernelTests
     {
         await using KernelLab lab = new();
         LabNode a = lab.AddNode(1);
-        a.Start();
+        a.Start(locksTables: false);
         await a.ConvergeAsync(Intent(a, encrypted: true));
 
         int passes = a.Passes;

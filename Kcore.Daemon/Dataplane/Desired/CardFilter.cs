@@ -1,0 +1,38 @@
+using System.Collections.Immutable;
+
+namespace Kcore.Daemon.Dataplane.Desired;
+
+/// <summary>
+/// Keeps the LANs of a host apart. Guests need forwarding, but the kernel then forwards between all devices. The rules match only packets from one card to
+/// another, so those of Docker, libvirt and VPNs pass.
+/// </summary>
+internal static class CardFilter
+{
+    /// <summary>The IP versions that the host forwards only because Kcore has turned forwarding on.</summary>
+    public const string Unrouted = "inet unrouted";
+
+    /// <summary>Follows the rule that accepts a packet which leaves by the device on which it has arrived.</summary>
+    public const string Drop = "iifname @cards oifname @cards meta nfproto @unrouted drop";
+
+    /// <summary>Another program, such as kube-proxy, forwards a port of one card to a machine behind another card on purpose.</summary>
+    public const string AcceptTranslated = "iifname @cards oifname @cards ct status dnat accept";
+
+    private const string Cards = "inet cards";
+
+    public static ImmutableArray<NftSkeleton.SetDefinition> Sets { get; } =
+        [new(NftSkeleton.Inet, "cards", "ifname"), new(NftSkeleton.Inet, "unrouted", "nf_proto")];
+
+    public static IEnumerable<(string Set, string Element)> Elements(NodeIntent? self) =>
+        from card in self?.SeparateCards ?? []
+        from element in (IEnumerable<(string, string)>)[(Cards, card), ("inet within", $"{card} . {card}")]
+        select element;
+
+    /// <summary>Returns the tables with the IP versions that must not pass between cards.</summary>
+    /// <param name="settings">The settings for forwarding that are off without Kcore.</param>
+    public static NftTables With(NftTables tables, NodeIntent? self, ImmutableArray<string> settings)
+    {
+        ImmutableSortedSet<string> versions =
+            self is { SeparateCards.IsEmpty: false } ? [.. settings.Select(s => s == Sysctl.Forwarding ? "ipv4" : "ipv6")] : [];
+        return tables.Elements[Unrouted].SetEquals(versions) ? tables : tables with { Elements = tables.Elements.SetItem(Unrouted, versions) };
+    }
+}
