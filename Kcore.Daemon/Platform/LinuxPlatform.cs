@@ -87,7 +87,7 @@ internal sealed class LinuxPlatform : IPlatform
 
     private sealed class Listener(Socket socket) : IListener
     {
-        public async Task<Stream> AcceptAsync(CancellationToken token) => new UnixStream(await socket.AcceptAsync(token));
+        public async Task<Stream> AcceptAsync(CancellationToken token) => new EagerSocket(await socket.AcceptAsync(token));
 
         public void Dispose() => socket.Dispose();
     }

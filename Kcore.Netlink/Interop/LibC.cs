@@ -76,6 +76,15 @@ internal static unsafe partial class LibC
     internal static partial nint ReceiveFrom(
         SafeSocketHandle socket, byte* buffer, nuint length, int flags, NetlinkAddress* address, uint* addressLength);
 
+    [LibraryImport("libc", EntryPoint = "epoll_create1", SetLastError = true)]
+    internal static partial int CreatePoller(int flags);
+
+    [LibraryImport("libc", EntryPoint = "epoll_ctl", SetLastError = true)]
+    internal static partial int ChangePoller(int poller, int operation, SafeSocketHandle socket, byte* wanted);
+
+    [LibraryImport("libc", EntryPoint = "epoll_wait")]
+    internal static partial int WaitForEvents(int poller, byte* events, int count, int milliseconds);
+
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Open(string path, int flags, int mode);
 

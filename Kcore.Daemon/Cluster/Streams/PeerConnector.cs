@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using System.Security.Authentication;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
@@ -90,7 +91,8 @@ internal sealed class PeerConnector(ClusterTls trust, TimeProvider time)
             async () =>
             {
                 var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-                PeerStream? tls = null;
+                var connection = new EagerSocket(socket);
+                var tls = new PeerStream(connection);
                 try
                 {
                     if (silenceLimit is { } silence)
@@ -98,19 +100,13 @@ internal sealed class PeerConnector(ClusterTls trust, TimeProvider time)
                         socket.SetRawSocketOption(IpProtocolTcp, TcpUserTimeout, BitConverter.GetBytes((int)silence.TotalMilliseconds));
                     }
 
-                    await socket.ConnectAsync(endpoint, limit.Token);
-                    tls = new PeerStream(new EagerSocket(socket));
+                    await connection.ConnectAsync(endpoint, limit.Token);
                     await tls.AuthenticateAsClientAsync(trust.Current.ForClient(expected?.Value, keyId), limit.Token);
                     return tls;
                 }
                 catch
                 {
-                    socket.Dispose();
-                    if (tls is not null)
-                    {
-                        await tls.DisposeAsync();
-                    }
-
+                    await tls.DisposeAsync();
                     throw;
                 }
             },

@@ -29,6 +29,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     /// <summary>NBD_CMD_FLAG_NO_HOLE.</summary>
     private const ushort KeepsSpace = 2;
 
+    /// <summary>After a flush that took less, the next one runs on the thread of the connection. The change of threads would cost more than writes gain.</summary>
+    private static readonly TimeSpan FastFlush = TimeSpan.FromMilliseconds(2);
+
     private static readonly byte[] Zeros = new byte[RequestReader.PieceBytes];
 
     private readonly SemaphoreSlim _replying = new(1);
@@ -38,6 +41,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     private readonly ArrayBufferWriter<byte> _replies = new();
 
     private Task _flushing = Task.CompletedTask;
+    private TimeSpan _lastFlush = TimeSpan.MaxValue;
 
     /// <summary>Why the copy lacks something that was written. Null if it lacks nothing.</summary>
     private IOException? _failure;
@@ -118,7 +122,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
 
             if (piece.Request.Command is CopyCommand.Flush or CopyCommand.Checkpoint)
             {
-                // Writes that come later do not wait for it.
+                // Writes that come later do not wait for a slow flush.
                 _unflushed = null;
                 await SendRepliesAsync(client, end.Token);
                 await _flushing;
@@ -226,7 +230,15 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     {
         try
         {
-            await Task.Factory.StartNew(() => Use(Flush), end.Token, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
+            if (request.Command == CopyCommand.Flush && _lastFlush < FastFlush)
+            {
+                Use(Flush);
+            }
+            else
+            {
+                await Task.Factory.StartNew(() => Use(Flush), end.Token, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
+            }
+
             var reply = new ArrayBufferWriter<byte>(CopyReply.HeaderBytes);
             new CopyReply(0, request.Cookie).Write(reply);
             await SendAsync(client, reply.WrittenMemory, end.Token);
@@ -239,7 +251,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
 
         void Flush()
         {
+            TimeSpan begun = Host.Uptime;
             disk.Sync(isDataOnly: true);
+            _lastFlush = Host.Uptime - begun;
             if (request.Command == CopyCommand.Checkpoint)
             {
                 disk.Uncache();

@@ -166,7 +166,7 @@ internal sealed class CopyNode : IAsyncDisposable
     public async Task<(Stream Stream, Task Serving)> ConnectAsync(string name, bool isMove = false)
     {
         (Socket near, Socket far) = await SocketPair.OpenAsync(_directory, default);
-        Stream client = new NetworkStream(near, ownsSocket: true), server = new UnixStream(far);
+        Stream client = new NetworkStream(near, ownsSocket: true), server = new EagerSocket(far);
         Task serving = isMove
             ? Arrivals.ServeAsync(Vm.Id, PeerConnection.Copy + name, () => Task.FromResult(server), default)
             : Store.ServeAsync(new ReplicaRequest(Vm.Id, 1, name), () => Task.FromResult(server), default);

@@ -1,26 +1,31 @@
 using System.Buffers;
+using System.Net;
 using System.Net.Sockets;
+using Kcore.Netlink.Sockets;
 
-namespace Kcore.Daemon.Cluster.Streams;
+namespace Kcore.Daemon.Platform;
 
 /// <summary>
-/// A connected TCP socket as a stream whose writes never block. Data that the kernel accepts is sent immediately on the caller's thread, and the rest
+/// A TCP or Unix socket as a stream whose writes never block. Data that the kernel accepts is sent immediately on the caller's thread, and the rest
 /// as soon as there is space. Callers that can wait use <see cref="WriteAsync(ReadOnlyMemory{byte}, CancellationToken)"/>. Others check
 /// <see cref="WaitingBytes"/> first. Synchronous reads block the calling thread.
 /// </summary>
-internal sealed class EagerSocket : Stream
+/// <remarks>Make no asynchronous call on the socket itself, also not to connect it. <see cref="SocketReadiness"/> gives the reason.</remarks>
+internal sealed class EagerSocket : Stream, IAbortable
 {
     private readonly Socket _socket;
+    private readonly SocketReadiness _readiness;
     private readonly Lock _turn = new();
     private ArrayBufferWriter<byte> _waiting = new(256);
     private ArrayBufferWriter<byte> _leaving = new(256);
     private Task _sending = Task.CompletedTask;
     private int _readTimeout = System.Threading.Timeout.Infinite;
 
-    /// <param name="socket">A connected socket, which this object then owns.</param>
+    /// <param name="socket">This object then owns it.</param>
     public EagerSocket(Socket socket)
     {
         _socket = socket;
+        _readiness = new SocketReadiness(socket.SafeHandle);
         socket.Blocking = false;
     }
 
@@ -59,6 +64,19 @@ internal sealed class EagerSocket : Stream
         set => throw new NotSupportedException();
     }
 
+    /// <exception cref="SocketException">The other side refuses the connection, or cannot be reached.</exception>
+    public async Task ConnectAsync(EndPoint other, CancellationToken token)
+    {
+        if (BeginConnect(other))
+        {
+            await _readiness.ToWriteAsync().WaitAsync(token);
+            if (_socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.Error) is int error and not 0)
+            {
+                throw new SocketException(error);
+            }
+        }
+    }
+
     /// <summary>
     /// Closes the connection if the other host does not answer for about this long. On an idle connection, the kernel sends a probe after half of
     /// that time (tcp(7), SO_KEEPALIVE and TCP_USER_TIMEOUT).
@@ -94,15 +112,10 @@ internal sealed class EagerSocket : Stream
         {
             while (true)
             {
-                int read = _socket.Receive(buffer, SocketFlags.None, out SocketError error);
-                if (error == SocketError.Success)
+                // SslStream makes an empty read before each real one. Waiting in both would cost a system call more.
+                if ((buffer.IsEmpty ? 0 : ReceiveNow(buffer)) is { } read)
                 {
                     return read;
-                }
-
-                if (error != SocketError.WouldBlock)
-                {
-                    throw new IOException("the connection broke", new SocketException((int)error));
                 }
 
                 // Call poll(2) on this thread, because the runtime's own poller and thread pool would cost two more wake-ups.
@@ -125,7 +138,16 @@ internal sealed class EagerSocket : Stream
     {
         try
         {
-            return await _socket.ReceiveAsync(buffer, cancellationToken);
+            while (true)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                if (ReceiveNow(buffer.Span) is { } read)
+                {
+                    return read;
+                }
+
+                await _readiness.ToReadAsync().WaitAsync(cancellationToken);
+            }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
@@ -206,10 +228,37 @@ internal sealed class EagerSocket : Stream
         {
             // Shut the connection down first, because closing a socket does not wake a thread that waits for it in poll(2).
             Abort();
+            _readiness.Dispose();
             _socket.Dispose();
         }
 
         base.Dispose(disposing);
+    }
+
+    /// <returns>True if the connection is not complete yet.</returns>
+    private bool BeginConnect(EndPoint other)
+    {
+        try
+        {
+            _socket.Connect(other);
+            return false;
+        }
+        catch (SocketException e) when (e.SocketErrorCode == SocketError.WouldBlock)
+        {
+            return true;
+        }
+    }
+
+    /// <returns>Null if nothing has arrived.</returns>
+    private int? ReceiveNow(Span<byte> buffer)
+    {
+        int read = _socket.Receive(buffer, SocketFlags.None, out SocketError error);
+        return error switch
+        {
+            SocketError.Success => read,
+            SocketError.WouldBlock => null,
+            _ => throw new IOException("the connection broke", new SocketException((int)error)),
+        };
     }
 
     private int SendNow(ReadOnlySpan<byte> bytes)
@@ -238,7 +287,8 @@ internal sealed class EagerSocket : Stream
             {
                 for (ReadOnlyMemory<byte> rest = _leaving.WrittenMemory; !rest.IsEmpty;)
                 {
-                    rest = rest[await _socket.SendAsync(rest, SocketFlags.None)..];
+                    await _readiness.ToWriteAsync();
+                    rest = rest[SendNow(rest.Span)..];
                 }
             }
         }

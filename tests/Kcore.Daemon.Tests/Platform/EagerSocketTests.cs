@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
-using Kcore.Daemon.Cluster.Streams;
+using Kcore.Daemon.Platform;
 using Kcore.TestKit;
 
-namespace Kcore.Daemon.Tests.Cluster.Streams;
+namespace Kcore.Daemon.Tests.Platform;
 
 /// <summary>Uses loopback connections with the buffers of the kernel.</summary>
 public sealed class EagerSocketTests
@@ -89,6 +89,57 @@ public sealed class EagerSocketTests
         });
     }
 
+    [Fact]
+    public async Task A_read_and_a_write_can_wait_at_the_same_time()
+    {
+        (EagerSocket near, EagerSocket far) = await PairAsync();
+        await using EagerSocket one = near, other = far;
+        byte[] answer = new byte[1], large = new byte[16 * 1024 * 1024];
+        Task<int> reading = near.ReadAsync(answer).AsTask();
+        Task writing = near.WriteAsync(large).AsTask();
+        await far.ReadExactlyAsync(large).AsTask().WaitAsync(Patience);
+        await writing.WaitAsync(Patience);
+        Assert.False(reading.IsCompleted);
+
+        writing = near.WriteAsync(large).AsTask();
+        far.Write([7]);
+        Assert.Equal((1, 7), (await reading.WaitAsync(Patience), answer[0]));
+        await far.ReadExactlyAsync(large).AsTask().WaitAsync(Patience);
+        await writing.WaitAsync(Patience);
+    }
+
+    [Fact]
+    public async Task A_cancelled_read_loses_no_data_and_a_closed_stream_ends_its_read()
+    {
+        (EagerSocket near, EagerSocket far) = await PairAsync();
+        await using EagerSocket writer = near;
+        using var cancel = new CancellationTokenSource();
+        Task<int> cancelled = far.ReadAsync(new byte[1], cancel.Token).AsTask();
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
+
+        // An empty read waits for data, and leaves it in the socket.
+        Task<int> empty = far.ReadAsync(Memory<byte>.Empty).AsTask();
+        Assert.False(empty.IsCompleted);
+        near.Write([7]);
+        Assert.Equal(0, await empty.WaitAsync(Patience));
+        Assert.Equal(1, await far.ReadAsync(new byte[2]));
+
+        Task<int> last = far.ReadAsync(new byte[1]).AsTask();
+        await far.DisposeAsync();
+        Assert.True(await Record.ExceptionAsync(async () => Assert.Equal(0, await last.WaitAsync(Patience))) is null or IOException);
+    }
+
+    [Fact]
+    public async Task A_refused_connection_is_reported()
+    {
+        using var closed = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        closed.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        await using var near = new EagerSocket(new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
+        SocketException refused = await Assert.ThrowsAsync<SocketException>(() => near.ConnectAsync(closed.LocalEndPoint!, default).WaitAsync(Patience));
+        Assert.Equal(SocketError.ConnectionRefused, refused.SocketErrorCode);
+    }
+
     private static Task<T> OnThread<T>(Func<T> work) => Task.Factory.StartNew(work, TaskCreationOptions.LongRunning);
 
     private static async Task<(EagerSocket Near, EagerSocket Far)> PairAsync()
@@ -96,8 +147,8 @@ public sealed class EagerSocketTests
         using var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen(1);
-        var near = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        await near.ConnectAsync(listener.LocalEndPoint!);
-        return (new EagerSocket(near), new EagerSocket(await listener.AcceptAsync()));
+        var near = new EagerSocket(new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
+        await near.ConnectAsync(listener.LocalEndPoint!, default);
+        return (near, new EagerSocket(await listener.AcceptAsync()));
     }
 }
