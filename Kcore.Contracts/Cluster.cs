@@ -15,6 +15,9 @@ public sealed record ClusterReport
     /// <summary>Null if HTTPS is off.</summary>
     public HttpsInfo? Https { get; init; }
 
+    /// <summary>Null if the cluster has no address of its own.</summary>
+    public ClusterAddressInfo? Address { get; init; }
+
     /// <summary>Name of the leader. Null if no leader is known.</summary>
     public string? Leader { get; init; }
 
@@ -104,11 +107,19 @@ public sealed record ClusterMember(
 /// <param name="Problem">Why the node does not serve, or still uses a former certificate.</param>
 public sealed record HttpsInfo(string Address, string? Certificate, string? Pin, string? Problem);
 
+/// <summary>The address of the cluster in the LAN of its hosts.</summary>
+/// <param name="Node">The node that has it now. Null if none has.</param>
+/// <param name="Problem">Why no node has it.</param>
+public sealed record ClusterAddressInfo(string Address, string? Node, string? Problem);
+
 /// <summary>Request of <c>kctl cluster set</c>. A request contains exactly one setting.</summary>
 public sealed record ClusterSettingsRequest
 {
     /// <summary>The TCP port on which all nodes serve HTTPS, or <c>off</c>.</summary>
     public string? Https { get; init; }
+
+    /// <summary>A free IPv4 address in the LAN of the hosts, which one live node then has, or <c>off</c>.</summary>
+    public string? Address { get; init; }
 
     /// <summary>Default encryption of <c>vxlan</c> networks that are created from now on: <c>none</c> or <c>wireguard</c>.</summary>
     public string? Encryption { get; init; }

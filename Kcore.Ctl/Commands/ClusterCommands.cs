@@ -35,7 +35,7 @@ internal static class ClusterCommands
             Reply<ClusterReport> body = session.Client.GetCluster();
             ClusterReport report = body.Value;
             session.Print(body, ClusterText.Write, name: null);
-            return report.Degraded.OrEmpty().IsEmpty ? ExitCode.Done : ExitCode.Degraded;
+            return report.Degraded.OrEmpty().IsEmpty && report.Address?.Problem is null ? ExitCode.Done : ExitCode.Degraded;
         });
     }
 

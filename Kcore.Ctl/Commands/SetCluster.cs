@@ -5,31 +5,52 @@ using Kcore.Ctl.Output;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary><c>kctl set cluster</c>: switches HTTPS on or off.</summary>
+/// <summary><c>kctl set cluster</c>: sets the address of the cluster, and switches HTTPS on or off.</summary>
 internal static class SetCluster
 {
     public static Command Build(Func<ParseResult, Session> open)
     {
-        var https = new Option<string?>("--https") { Description = "TCP port on all nodes, or off", HelpName = "PORT" };
+        var https = new Option<string?>("--https") { Description = "TCP port for the web UI and the API on all nodes, or off", HelpName = "PORT" };
+        var address = new Option<string?>("--address")
+        {
+            Description = "a free IPv4 address in the LAN of the hosts, or off. The web UI and forwarded ports answer there, also after a host has failed",
+            HelpName = "ADDRESS",
+        };
         var command = new CommandWithExamples(
             "cluster",
-            "Serve the web page and the API over HTTPS on every node. kctl cluster set has the settings for networks.",
+            "Give the cluster one address, or serve the web UI and the API over HTTPS. kctl cluster set has the settings for networks.",
             "kctl set cluster --https 8443",
-            "kctl set cluster --https off") { https };
+            "kctl set cluster --address 192.168.40.50",
+            "kctl set cluster --https off") { https, address };
         return command.Does(open, (parsed, session) =>
         {
-            var request = new ClusterSettingsRequest { Https = parsed.Required(https) };
-            Reply<ChangeReceipt> body = session.Client.SetCluster(request);
-            HttpsInfo? served = session.Client.GetCluster().Value.Https;
+            // The address comes first, because it is refused more often. Nothing has changed then.
+            List<(string Name, Reply<ChangeReceipt> Reply)> changes = [];
+            if (parsed.GetValue(address) is not null)
+            {
+                changes.Add(("address", session.Client.SetCluster(new ClusterSettingsRequest { Address = parsed.Required(address) })));
+            }
+
+            if (parsed.GetValue(https) is not null)
+            {
+                changes.Add(("https", session.Client.SetCluster(new ClusterSettingsRequest { Https = parsed.Required(https) })));
+            }
+
+            if (changes.Count == 0)
+            {
+                throw CommandFailure.Invalid("--https or --address is required", next: "kctl set cluster --https 8443");
+            }
+
+            ClusterReport report = session.Client.GetCluster().Value;
             session.Print(
-                body,
-                (output, receipt) =>
+                changes[^1].Reply,
+                (output, _) =>
                 {
-                    output.WriteLine(Printable.Of($"{receipt.Verb}: https {receipt.Name}"));
-                    ClusterText.WriteHttps(output, served);
+                    changes.ForEach(change => output.WriteLine(Printable.Of($"{change.Reply.Value.Verb}: {change.Name} {change.Reply.Value.Name}")));
+                    ClusterText.WriteAccess(output, report);
                 },
                 receipt => receipt.Name);
-            return served?.Problem is null ? ExitCode.Done : ExitCode.Degraded;
+            return (report.Https?.Problem ?? report.Address?.Problem) is null ? ExitCode.Done : ExitCode.Degraded;
         });
     }
 }

@@ -44,7 +44,7 @@ internal static class ClusterText
             labels.Add("Upgrade", $"{older.Length} {(older.Length == 1 ? "node runs" : "nodes run")} an older version").Indent(older);
         }
 
-        WithHttps(labels, report.Https).Write(output);
+        WithHttps(WithAddress(labels, report.Address), report.Https).Write(output);
         output.WriteLine();
         Table.Write(
             output,
@@ -54,13 +54,18 @@ internal static class ClusterText
         NextLine.Write(output, report.Next);
     }
 
-    public static void WriteHttps(TextWriter output, HttpsInfo? https)
+    /// <summary>Writes where people reach the cluster.</summary>
+    public static void WriteAccess(TextWriter output, ClusterReport report)
     {
-        if (https is not null)
+        if (report is not { Https: null, Address: null })
         {
-            WithHttps(new Labels(), https).Write(output);
+            WithHttps(WithAddress(new Labels(), report.Address), report.Https).Write(output);
         }
     }
+
+    private static Labels WithAddress(Labels labels, ClusterAddressInfo? address) => address is null ? labels : labels
+        .Add("Address", address.Node is { } node ? $"{address.Address}, on node {node}" : address.Address)
+        .Indent(address.Problem is { } problem ? [problem] : []);
 
     private static Labels WithHttps(Labels labels, HttpsInfo? https) => https is null ? labels : labels
         .Add("HTTPS", https.Address)

@@ -11,17 +11,19 @@ namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of the cluster as a whole: members, settings, keys, joining and recovery.</summary>
 internal sealed class ClusterEndpoints(
-    ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures, HttpsSetting https)
-    : IApiEndpoints
+    ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures, HttpsSetting https,
+    ClusterAddressSetting address) : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
     {
         routes.MapGet(Routes.Cluster, async context => await Reply(
-            context, (await cluster.ReportAsync(context.RequestAborted)) with { Https = https.Report() }, ApiJson.Default.ClusterReport));
+            context,
+            (await cluster.ReportAsync(context.RequestAborted)) with { Https = https.Report(), Address = address.Report() },
+            ApiJson.Default.ClusterReport));
         routes.MapPost(Routes.ClusterSettings, async context =>
         {
             ClusterSettingsRequest request = await Body(context, ApiJson.Default.ClusterSettingsRequest);
-            await Reply(context, await SetAsync(request, context.RequestAborted), ApiJson.Default.ChangeReceipt);
+            await Reply(context, await SetAsync(request, ApiCaller.Of(context), context.RequestAborted), ApiJson.Default.ChangeReceipt);
         });
         routes.MapPost(Routes.TransferLeader, async context =>
         {
@@ -46,10 +48,11 @@ internal sealed class ClusterEndpoints(
         routes.MapGet(Routes.Neighbours, context => Reply(context, keys.Neighbours(), ApiJson.Default.ImmutableArrayLanNeighbour));
     }
 
-    private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, CancellationToken token) => request switch
+    private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, ApiCaller? caller, CancellationToken token) => request switch
     {
-        { Https: null } => networks.SetAsync(request, token),
-        { Https: { } port, Encryption: null, TransitRange: null } => https.SetAsync(port, token),
+        { Https: null, Address: null } => networks.SetAsync(request, token),
+        { Https: { } port } when request == new ClusterSettingsRequest { Https = port } => https.SetAsync(port, token),
+        { Address: { } text } when request == new ClusterSettingsRequest { Address = text } => address.SetAsync(text, caller, token),
         _ => throw new RefusedException(ErrorCode.InvalidArgument, "the request has two settings", ["each setting needs a request of its own"]),
     };
 }

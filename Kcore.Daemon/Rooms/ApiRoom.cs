@@ -41,6 +41,7 @@ internal static class ApiRoom
             .AddSingleton<IConnectionListenerFactory>(p => p.GetRequiredService<WebRequests>())
             .AddUpkeep<WebLoop>()
             .AddSingleton<HttpsSetting>()
+            .AddSingleton<ClusterAddressSetting>()
             .AddSingleton<TargetNode>()
             .AddSingleton(Proxy)
             .AddSingleton<NetworkReports>()

@@ -1,6 +1,7 @@
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Apply;
+using Kcore.Daemon.Dataplane.ClusterAddresses;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.HostBridges;
@@ -50,6 +51,9 @@ internal static class DataplaneRoom
         .AddLoop<HostProber>((hosts, token) => hosts.RunAsync(token))
         .AddLoop<Probers>((paths, token) => paths.Direct.RunAsync(token))
         .AddLoop<Probers>((paths, token) => paths.Mesh.RunAsync(token))
+        .AddSingleton<IAddressKernel, AddressKernel>()
+        .AddLoop<ClusterAddressLoop>((address, token) => address.KeepAsync(token))
+        .AddSingleton<IFindingSource>(p => p.GetRequiredService<ClusterAddressLoop>())
         .AddUpkeep<DataplaneFeed>()
         .AddUpkeep<TransitRangeLoop>()
         .AddUpkeep<VlanProber>()

@@ -138,6 +138,7 @@ internal static class Ifa
 
     internal const ushort Address = 1;
     internal const ushort Local = 2;
+    internal const ushort CacheInfo = 6;
     internal const ushort Flags = 8;
     internal const ushort Protocol = 11;
 }

@@ -10,7 +10,11 @@ namespace Kcore.Netlink.Route;
 /// <param name="Flags">IFA_F_*.</param>
 /// <param name="Scope">0 global, 253 link, 254 host.</param>
 public sealed record AddressInfo(
-    int LinkIndex, IPAddress Address, int PrefixLength, byte Protocol, AddressFlags Flags, byte Scope);
+    int LinkIndex, IPAddress Address, int PrefixLength, byte Protocol, AddressFlags Flags, byte Scope)
+{
+    /// <summary>See <see cref="KcoreMark.ClusterAddress"/>.</summary>
+    public bool IsOfCluster => Protocol == KcoreMark.ClusterAddress;
+}
 
 /// <summary>IFA_F_* (linux/if_addr.h).</summary>
 [Flags]

@@ -8,4 +8,7 @@ public static class KcoreMark
 
     /// <summary>Protocol number of addresses (IFA_PROTO), neighbours (NDA_PROTOCOL) and routes (rtm_protocol) that Kcore adds.</summary>
     public const byte Protocol = 0x6b;
+
+    /// <summary>IFA_PROTO of the address of the cluster. It is on a device of the host, but is not one of the host's own addresses.</summary>
+    public const byte ClusterAddress = 0x6c;
 }

@@ -37,6 +37,24 @@ public sealed partial class RouteBatch
         byte protocol = KcoreMark.Protocol) =>
         PutAddress("replace", Nlm.Create | Nlm.Replace, linkIndex, address, prefixLength, flags, protocol);
 
+    /// <summary>
+    /// Adds or renews the address of the cluster. The kernel removes it at the end of its lifetime. It has no subnet, so the host never uses it as a source.
+    /// </summary>
+    public int LeaseClusterAddress(int linkIndex, IPAddress address, TimeSpan lifetime)
+    {
+        CheckAddress(linkIndex, address, 32);
+        return Add($"set the address {address}", linkIndex, Nlm.NewAddress, Nlm.Create | Nlm.Replace, (ref writer) =>
+        {
+            // struct ifa_cacheinfo: the preferred and the valid lifetime in seconds, and two time stamps that the kernel ignores.
+            Span<byte> times = stackalloc byte[16];
+            BinaryPrimitives.WriteUInt32LittleEndian(times, (uint)lifetime.TotalSeconds);
+            BinaryPrimitives.WriteUInt32LittleEndian(times[4..], (uint)lifetime.TotalSeconds);
+            PutAddressBody(ref writer, linkIndex, address, 32);
+            writer.Put(Ifa.CacheInfo, times);
+            writer.PutByte(Ifa.Protocol, KcoreMark.ClusterAddress);
+        });
+    }
+
     /// <summary>Removes an address from a link. Fails with EADDRNOTAVAIL if the link does not have it.</summary>
     public int DeleteAddress(int linkIndex, IPAddress address, int prefixLength)
     {

@@ -15,10 +15,13 @@ namespace Kcore.Daemon.Api.Web;
 internal sealed class HttpsSetting(
     LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, Published<Underlay> underlay, EventLog events, TimeProvider time)
 {
-    private const string Name = "https", Off = "off";
+    private const string Name = SettingFact.Https, Off = "off";
     private const int Level = 13;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);
+
+    /// <summary>The address for links and bookmarks.</summary>
+    private IPAddress Address => ClusterAddress.Of(catalog.Current.Current.View) ?? underlay.Current.Advertised.Address;
 
     /// <returns>Null if HTTPS is off.</returns>
     public static int? PortOf(CatalogSnapshot now) => Number(now.View.Settings.GetValueOrDefault(Name)?.Value);
@@ -30,7 +33,7 @@ internal sealed class HttpsSetting(
 
     /// <returns>Null if HTTPS is off.</returns>
     public HttpsInfo? Report() => web.Status.Current is { Port: { } port } now
-        ? new HttpsInfo($"https://{new IPEndPoint(underlay.Current.Advertised.Address, port)}", now.Certificate?.Source, now.Certificate?.Pin, now.Obstacle)
+        ? new HttpsInfo($"https://{new IPEndPoint(Address, port)}", now.Certificate?.Source, now.Certificate?.Pin, now.Obstacle)
         : null;
 
     /// <summary>Changes the setting, and waits until this node has applied it.</summary>

@@ -34,10 +34,11 @@ internal sealed record WebCertificate(string Pem, string Pin, DateTimeOffset Exp
     /// and nodes do not accept this key from each other.
     /// </summary>
     /// <param name="kept">Stores the certificate, because a browser asks its user about each new one.</param>
-    public static WebCertificate OfCluster(ClusterSecret secret, string node, IPAddress address, string kept, DateTimeOffset now)
+    public static WebCertificate OfCluster(ClusterSecret secret, string node, IPAddress[] addresses, string kept, DateTimeOffset now)
     {
         using ECDsa key = ClusterCertificates.DeriveKey(secret, "kcore-https-v1"u8);
-        string inputs = $"node {node} at {address}, cluster key {secret.KeyId:x8}\n", privateKey = key.ExportPkcs8PrivateKeyPem();
+        string inputs = $"node {node} at {string.Join<IPAddress>(" and ", addresses)}, cluster key {secret.KeyId:x8}\n";
+        string privateKey = key.ExportPkcs8PrivateKeyPem();
         if (File.Exists(kept) && File.ReadAllText(kept) is var text && text.StartsWith(inputs, StringComparison.Ordinal)
             && Of(text + privateKey, Cluster) is var known && known.Expires > now.AddYears(1))
         {
@@ -46,7 +47,7 @@ internal sealed record WebCertificate(string Pem, string Pin, DateTimeOffset Exp
 
         var names = new SubjectAlternativeNameBuilder();
         names.AddDnsName(node);
-        names.AddIpAddress(address);
+        Array.ForEach(addresses, names.AddIpAddress);
         var request = new CertificateRequest($"CN={node}, O=Kcore", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForEndEntity(critical: true));

@@ -99,10 +99,11 @@ internal sealed class WebLoop(
     private WebCertificate Certificate(Watch read)
     {
         string own = Path.Join(Path.GetDirectoryName(options.Cluster.KeyFile), "https.pem");
+        IPAddress? shared = ClusterAddress.Of(read.Read(catalog.Current, now => ClusterAddress.Of(now.View)).View);
         return File.Exists(own) ? WebCertificate.Read(own) : WebCertificate.OfCluster(
             read.Read(keys.Status).Content.ActiveKey.Secret,
             self.Name,
-            read.Read(underlay).Advertised.Address,
+            [read.Read(underlay).Advertised.Address, .. shared is null ? [] : (IPAddress[])[shared]],
             Path.Combine(options.Node.DataDir, "https.crt"),
             Time.GetUtcNow());
     }

@@ -27,6 +27,7 @@ internal static partial class FactCodec
         new FactType<BackupFact>(FactKind.Backup, f => FactKeys.Backup(f.Schedule, f.Vm), Backup),
         new FactType<FindingFact>(FactKind.Finding, f => FactKeys.Finding(f.Slot), Finding),
         new FactType<ProcessorFact>(FactKind.Processor, _ => FactKeys.Processor, Processor),
+        new FactType<ClusterAddressFact>(FactKind.ClusterAddress, _ => FactKeys.ClusterAddress, ClusterAddress),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),
         new FactType<AdmissionFact>(FactKind.Admission, f => FactKeys.Admission(f.Node), Admission),
@@ -222,6 +223,9 @@ internal static partial class FactCodec
         f.Flag(3, v?.Severity == Severity.Failure) ? Severity.Failure : Severity.Warning,
         f.Text(4, v?.Text, FindingFact.TextBytes),
         f.OptionalText(5, v?.Remedy, FindingFact.RemedyBytes));
+
+    private static ClusterAddressFact ClusterAddress(ref MapFields f, ClusterAddressFact? v) =>
+        new(f.Address(1, v?.Address), f.Number(2, v?.Term, long.MaxValue), f.Flag(3, v?.Holds), f.OptionalText(4, v?.Obstacle));
 
     private static ProcessorFact Processor(ref MapFields f, ProcessorFact? v) => new(f.Text(1, v?.Vendor), f.Text(2, v?.Models, ProcessorFact.ModelsBytes));
 

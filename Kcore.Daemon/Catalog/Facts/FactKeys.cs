@@ -10,6 +10,7 @@ internal static class FactKeys
     public const string Node = "n";
     public const string Dissolved = "d";
     public const string LogLevel = "f";
+    public const string ClusterAddress = "z";
 
     public static string Participation(NetworkUid network) => "p" + Hex(network.Value);
 

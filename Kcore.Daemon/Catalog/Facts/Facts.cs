@@ -28,6 +28,7 @@ internal enum FactKind : ushort
     Move = 28,
     LogLevel = 29,
     Protection = 30,
+    ClusterAddress = 44,
 
     /// <summary>The cluster keys that a node holds: <see cref="Cluster.Trust.KeyHolding"/>. The catalog ignores this kind.</summary>
     Keys = Cluster.Trust.KeyHolding.Kind,
@@ -164,6 +165,9 @@ internal sealed record SettingFact(string Name, string Value, ClaimStamp Stamp)
 
     /// <summary>A range in the format that <see cref="Facts.TransitRange"/> reads.</summary>
     public const string TransitRange = "transit-range";
+
+    /// <summary>The TCP port on which all nodes serve HTTPS. Empty if they do not.</summary>
+    public const string Https = "https";
 }
 
 /// <summary>A fact that follows from the log. All nodes that apply the log publish identical copies of it.</summary>

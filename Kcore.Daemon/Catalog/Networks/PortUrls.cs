@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Catalog.Networks;
 /// <summary>The URLs at which clients reach a published port.</summary>
 internal static class PortUrls
 {
-    /// <summary>Returns a URL for each address of the live nodes that forward the port, ordered by the name of the node.</summary>
+    /// <summary>Returns a URL for the address of the cluster, and then for those of the live nodes that forward the port, by their names.</summary>
     /// <param name="rule">A rule of the network after <see cref="PortChecks.Named"/>.</param>
     public static ImmutableArray<string> Of(PublishRule rule, Network network, CatalogSnapshot now)
     {
@@ -20,7 +20,7 @@ internal static class PortUrls
             where PortChecks.IsFor(rule, host, now) && now.Gossip.Members.Find(host) is { Status: MemberStatus.Alive or MemberStatus.Suspect }
             from address in PortAddresses.Of(rule, network.Spec, host, now.View)
             select address;
-        return Of(rule, addresses);
+        return Of(rule, ClusterPorts.Contains(rule, network, now) ? addresses.Prepend(ClusterAddress.Of(now.View)!) : addresses);
     }
 
     /// <summary>The scheme follows from the port of the guest. It is <c>tcp</c> or <c>udp</c> unless this port is well known.</summary>

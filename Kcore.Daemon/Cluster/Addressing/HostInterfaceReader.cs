@@ -59,7 +59,7 @@ internal static class HostInterfaceReader
         // List secondary addresses and /32 addresses last. VRRP adds floating addresses in one of these forms, and the kernel would list such an
         // address first if it was added first.
         ILookup<int, AddressInfo> byLink = addresses
-            .Where(a => a.Address.AddressFamily == AddressFamily.InterNetwork)
+            .Where(a => a is { Address.AddressFamily: AddressFamily.InterNetwork, IsOfCluster: false })
             .OrderBy(a => a.Flags.HasFlag(AddressFlags.Secondary) || a.PrefixLength == 32)
             .ToLookup(a => a.LinkIndex);
         return [.. links.Select(Describe)];

@@ -15,7 +15,7 @@ internal sealed class LinuxMdnsNetwork : IMdnsNetwork
         IReadOnlyList<LinkInfo> links = HostInterfaceReader.Relevant(socket, all);
         HashSet<string> uplinks = [.. Uplinks.Possible(HostInterfaceReader.Read(socket, links, all)).Select(i => i.Name)];
         ILookup<int, AddressInfo> addresses = all
-            .Where(a => a.Address.AddressFamily == AddressFamily.InterNetwork)
+            .Where(a => a is { Address.AddressFamily: AddressFamily.InterNetwork, IsOfCluster: false })
             .ToLookup(a => a.LinkIndex);
         return
         [

@@ -38,6 +38,8 @@ internal sealed record DataplaneIntent(
     /// <summary>Null if no network is routed, or while this node has no address in the transit network.</summary>
     public TransitIntent? Transit { get; init; }
 
+    public ImmutableArray<ClusterPortIntent> ClusterPorts { get; init; } = [];
+
     /// <summary>The NICs on this node, with the names of their networks.</summary>
     public IEnumerable<(string Network, LocalNicIntent Nic)> NicsHere =>
         Overlays.SelectMany(o => o.LocalNics.Select(n => (o.Name, n))).Concat(Locals.SelectMany(l => l.LocalNics.Select(n => (l.Name, n))));

@@ -109,6 +109,11 @@ internal sealed partial class DesiredStateBuilder
             networks.Add(builder.Take());
         }
 
+        if (!intent.ClusterPorts.IsEmpty)
+        {
+            networks.Add(builder.AddClusterPorts(intent.ClusterPorts));
+        }
+
         return new DesiredState
         {
             Of = intent,
@@ -123,6 +128,13 @@ internal sealed partial class DesiredStateBuilder
             NftGroups = intent.Groups.Shared,
             DeletionsHeldBack = intent.Self.DeletionsHeldBack,
         };
+    }
+
+    private WantedNetwork AddClusterPorts(ImmutableArray<ClusterPortIntent> ports)
+    {
+        _sysctls.Add(new(new Sysctl(Sysctl.Forwarding, "1", null), new Origin(ClusterPortIntent.Name, null, "the address of the cluster forwards ports")));
+        _nft = new NftContribution(ClusterPortIntent.Name, [.. ports.SelectMany(p => p.Elements)]);
+        return Take();
     }
 
     /// <summary>Returns true if no other network has taken the VNI or the device names, and reserves them.</summary>

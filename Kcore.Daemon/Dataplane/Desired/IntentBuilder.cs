@@ -79,7 +79,7 @@ internal sealed class IntentBuilder
             ? []
             : [.. view.Networks.Values.Where(n => n.Spec.IsRouted && IsHere(n, self.Id)).Select(n => Routed(n, node, view))];
         bool hasIpv6 = overlays.Any(o => o is { Isolated: false, Prefix6: not null }) || routed.Any(r => r.Prefix6 is not null);
-        return new DataplaneIntent(
+        DataplaneIntent intent = new(
             node,
             overlays,
             [
@@ -96,6 +96,7 @@ internal sealed class IntentBuilder
             Groups = _groups,
             Locals = new LocalIntents(self, underlay, node, view, attachments, _groups, mtuOf).Build(),
         };
+        return intent with { ClusterPorts = ClusterPortIntent.Of(intent, catalog) };
     }
 
     /// <summary>

@@ -235,8 +235,11 @@ internal static class NftSkeleton
         /// <summary>A guest on this node is in a group that limits what it may connect to. <see cref="Groups"/> is set as well.</summary>
         Outgoing = 256,
 
+        /// <summary>A port at the address of the cluster leads to another node.</summary>
+        ClusterRelays = 512,
+
         /// <summary>A guest on this node is on a bridge network of all nodes.</summary>
-        Trunks = 1 << 16,
+        Trunks = 1024,
     }
 
     /// <param name="For">The chain exists only if the tables have all of these uses.</param>
@@ -275,6 +278,7 @@ internal static class NftSkeleton
         new(Inet, "ways_out", "ifname . ifname"),
         new(Inet, "published4", "ipv4_addr . inet_proto . inet_service", Data: "ipv4_addr . inet_service"),
         new(Inet, "opened4", "ipv4_addr . inet_proto . inet_service", For: Uses.FarPorts),
+        new(Inet, "cluster_relays4", "ipv4_addr . inet_proto . inet_service", For: Uses.ClusterRelays),
         new(Inet, "router4", "ifname", Data: "ipv4_addr", For: Uses.FarPorts),
         new(Inet, "published6", "ipv6_addr . inet_proto . inet_service", Data: "ipv6_addr . inet_service", For: Uses.Ipv6),
         new(Inet, "opened6", "ipv6_addr . inet_proto . inet_service", For: Uses.FarPorts | Uses.Ipv6),
@@ -385,6 +389,7 @@ internal static class NftSkeleton
         {
             Rules6 = [$"ct status dnat {ToOpened6} @opened6 snat ip6 to oifname map @router6"],
         },
+        new(Inet, "relayed_ports", "nat", "postrouting", 98, [ClusterPortIntent.Masquerade], For: Uses.ClusterRelays),
         // The guest has moved to another host, where the address of the client leads elsewhere. End the connection, so that the client opens another one at once.
         new(Inet, "moved_away", "filter", "forward", -14, [$"{_toOtherHosts} {ToOpened} @opened4 {EndTranslated}"], For: Uses.FarPorts)
         {
@@ -443,6 +448,7 @@ internal static class NftSkeleton
         return (Has(Tunnels) ? Uses.Tunnels : Uses.None)
             | (Has(SecretVnis) ? Uses.Mesh : Uses.None)
             | (Has(Nat4) || Has(Nat6) || Has(Published) || Has(Published6) || Has(Resolvers) ? Uses.Translation : Uses.None)
+            | (Has(ClusterPortIntent.Relayed) ? Uses.ClusterRelays : Uses.None)
             | (Has(Isolated) ? Uses.Isolation : Uses.None)
             | ((Has(Published) || Has(Published6)) && Has(Tunnels) ? Uses.FarPorts : Uses.None)
             | (Has(GroupFilter.Filtered) || Has(OutgoingFilter.Limited) ? Uses.Groups : Uses.None)

@@ -29,7 +29,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     /// <summary>NBD_CMD_FLAG_NO_HOLE.</summary>
     private const ushort KeepsSpace = 2;
 
-    /// <summary>After a flush that took less, the next one runs on the thread of the connection. The change of threads would cost more than writes gain.</summary>
+    /// <summary>After a flush that took less, the next one runs on the thread of the connection. A change of threads would cost more than it gains.</summary>
     private static readonly TimeSpan FastFlush = TimeSpan.FromMilliseconds(2);
 
     private static readonly byte[] Zeros = new byte[RequestReader.PieceBytes];

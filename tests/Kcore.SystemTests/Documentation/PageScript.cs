@@ -87,6 +87,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
                 ("kctl cluster recover-finalize", "needs a recovered cluster: RecoveryTests"),
             ],
         },
+        new("docs/cluster-address.md"),
         new("docs/configure.md") { After = "rm /etc/kcore/disable-vxlan; systemctl restart kcored" },
         new("docs/disks.md", Private, "kctl create vm db-01 --network private --image tiny-12 --memory 192 --disk 10G --wait") { NeedsLinux = true },
         new("docs/encryption.md")

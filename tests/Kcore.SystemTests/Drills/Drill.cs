@@ -32,6 +32,8 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     /// <summary>The last record that the guest had flushed before its backup. Null if it has none.</summary>
     private long? _backedUp;
 
+    public NodeLan Lan => lan;
+
     /// <summary>The founder. It is the only voter of two hosts.</summary>
     public LanNode A => lan.Nodes[0];
 
@@ -84,6 +86,9 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
         await CutOffAsync([.. lan.Nodes.Where(n => !n.IsRunning).Union(nodes)]);
         await Task.WhenAll(_hosts.Where(h => nodes.Contains(h.Node)).Select(h => h.CutPowerAsync()));
     }
+
+    /// <summary>Pulls the cables of these hosts, and connects all others.</summary>
+    public Task CutOffAsync(LanNode[] nodes) => nodes.Length == 0 ? lan.HealAsync() : lan.PartitionAsync(nodes);
 
     public async Task BootAsync(params LanNode[] nodes)
     {
@@ -160,8 +165,6 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
         await Until.SeenAsync(_patience, "all nodes have the log", async () =>
             await A.ClusterAsync() is var log && log.Voters.Concat(log.Learners).Count(m => m.State == "ok") == lan.Nodes.Count ? null : "not yet");
     }
-
-    private Task CutOffAsync(LanNode[] nodes) => nodes.Length == 0 ? lan.HealAsync() : lan.PartitionAsync(nodes);
 
     private async Task GuestHasItsDataAsync()
     {

@@ -42,5 +42,5 @@ public sealed class WebSettingsTests : IDisposable
     }
 
     private WebCertificate Make(ClusterSecret secret, string node) =>
-        WebCertificate.OfCluster(secret, node, IPAddress.Loopback, _file, DateTimeOffset.UnixEpoch);
+        WebCertificate.OfCluster(secret, node, [IPAddress.Loopback], _file, DateTimeOffset.UnixEpoch);
 }

@@ -1,0 +1,37 @@
+using Kcore.SystemTests.Lab;
+using Kcore.TestKit.Lan;
+using Xunit.Abstractions;
+using static Kcore.SystemTests.Lab.LanClient;
+
+namespace Kcore.SystemTests.Drills;
+
+/// <summary>People in the LAN use the web UI and a protected VM at the address of the cluster.</summary>
+public sealed class ClusterAddressDrills(ITestOutputHelper output)
+{
+    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
+
+    [Trait("Category", "slow")]
+    [Trait(Durations.Bench, Durations.Reactions)]
+    [SkippableFact]
+    public Task The_host_with_the_address_and_the_VM_loses_its_power() => Drill.RunAsync(3, output, async drill =>
+    {
+        const string Guest = $"http://{ClusterAddress}:8080/";
+        await drill.CreateGuestAsync(drill.A, replica: drill.B);
+        (await drill.A.KctlAsync("publish", $"8080:{Drill.Vm}:80")).OrThrow();
+        (await drill.A.KctlAsync(["set", "cluster", "--address", ClusterAddress, "--https", HttpsPort], _patience)).OrThrow();
+        LanClient client = await AddAsync(drill.Lan);
+        await client.GetsWebUiAsync();
+        await client.GetsAsync(Guest, _patience);
+        Assert.Equal([drill.A], await OwnersAsync(drill.Lan.Nodes));
+
+        await drill.CutOffAsync([drill.A]);
+        Task<TimeSpan> answered = client.GetsWebUiAsync();
+        await drill.CutPowerAsync(drill.A);
+        output.Took("address-moved", await answered);
+        await client.GetsAsync(Guest, _patience);
+
+        Assert.Equal([$"kctl node remove {drill.A.Name}"], await drill.FollowAdviceAsync());
+        Assert.Equal(1, await client.CountOwnersAsync());
+        await client.GetsAsync(Guest, _patience);
+    });
+}
