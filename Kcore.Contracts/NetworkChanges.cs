@@ -16,6 +16,11 @@ public sealed record ChangeNetworkRequest
 
     public string? ExternalIp { get; init; }
 
+    /// <summary>
+    /// The new uplink. <c>auto</c> lets Kcore choose it. In a network on all nodes, the parameter <c>targetNode</c> restricts the change to one node.
+    /// </summary>
+    public string? Uplink { get; init; }
+
     /// <summary><c>none</c> removes the router.</summary>
     public string? VlanRouter { get; init; }
 

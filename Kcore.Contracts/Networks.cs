@@ -12,8 +12,15 @@ public sealed record CreateNetworkRequest
     /// </summary>
     public string? Type { get; init; }
 
+    /// <summary>
+    /// <c>--all-nodes</c>: the network is on every server, also on those that join later. Without <see cref="Uplink"/>, each one uses the NIC of its own
+    /// address in the LAN. Only for <c>bridge</c>.
+    /// </summary>
+    public bool? AllNodes { get; init; }
+
     public string? ExternalIp { get; init; }
 
+    /// <summary>With <see cref="AllNodes"/>, null keeps the present gateway. A new network takes the one that the serving node has in this LAN.</summary>
     public string? GatewayIp { get; init; }
 
     /// <summary>Null means 255.255.255.0.</summary>
@@ -41,6 +48,9 @@ public sealed record CreateNetworkRequest
     /// as it is. <c>none</c> connects the guests of a <c>bridge</c> network only with each other and, with outbound NAT, with the outside.
     /// </summary>
     public string? Uplink { get; init; }
+
+    /// <summary>The uplinks of single nodes, by the name of the node. Null keeps the present ones. Only with <see cref="AllNodes"/>.</summary>
+    public ImmutableSortedDictionary<string, string>? NodeUplinks { get; init; }
 
     /// <summary>
     /// <c>--move-host-ip</c>: makes the network card of the host's address a port of a new bridge, which gets the address. It moves back after
@@ -189,6 +199,9 @@ public sealed record NetworkDetail
     /// <summary>True for networks of type <c>vxlan</c>, which can have guests on all nodes.</summary>
     public required bool Overlay { get; init; }
 
+    /// <inheritdoc cref="NetworkSummary.AllNodes"/>
+    public bool? AllNodes { get; init; }
+
     public required string Bridge { get; init; }
 
     public required string GatewayIp { get; init; }
@@ -301,4 +314,7 @@ public sealed record NetworkNode(string Node, string NodeId, string? Vtep, strin
 {
     /// <summary>The subnet that the node has for its containers. Only for <c>routed</c>.</summary>
     public string? Subnet { get; init; }
+
+    /// <summary>The NIC or bridge that the node uses, or that carries its VLAN. Only for a <c>bridge</c> network on all nodes.</summary>
+    public string? Uplink { get; init; }
 }

@@ -12,6 +12,10 @@ internal static class CreateNetwork
     {
         Argument<string?> name = NameArgument.Create("1 to 63 letters, digits, '-' and '_'");
         var type = new Option<string?>("--type") { Description = "nat (default): guests of one node, behind its address; bridge: guests in the LAN of a network card; vxlan (or overlay): guests of all nodes; routed: containers of all nodes", HelpName = "TYPE" };
+        var allNodes = new Option<bool>("--all-nodes")
+        {
+            Description = "bridge: one network on every server, so that its VMs can migrate and be protected. Finds NIC and gateway by itself",
+        };
         var externalIp = new Option<string?>("--external-ip") { Description = "address of the host that outgoing connections of guests use", HelpName = "IPV4" };
         var gatewayIp = new Option<string?>("--gateway-ip") { Description = "gateway of the guests, with the size of the network, such as 10.250.0.1/24", HelpName = "IPV4[/LENGTH]" };
         var netmask = new Option<string?>("--internal-netmask") { Description = "255.255.255.0 (default), 24 or /24; not needed if --gateway-ip has it", HelpName = "MASK" };
@@ -42,12 +46,12 @@ internal static class CreateNetwork
         var timeout = new Option<string?>("--timeout") { Description = "limit for --wait, such as 90s or 5m (default 60s)", HelpName = "DURATION" };
         var command = new CommandWithExamples(
             "network",
-            "Create a network for guests, on all nodes (--type vxlan) or on one (nat, bridge).",
+            "Create a network for guests, on all nodes (vxlan, or bridge with --all-nodes) or on one (nat, bridge).",
             "kctl create network lab --gateway-ip 10.40.0.1/24",
             "kctl create network private --type vxlan --gateway-ip 10.250.0.1/24 --wait",
-            "kctl create network lan --type bridge --gateway-ip 192.168.7.1/24 --uplink eth1")
+            "kctl create network lan --type bridge --all-nodes --wait")
         {
-            name, type, externalIp, gatewayIp, netmask, vlan, router, enableNat, noNat, target, uplink, moveIp, publish, exclude, reuse, reserve,
+            name, type, allNodes, externalIp, gatewayIp, netmask, vlan, router, enableNat, noNat, target, uplink, moveIp, publish, exclude, reuse, reserve,
             encryption, isolated, dhcp, adopt, ipv6, ipv6Prefix, podCidr, nodePrefix, wait, timeout,
         };
         command.SetAction(parsed => (int)Run(
@@ -56,6 +60,7 @@ internal static class CreateNetwork
             {
                 Name = parsed.Required(name),
                 Type = parsed.GetValue(type),
+                AllNodes = parsed.GetValue(allNodes) ? true : null,
                 ExternalIp = parsed.GetValue(externalIp),
                 GatewayIp = parsed.GetValue(gatewayIp),
                 InternalNetmask = parsed.GetValue(netmask),
@@ -120,8 +125,8 @@ internal static class CreateNetwork
     public static ReadyWait Wait(Session session, CreateNetworkRequest request, ChangeReceipt receipt)
     {
         // Other nodes may have a network with the same name. The receipt names the node of this one.
-        bool overlay = (request.Type ?? "").Trim().ToLowerInvariant() is "vxlan" or "overlay" or "routed";
-        return new ReadyWait(session, request.Name, overlay ? null : receipt.Node, everywhere: string.IsNullOrWhiteSpace(request.TargetNode));
+        bool isShared = request.AllNodes == true || (request.Type ?? "").Trim().ToLowerInvariant() is "vxlan" or "overlay" or "routed";
+        return new ReadyWait(session, request.Name, isShared ? null : receipt.Node, everywhere: string.IsNullOrWhiteSpace(request.TargetNode));
     }
 
     /// <summary>Adds the nodes from the description to the receipt, so that the output is a single document.</summary>

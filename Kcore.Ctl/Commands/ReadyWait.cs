@@ -6,7 +6,7 @@ using Kcore.Ctl.Output;
 namespace Kcore.Ctl.Commands;
 
 /// <summary>Waits until a network is ready on every live node.</summary>
-/// <param name="home">The node of a nat or bridge network. Null for an overlay, which is on several nodes.</param>
+/// <param name="home">The node of a nat or bridge network. Null for a network that is on several nodes.</param>
 /// <param name="everywhere">
 /// True if the user named no node. An overlay must then become ready on every live node that allows VXLAN. This includes nodes that do not know the network yet
 /// and are therefore missing in its description.
@@ -74,13 +74,13 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
         IEnumerable<string> unready = nodes
             .Where(n => n.State != "Ready" && n.Health is "alive" or "suspect")
             .Select(n => n.Reason is null ? $"{n.Node}: {n.State}" : $"{n.Node}: {n.State}: {n.Reason}");
-        if (!everywhere || !network.Overlay)
+        if (!everywhere || !(network.Overlay || network.AllNodes == true))
         {
             return [.. unready];
         }
 
         IEnumerable<string> silent = session.Client.ListNodes().Value
-            .Where(m => m.Status == "alive" && !m.VxlanDisabled && nodes.All(n => n.NodeId != m.Id))
+            .Where(m => m.Status == "alive" && (network.Overlay ? !m.VxlanDisabled : m.Witness != true) && nodes.All(n => n.NodeId != m.Id))
             .Select(m => $"{m.Name}: has not reported on it yet");
         return [.. unready, .. silent];
     }

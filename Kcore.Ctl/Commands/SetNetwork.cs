@@ -20,17 +20,22 @@ internal static class SetNetwork
             Description = "nat with a VLAN: the router in the VLAN, through which guests reach the outside; none: they use the host's default route",
             HelpName = "IPV4",
         };
+        var uplink = new Option<string?>("--uplink") { Description = "another NIC or bridge to connect to; auto: Kcore chooses it", HelpName = "IFACE" };
         var nat = new Option<bool?>("--enable-outbound-nat") { Description = "guests use the address of the host for outgoing connections; =false: their own" };
         var isolated = new Option<bool?>("--isolated") { Description = "vxlan: block traffic to and from other networks and hosts; =false: allow it" };
         var dhcp = new Option<bool?>("--dhcp") { Description = "vxlan: assign addresses by DHCP; =false: do not" };
         var adopt = new Option<string?>("--adopt") { Description = "vxlan: accept guests of libvirt, Incus and LXC: any, reserved or off", HelpName = "WHICH" };
         var ipv6 = new Option<bool?>("--ipv6") { Description = "vxlan, nat and routed: give guests an IPv6 address in addition; =false: do not" };
         var ipv6Prefix = new Option<string?>("--ipv6-prefix") { Description = "like --ipv6, with a prefix that your router sends to the hosts", HelpName = "PREFIX/64" };
-        var target = new Option<string?>("--target-node") { Description = "the node of the network, if several have one of this name", HelpName = "NODE" };
+        var target = new Option<string?>("--target-node")
+        {
+            Description = "the node of the network, if several have one of this name; in a network on all nodes, the only node that gets --uplink",
+            HelpName = "NODE",
+        };
         var command = new CommandWithExamples(
             "network", "Change settings or published ports of a network. Its guests stay connected.", "kctl set network lab --publish 8080:web-01:80", "kctl set network private --dhcp --isolated=false")
         {
-            name, publish, unpublish, externalIp, router, nat, isolated, dhcp, adopt, ipv6, ipv6Prefix, target,
+            name, publish, unpublish, externalIp, uplink, router, nat, isolated, dhcp, adopt, ipv6, ipv6Prefix, target,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -48,6 +53,7 @@ internal static class SetNetwork
                 Publish = added.Length == 0 ? null : [.. added],
                 Unpublish = removed.Length == 0 ? null : [.. ports.Where(p => Array.Exists(removed, r => IsPort(p, r)))],
                 ExternalIp = parsed.GetValue(externalIp),
+                Uplink = parsed.GetValue(uplink),
                 VlanRouter = parsed.GetValue(router),
                 EnableOutboundNat = parsed.GetValue(nat),
                 Isolated = parsed.GetValue(isolated),
@@ -61,7 +67,7 @@ internal static class SetNetwork
                 throw CommandFailure.Invalid("nothing to change was given", "kctl help set network");
             }
 
-            session.PrintReceipt(Send(session.Client, now, change));
+            session.PrintReceipt(Send(session.Client, now.AllNodes == true ? now with { TargetNode = parsed.GetValue(target) } : now, change));
         });
     }
 
@@ -80,7 +86,7 @@ internal static class SetNetwork
         {
             return send();
         }
-        catch (ProblemException failure) when (failure.Problem.Next?.StartsWith("kctl publish", StringComparison.Ordinal) != true)
+        catch (ProblemException failure) when (failure.Problem.Next?.Split(' ') is not ["kctl", "publish" or "set", ..])
         {
             // The daemon suggests how to create such a network.
             throw failure.With(failure.Problem with { Next = $"kctl describe network {request.Name}" });
@@ -91,7 +97,7 @@ internal static class SetNetwork
     private static CreateNetworkRequest Present(KcoreClient client, string name, string? node)
     {
         CreateNetworkRequest[] found =
-            [.. NetworkSpecs.Present(client, name).Where(n => node is null || n.TargetNode == node).DistinctBy(NetworkSpecs.HomeOf)];
+            [.. NetworkSpecs.Present(client, name).Where(n => node is null || n.TargetNode == node || n.AllNodes == true).DistinctBy(NetworkSpecs.HomeOf)];
         return found switch
         {
             [var only] => only,

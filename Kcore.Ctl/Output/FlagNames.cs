@@ -20,6 +20,7 @@ internal static partial class FlagNames
         ["nics"] = "--network",
         ["sshKeys"] = "--ssh-key",
         ["macAddress"] = "--mac",
+        ["nodeUplinks"] = "--uplink",
         ["desiredState"] = "--stopped",
         ["retireAfterSeconds"] = "--retire-after",
     }.ToFrozenDictionary(StringComparer.Ordinal);

@@ -40,6 +40,11 @@ internal static class NetworkText
             .Add("Outbound NAT", network.OutboundNat ? "enabled" : "disabled")
             .Add("Allowed TCP ports", Ports(network.AllowedTcpPorts))
             .Add("Allowed UDP ports", Ports(network.AllowedUdpPorts));
+        if (network.AllNodes == true)
+        {
+            labels.Add("All nodes", "yes");
+        }
+
         if (network.Ipv6Cidr is { } prefix)
         {
             labels.Add("IPv6 prefix", prefix).Add("IPv6 gateway", network.Ipv6Gateway ?? "-");
@@ -149,6 +154,7 @@ internal static class NetworkText
     public static string NodeLine(NetworkDetail network, NetworkNode node)
     {
         string place = node.Subnet is { } subnet ? $" (subnet: {subnet})"
+            : node.Uplink is { } uplink ? $" (uplink: {uplink})"
             : network.Overlay ? $" (vtep: {node.Vtep ?? "unknown"})"
             : (node.External ?? network.ExternalIp) is { } external ? $" (external: {external})"
             : "";

@@ -32,7 +32,7 @@ internal sealed class NetworkEndpoints(NetworkService networks, NetworkReports n
         {
             bool updates = context.Flag("update");
             return context.Flag("dryRun") ? (await networks.TryAsync([request], updates, token))[0]
-                : request.MoveHostIp == true ? await CreateOnHostAsync(request, token)
+                : request is { MoveHostIp: true, AllNodes: not true } ? await CreateOnHostAsync(request, token)
                 : await networks.CreateAsync(request, updates, token);
         }));
         routes.MapPost(Routes.NetworkPlan, async context =>

@@ -6,7 +6,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
@@ -55,7 +54,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
                let place = node is { } id ? now.NameOf(id) : null
                orderby network.Name, place
                select Summarise(network, Members(network, now).Count(), now)
-                   with { Spec = NetworkRequest.Of(network.Name, PortChecks.Named(network.Spec, now), place) },
+                   with { Spec = NetworkService.RequestOf(network.Name, PortChecks.Named(network.Spec, now), place, now) },
         ];
     }
 
@@ -63,12 +62,16 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         network.Name,
         network.Spec.TypeName,
         Gateway(network, now)?.ToString() ?? "-",
-        network.Spec.Netmask,
+        network.Spec.HasGateway ? network.Spec.Netmask : "-",
         network.Spec.VlanId,
         network.Spec.Type == NetworkType.Vxlan,
-        network.Spec.IsRouted ? ContainerBridge.NameOf(network.Name) : DerivedNames.Bridge(network.Name),
+        network.Spec.IsRouted ? ContainerBridge.NameOf(network.Name)
+            : (network.Spec.AllNodes ? now.View.PartOf(network.Uid, self.Id)?.Connection?.Bridge : null) ?? DerivedNames.Bridge(network.Name),
         nodes,
-        network.Fault);
+        network.Fault)
+    {
+        AllNodes = network.Spec.AllNodes ? true : null,
+    };
 
     /// <summary>
     /// Selects the copy of a network on a node. Only nodes that have a copy are considered, so a name that several nodes share can still be unambiguous.
@@ -95,7 +98,11 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         uint vni = spec.IsRouted ? TransitIntent.Vni : DerivedNames.Vni(network.Name);
         now.View.Pools.TryGetValue(network.Uid, out PoolFact? pool);
         Underlay link = underlay.Current;
-        string? parent = spec.Uplink == NetworkSpec.NoUplink ? link.Advertised.Interface : network.Home != self.Id ? spec.Uplink : spec.Uplink ?? link.Gateway ?? options.GatewayInterface ?? link.Advertised.Interface;
+        NodeId shown = network.Home ?? (spec.AllNodes && !string.IsNullOrWhiteSpace(targetNode) ? now.FindNode(targetNode.Trim()) : null) ?? self.Id;
+        LanConnection? connection = now.View.PartOf(network.Uid, shown)?.Connection;
+        string? parent = spec.Uplink == NetworkSpec.NoUplink ? link.Advertised.Interface
+            : connection?.Uplink ?? spec.UplinkOf(shown)
+                ?? (network.Home != self.Id ? null : link.Gateway ?? options.GatewayInterface ?? link.Advertised.Interface);
         ImmutableArray<PublishedUrls> ports = [.. Published(network, now)];
         return new NetworkDetail
         {
@@ -103,12 +110,13 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             Uid = network.Uid.ToString(),
             Type = spec.TypeName,
             Overlay = overlay,
+            AllNodes = spec.AllNodes ? true : null,
             Bridge = spec.IsRouted ? ContainerBridge.NameOf(network.Name)
                 : network.Home == self.Id ? LocalIntents.BridgeOf(network)
-                : DerivedNames.Bridge(network.Name),
+                : connection?.Bridge ?? DerivedNames.Bridge(network.Name),
             GatewayIp = Gateway(network, now)?.ToString() ?? "-",
-            InternalNetmask = spec.Netmask,
-            NetworkCidr = spec.Subnet.ToString(),
+            InternalNetmask = spec.HasGateway ? spec.Netmask : "-",
+            NetworkCidr = spec.HasGateway ? spec.Subnet.ToString() : "-",
             Vlan = spec.VlanId,
             OutboundNat = spec.OutboundNat,
             AllowedTcpPorts = spec.Ports.Allowed(TransportProtocol.Tcp),
@@ -123,7 +131,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             Vni = overlay ? (int)vni : null,
             VxlanDevice = overlay ? DerivedNames.VxlanDevice(vni) : null,
             Encryption = overlay ? spec.EncryptionName : null,
-            Mtu = Mtu(network, parent, link, now),
+            Mtu = spec.AllNodes ? connection?.Mtu : Mtu(network, parent, link, now),
             AddressReuse = overlay ? NetworkSpec.NameOf(spec.Reuse) : null,
             Isolated = overlay ? spec.Isolated : null,
             Dhcp = overlay ? spec.Dhcp : null,
@@ -151,7 +159,9 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
 
     /// <summary>In a routed network, each node is the gateway of its own subnet. Null while this node has none.</summary>
     private IPAddress? Gateway(Network network, CatalogSnapshot now) =>
-        network.Spec.IsRouted ? now.View.Leases.Values.FirstOrDefault(l => l.Network == network.Uid && l.Node == self.Id)?.Address : network.Spec.Gateway;
+        network.Spec.IsRouted ? now.View.Leases.Values.FirstOrDefault(l => l.Network == network.Uid && l.Node == self.Id)?.Address
+        : network.Spec.HasGateway ? network.Spec.Gateway
+        : null;
 
     /// <summary>Counts the subnets of a routed network. The addresses of containers are known only to the plugin on their host.</summary>
     private static PoolUsage SubnetUsage(Network network, CatalogSnapshot now)
@@ -193,7 +203,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
     private NetworkNode Describe(Network network, NodeId node, ParticipationFact fact, CatalogSnapshot now) => new(
         now.NameOf(node),
         node.ToString(),
-        network.Home is not null ? null
+        !network.IsOverlay ? null
             : IntentBuilder.IsEncrypted(network) ? MeshIntents.AddressOf(node, now.View)?.ToString()
             : now.View.Nodes.TryGetValue(node, out NodeFact? host) ? host.Vtep.ToString() : null,
         fact.State.ToString(),
@@ -202,10 +212,12 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         network.Home is not null && network.Spec.Type == NetworkType.Nat ? LocalNetworkChecks.ExternalOf(network.Spec, node, now.View)?.ToString() : null,
         now.View.Nodes.TryGetValue(node, out NodeFact? software) && OlderNodes.MissingOn(node, software, network.Spec, now) is { } missing ? missing
             : node == self.Id ? FirewallWarning(network)
-            : network.Home is null && (IntentBuilder.IsEncrypted(network) ? paths.Mesh : paths.Direct).Current.Of(node) is { } sight ? PathFinding.Of(now.NameOf(node), sight, underlay.Current)?.What
+            : network.IsOverlay && (IntentBuilder.IsEncrypted(network) ? paths.Mesh : paths.Direct).Current.Of(node) is { } sight
+                ? PathFinding.Of(now.NameOf(node), sight, underlay.Current)?.What
             : null)
     {
         Subnet = SubnetOf(network, node, now)?.ToString(),
+        Uplink = network.Spec.AllNodes ? fact.Connection?.Uplink : null,
     };
 
     /// <summary>Lists firewall rules of other programs on this host that drop traffic which the network needs.</summary>
@@ -215,7 +227,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         string[] blocks =
         [
             .. kernel.Status.Current.Blocks
-                .Where(b => b.Bridge is { } hit ? hit == bridge : network.Home is null || b.Family == NftSkeleton.Bridge)
+                .Where(b => b.Bridge is { } hit ? hit == bridge : network.IsOverlay || b.Family == NftSkeleton.Bridge)
                 .Select(b => b.ToString()),
         ];
         return blocks.Length == 0 ? null : string.Join("; ", blocks);
@@ -228,7 +240,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
     private static IEnumerable<(NodeId Node, ParticipationFact Fact)> Members(Network network, CatalogSnapshot now) =>
         now.View.ParticipantsOf(network.Uid).Where(p =>
             now.Gossip.Members.Find(p.Node) is not { Status: MemberStatus.Left }
-            && (network.Home is null
+            && (network.Spec.AllNodes ? !now.IsWitness(p.Node)
+                : network.Home is null
                 ? !(now.View.Nodes.TryGetValue(p.Node, out NodeFact? host) && host.VxlanDisabled)
                 : p.Node == network.Home));
 }

@@ -33,6 +33,8 @@ internal static class OlderNodes
         bool hasIpv6 = spec.Prefix6 is not null;
         string[] missing =
         [
+            .. spec.AllNodes && software is { Level: < NetworkSpec.UplinkLevel, IsWitness: false }
+                ? ["has no bridge networks on all nodes"] : Array.Empty<string>(),
             .. spec.VlanRouter is not null && software.Level < NetworkSpec.VlanRouterLevel ? ["does not use the router in the VLAN"] : Array.Empty<string>(),
             .. hasIpv6 && software.Level < (spec.IsRouted ? NodeSubnets.Ipv6Level : Ipv6.Level) ? ["gives guests no IPv6 addresses"] : Array.Empty<string>(),
             .. !ports.IsEmpty && spec.Type == NetworkType.Vxlan && software.Level < PortChecks.Level ? ["does not publish ports of vxlan networks"]

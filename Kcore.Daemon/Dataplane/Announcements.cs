@@ -50,6 +50,12 @@ internal static class Announcements
                 arrived.Add(step.Device);
                 networks.Add(step.Origin.Overlay);
             }
+            else if (step is DataplaneStep.Enslave or DataplaneStep.CreateLink { Link: Link.Vlan { Master: not null } })
+            {
+                // With a new uplink, all guests are behind another port of the switch.
+                arrived.UnionWith(intent.Locals.Where(l => l.Name == step.Origin.Overlay).SelectMany(l => l.LocalNics).Select(n => n.Device));
+                networks.Add(step.Origin.Overlay);
+            }
         }
 
         foreach ((string bridge, LocalNicIntent nic, bool isPhysical) in intent.Overlays.Where(o => networks.Contains(o.Name)).SelectMany(o => Arrived(o.LocalNics).Select(n => (o.Bridge, n, false)))

@@ -189,6 +189,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
                     Blocks = ForeignFirewall.Blocks(_foreign, nftError is null ? _nft : null, observed.BridgedFramesPassFirewall, desired),
                     NeededTraffic = _foreign.BaseChains.IsEmpty ? null : [.. NeededPackets.Of(nftError is null ? _nft : null, observed.BridgedFramesPassFirewall, desired).Select(p => p.Traffic)],
                     ForeignError = _foreignError,
+                    Outages = UplinkCarrier.Outages(desired, observed),
                     GuestPorts = observed.GuestPorts,
                 };
             }
@@ -303,6 +304,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         desired.Links.Select(l => l.Value.Name)
             .Concat(desired.Uplinks.Select(u => u.Value.Device))
             .Concat(desired.Links.Select(l => (l.Value as Link.Vlan)?.Parent).OfType<string>())
+            .Concat(UplinkCarrier.Watched(desired, observed))
             .Concat(observed.Owned.Links.Select(l => l.Name))
             .ToHashSet(StringComparer.Ordinal),
         plan.Refusals.Any(r => !r.IsGuestGone))

@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using Kcore.Daemon.Attachments;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
@@ -31,6 +32,9 @@ internal sealed record PassResult(
 
     public string? ForeignError { get; init; }
 
+    /// <inheritdoc cref="UplinkCarrier.Outages"/>
+    public IReadOnlyDictionary<string, string> Outages { get; init; } = FrozenDictionary<string, string>.Empty;
+
     /// <inheritdoc cref="ObservedState.GuestPorts"/>
     public ImmutableArray<GuestPort> GuestPorts { get; init; } = [];
 
@@ -49,7 +53,8 @@ internal sealed record PassResult(
             .Concat(intent.Locals.Select(n => (n.Name, n.LocalNics)))
             .Concat(intent.Routed.Select(r => (r.Name, LocalNics: ImmutableArray<LocalNicIntent>.Empty)))
             .DistinctBy(n => n.Name, StringComparer.Ordinal)
-            .ToImmutableSortedDictionary(n => n.Name, n => Health(n.Name, n.LocalNics, last.Networks.GetValueOrDefault(n.Name)), StringComparer.Ordinal),
+            .ToImmutableSortedDictionary(
+                n => n.Name, n => Health(n.Name, n.LocalNics, last.Networks.GetValueOrDefault(n.Name), intent), StringComparer.Ordinal),
         null,
         Plan.HeldBack.Length,
         Plan.HeldBackReason,
@@ -79,16 +84,21 @@ internal sealed record PassResult(
         ];
     }
 
-    private NetworkHealth Health(string network, ImmutableArray<LocalNicIntent> nics, NetworkHealth? last)
+    private NetworkHealth Health(string network, ImmutableArray<LocalNicIntent> nics, NetworkHealth? last, DataplaneIntent intent)
     {
         Refusal? refusal = Plan.Refusals.FirstOrDefault(r => r.Overlay == network && r is { Nic: null, Blocks: true });
         string? failure = NftError
             ?? refusal?.Reason
             ?? Failures.FirstOrDefault(f => f.Step.Origin is { Nic: null } origin && (origin.Overlay == network || origin.Overlay.Length == 0))?.Error;
+        string? outage = failure is null ? Outages.GetValueOrDefault(network) : null;
+        LanConnection? connection = intent.Locals.FirstOrDefault(n => n.Name == network)?.Connection;
         return new NetworkHealth(failure, nics.DistinctBy(n => n.Name, StringComparer.Ordinal).ToImmutableSortedDictionary(n => n.Name, Of, StringComparer.Ordinal))
         {
             IsPending = NftError is null && refusal is { IsPending: true },
-            Shortfalls = [.. Plan.Refusals.Where(r => r.Overlay == network && r.IsShortfall).Select(r => r.Reason)],
+            Connection = connection is null ? null : connection with { IsDown = outage is not null },
+            Outage = outage,
+            Shortfalls =
+                [.. outage is null ? [] : (string[])[outage], .. Plan.Refusals.Where(r => r.Overlay == network && r.IsShortfall).Select(r => r.Reason)],
         };
 
         NicHealth Of(LocalNicIntent nic)

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
@@ -83,6 +84,12 @@ internal sealed record NetworkHealth(string? Failure, ImmutableSortedDictionary<
 
     /// <inheritdoc cref="Refusal.IsPending"/>
     public bool IsPending { get; init; }
+
+    /// <inheritdoc cref="LocalNetworkIntent.Connection"/>
+    public LanConnection? Connection { get; init; }
+
+    /// <summary>Why the uplink carries nothing (<see cref="UplinkCarrier"/>). The NICs are not affected, so that VMs start without the cable.</summary>
+    public string? Outage { get; init; }
 
     /// <summary>Functions that do not work for guests although the network is ready, each with a remedy (<see cref="Refusal.IsShortfall"/>).</summary>
     public ImmutableArray<string> Shortfalls { get; init; } = [];

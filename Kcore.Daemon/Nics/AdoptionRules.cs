@@ -36,7 +36,7 @@ internal static class AdoptionRules
 
         foreach (GuestPort port in ports.Where(p => !set.Watched.Any(r => r.Port == p.Identity)))
         {
-            if (view.Networks.Values.FirstOrDefault(n => n.Conflict is null && DerivedNames.Bridge(n.Name) == port.Bridge) is { } network
+            if (view.Networks.Values.FirstOrDefault(n => n is { IsOverlay: true, Conflict: null } && DerivedNames.Bridge(n.Name) == port.Bridge) is { } network
                 && Of(port, network, set, view, self, isOff) is { } step)
             {
                 yield return step;

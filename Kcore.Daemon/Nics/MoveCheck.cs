@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Gossip;
@@ -79,7 +80,7 @@ internal static class MoveCheck
                 next: $"kctl move nic {nic.Fact.Name} --network {here.Name} --to {now.NameOf(to)} --netns {KctlCommand.Quoted(nic.Fact.Netns)}");
         }
 
-        return here.Home is null ? Leased(nic, to, here, now) : Bridged(nic, to, here, now);
+        return here.IsOverlay ? Leased(nic, to, here, now) : here.Spec.AllNodes ? InLan(nic, to, here, force, now) : Bridged(nic, to, here, now);
     }
 
     /// <summary>Refuses if the present node is not alive, because its guests may still be running.</summary>
@@ -142,7 +143,7 @@ internal static class MoveCheck
             throw Precondition($"network '{network.Name}' is in conflict: {conflict}", $"kctl describe network {network.Name}");
         }
 
-        if (network.Home is null && vxlanDisabled)
+        if (network.IsOverlay && vxlanDisabled)
         {
             throw Precondition($"VXLAN is disabled on node {name} ({node}); network '{network.Name}' is not there", "kctl get nodes -o wide", "other nodes have the network");
         }
@@ -167,17 +168,28 @@ internal static class MoveCheck
                 $"kctl network release-orphans {network.Name} gives the address up");
         }
 
-        (NodeId _, ParticipationFact? part) = now.View.ParticipantsOf(network.Uid).FirstOrDefault(p => p.Node == to);
-        return part is { State: ObjectState.Ready } ? new Movable(nic, to, network, lease) : throw Precondition(
-            $"network '{network.Name}' is not ready on node {now.NameOf(to)}{(part?.Reason is { } reason ? $": {reason}" : "")}",
-            $"kctl describe network {network.Name}");
+        return now.View.PartOf(network.Uid, to) is { State: ObjectState.Ready } ? new Movable(nic, to, network, lease) : throw NotReady(network, to, now);
     }
+
+    /// <param name="force">The guest no longer runs, so a node whose cable is missing is better than none.</param>
+    private static Movable InLan(HostedNic nic, NodeId to, Network network, bool force, CatalogSnapshot now) =>
+        now.View.PartOf(network.Uid, to) is { } part && (part.State == ObjectState.Ready || (force && part.Connection is { IsDown: true }))
+            ? new Movable(nic, to, network, null)
+            : throw NotReady(network, to, now);
+
+    private static RefusedException NotReady(Network network, NodeId node, CatalogSnapshot now) => Precondition(
+        $"network '{network.Name}' is not ready on node {now.NameOf(node)}{(now.View.PartOf(network.Uid, node)?.Reason is { } reason ? $": {reason}" : "")}",
+        $"kctl describe network {network.Name}");
 
     private static Movable Bridged(HostedNic nic, NodeId to, Network here, CatalogSnapshot now)
     {
         string target = now.NameOf(to);
         Network there = now.View.LocalNetworks.FirstOrDefault(n => n.Home == to && n.Name == here.Name)
-            ?? throw Precondition($"network '{here.Name}' is not on node {target}", KctlCommand.Of(here.Name, here.Spec, target), "it has to lead to the same physical network");
+            ?? throw Precondition(
+                $"network '{here.Name}' is not on node {target}",
+                KctlCommand.Of(here.Name, here.Spec, target),
+                "it has to lead to the same physical network",
+                LanAdvice.Hint);
         if (there.Spec.Type != NetworkType.Bridge || there.Conflict is not null)
         {
             throw Precondition(

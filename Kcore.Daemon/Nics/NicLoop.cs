@@ -116,7 +116,7 @@ internal sealed partial class NicLoop(
                 NetnsIdentity = before?.NetnsIdentity ?? IdentityOf(nic.Netns),
                 Ifname = nic.Ifname,
                 Address = nic.Address,
-                Local = network.Home is not null,
+                Local = !network.IsOverlay,
                 AllowSpoofing = nic.AllowSpoofing,
                 Vlans = VlanList.Read(nic.Vlans).List,
                 Prefix6 = before?.Prefix6 ?? (there is { HasIpv6: true } ? network.Prefix6?.BaseAddress : null),

@@ -92,7 +92,7 @@ internal sealed partial class NicService
             TrunkRules.Check(request.Name, request.Vlans, network, now);
             LeaseFact? reserved = now.View.ReservationOf(network.Uid, request.Name);
             CheckReserved(request, reserved, network);
-            IPAddress? given = network.Home is null ? null : LocalAddress(request, network, set);
+            IPAddress? given = network.IsOverlay ? null : LocalAddress(request, network, set, now);
             bool derivesMac = request.Mac is null && reserved is null;
             string seed = set.FreeSeed(request.Name, s => derivesMac && HolderOf(MacOf(s, network), network, set, now) is not null)
                 ?? throw new RefusedException(
@@ -116,7 +116,7 @@ internal sealed partial class NicService
                 NetnsIdentity = request.Netns is null ? null : guestIdentity,
                 Ifname = request.Ifname,
                 Wanted = request.Address,
-                Local = network.Home is not null,
+                Local = !network.IsOverlay,
                 Address = given,
                 AllowSpoofing = request.AllowSpoofing,
                 Vlans = request.Vlans,
@@ -156,8 +156,8 @@ internal sealed partial class NicService
         }
     }
 
-    /// <summary>Chooses the address on a network that exists only on this node. Returns null on a bridge network unless the request names an address.</summary>
-    private static IPAddress? LocalAddress(NicRequest request, Network network, AttachmentSet set)
+    /// <summary>Chooses the address on a nat or bridge network. Returns null on a bridge network unless the request names an address.</summary>
+    private static IPAddress? LocalAddress(NicRequest request, Network network, AttachmentSet set, CatalogSnapshot now)
     {
         ImmutableArray<AttachmentRecord> present = set.On(network.Uid);
         if (network.Spec.Ports.Rules.FirstOrDefault(r => r.Nic is null) is { } allowed && present.Length > 0)
@@ -170,8 +170,14 @@ internal sealed partial class NicService
 
         if (request.Address is { } wanted)
         {
-            return present.FirstOrDefault(r => wanted.Equals(r.Address)) is { } holder
-                ? throw new RefusedException(ErrorCode.AlreadyExists, $"address {wanted} of network '{network.Name}' belongs to NIC '{holder.Name}'", ["without --ip it gets a free address"], $"kctl get nics --network {network.Name}")
+            string? holder = present.FirstOrDefault(r => wanted.Equals(r.Address))?.Name
+                ?? now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Node != now.Gossip.Members.Self && wanted.Equals(n.Fact.Address))?.Fact.Name;
+            return holder is not null
+                ? throw new RefusedException(
+                    ErrorCode.AlreadyExists,
+                    $"address {wanted} of network '{network.Name}' belongs to NIC '{holder}'",
+                    ["without --ip it gets a free address"],
+                    $"kctl get nics --network {network.Name}")
                 : wanted;
         }
 

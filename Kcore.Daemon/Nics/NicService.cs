@@ -208,6 +208,15 @@ internal sealed partial class NicService(
     /// <exception cref="RefusedException">InvalidArgument: no guest of the network can have it.</exception>
     public static void CheckAddress(IPAddress? address, Network network)
     {
+        if (address is not null && !network.Spec.HasGateway)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                $"ip {address} cannot be assigned, because the subnet of network '{network.Name}' is unknown",
+                ["its guests get their addresses from the LAN", "gatewayIp in its manifest sets the subnet"],
+                $"kctl get networks {network.Name} -o yaml");
+        }
+
         if (address is { } wanted && (!network.Spec.Subnet.Contains(wanted) || wanted.Equals(network.Spec.Gateway)))
         {
             throw new RefusedException(
@@ -358,16 +367,17 @@ internal sealed partial class NicService(
         NicFact fact = nic.Fact;
         bool isOwn = nic.Node == self.Id;
         Network? network = now.View.NetworksByUid.GetValueOrDefault(fact.Network);
+        LanConnection? lan = network is { Spec.AllNodes: true } ? now.View.PartOf(network.Uid, nic.Node)?.Connection : null;
         var stated = new NicInfo(
             fact.Name,
             network?.Name ?? fact.Network.ToString(),
             isOwn ? self.Name : now.NameOf(nic.Node),
             DerivedNames.MacText(fact.Mac),
             fact.Address is null || network is null ? fact.Address?.ToString() : $"{fact.Address}/{network.Spec.PrefixLength}",
-            network?.Spec.Gateway.ToString() ?? "",
-            MtuOf(nic.Node, network, now),
+            network is { Spec.HasGateway: true } ? network.Spec.Gateway.ToString() : "",
+            lan?.Mtu ?? MtuOf(nic.Node, network, now),
             fact.Device,
-            network is null ? "" : isOwn ? LocalIntents.BridgeOf(network) : DerivedNames.Bridge(network.Name),
+            network is null ? "" : lan?.Bridge ?? (isOwn ? LocalIntents.BridgeOf(network) : DerivedNames.Bridge(network.Name)),
             fact.AttachmentId.ToString(),
             fact.State.ToString(),
             fact.Netns,
@@ -389,7 +399,7 @@ internal sealed partial class NicService(
 
     private static int MtuOf(NodeId node, Network? network, CatalogSnapshot now) =>
         !now.View.Nodes.TryGetValue(node, out NodeFact? host) ? 0
-        : network?.Home is not null ? host.UnderlayMtu
+        : network is { IsOverlay: false } ? host.UnderlayMtu
         : network is not null && IntentBuilder.IsEncrypted(network) ? KernelFacts.EncryptedMtu(host.UnderlayMtu, host.Vtep)
         : KernelFacts.OverlayMtu(host.UnderlayMtu, host.Vtep);
 

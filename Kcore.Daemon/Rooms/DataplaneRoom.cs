@@ -1,6 +1,7 @@
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Apply;
+using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.ClusterAddresses;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Firewalls;
@@ -46,6 +47,8 @@ internal static class DataplaneRoom
         .AddSingleton(p => Dhcp(options.Node, p))
         .AddSingleton(new JsonRecordFile<HostBridge>(Path.Combine(options.Node.DataDir, "host-bridge.json"), HostBridgeJson.Default.HostBridge))
         .AddSingleton(new JsonRecordFile<AddedPermit[]>(Path.Combine(options.Node.DataDir, "firewall.json"), AddedPermitJson.Default.AddedPermitArray))
+        .AddSingleton(p => ActivatorUtilities.CreateInstance<UplinkCards>(p, new JsonRecordFile<Dictionary<string, CardMemory>>(
+            Path.Combine(options.Node.DataDir, "uplink-cards.json"), CardMemoryJson.Default.DictionaryStringCardMemory)))
         .AddSingleton(new NetworkdPorts("/run/systemd"))
         .AddLoop<DataplaneLoop>((kernel, token) => kernel.RunAsync(token))
         .AddLoop<HostProber>((hosts, token) => hosts.RunAsync(token))

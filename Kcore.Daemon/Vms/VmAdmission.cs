@@ -111,7 +111,7 @@ internal sealed class VmAdmission(
 
         CheckName(name, vm.Id);
         CheckOrder(vm with { Name = name }, present: null);
-        if (!quorum.Current.HasQuorum && vm.Nics.Any(nic => now.View.Find(nic.Network, self.Id).Home is null))
+        if (!quorum.Current.HasQuorum && vm.Nics.Any(nic => now.View.Find(nic.Network, self.Id).IsOverlay))
         {
             throw quorum.NoQuorum($"VM '{vm.Name}' was not renamed, because the cluster's log has the name of its address", "");
         }
@@ -199,7 +199,7 @@ internal sealed class VmAdmission(
                 $"kctl detach nic {vm} --network {network.Name}");
         }
 
-        if (network.Home is null && network.Spec.EmergencyReserve == 0 && !quorum.Current.HasQuorum)
+        if (network.IsOverlay && network.Spec.EmergencyReserve == 0 && !quorum.Current.HasQuorum)
         {
             throw nics.NoAddress(vm, network.Name, verb);
         }

@@ -15,6 +15,7 @@ internal static class NetworkManifest
         {
             Name = name,
             Type = type,
+            AllNodes = spec.Flag("allNodes"),
             ExternalIp = spec.Text("externalIp"),
             GatewayIp = spec.Text("gatewayIp"),
             InternalNetmask = spec.Text("internalNetmask", "netmask"),
@@ -24,6 +25,7 @@ internal static class NetworkManifest
             NoOutboundNat = outboundNat == false,
             TargetNode = spec.Text("targetNode"),
             Uplink = spec.Text("uplink"),
+            NodeUplinks = spec.Labels("nodeUplinks"),
             Publish = spec.Texts("publish"),
             Exclude = spec.Texts("exclude"),
             Encryption = spec.Text("encryption"),

@@ -59,6 +59,9 @@ internal sealed class NetworkReturn(TransferContext context, ReceiptWarnings not
         // A vxlan network on selected nodes is one network, which gets another node. The address of a host must not be used twice.
         CreateNetworkRequest wanted = Array.Find(others, n => NetworkSpecs.HomeOf(n) is null) is { } shared ? shared with { TargetNode = node }
             : was with { TargetNode = was.TargetNode is null ? null : node, Publish = null, ExternalIp = others.Length == 0 ? was.ExternalIp : null };
+
+        // Nodes that the cluster does not have lose their uplinks.
+        wanted = wanted with { NodeUplinks = wanted.NodeUplinks?.RemoveRange(wanted.NodeUplinks.Keys.Except(nodes)) };
         try
         {
             Send(wanted);

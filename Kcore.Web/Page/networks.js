@@ -30,17 +30,21 @@ const createNetwork = data => open("Create a network", [
   field("Name", "name", { required: true, maxlength: 63, autofocus: true }),
   choice("Type", "type", [
     { value: "vxlan", label: "vxlan: guests on all nodes" }, { value: "nat", label: "nat: guests on one node, behind its address" },
-      { value: "bridge", label: "bridge: guests in the LAN of a network card" },
+    { value: "lan", label: "bridge on all nodes: guests in the LAN of the hosts" },
+    { value: "bridge", label: "bridge on one node: guests in the LAN of one of its NICs" },
   ], "vxlan"),
-  field("Gateway address of the guests", "gateway", { required: true, placeholder: "10.250.0.1/24" }),
+  only("type", "vxlan nat bridge", field("Gateway address of the guests", "gateway", { required: true, placeholder: "10.250.0.1/24" })),
+  only("type", "lan", h("p", { class: "quiet" }, "If a host has its own address on that NIC, the address moves to a bridge, one host at a time.")),
   only("type", "vxlan",
     choice("Encryption", "encryption", [{ value: "", label: "as set for the cluster" }, "wireguard", "none"], ""),
     choice("Other networks and nodes", "isolated", [{ value: "", label: "can reach the guests" }, { value: "true", label: "are blocked" }], ""),
     choice("Addresses of the guests", "ipv6", [{ value: "", label: "IPv4" }, { value: "true", label: "IPv4 and IPv6" }], "")),
   only("type", "nat bridge", choice("Node", "node", alive(data.nodes), data.status.node)),
-  only("type", "bridge", field("Network card or bridge", "uplink", { placeholder: "eth1" })),
+  only("type", "lan bridge", field("NIC or bridge", "uplink", { placeholder: "that of the host's own address" })),
 ], "Create", async form => {
-  await send("POST", "/v1/networks", {
+  await send("POST", "/v1/networks", form.type === "lan" ? {
+    name: form.name, type: "bridge", allNodes: true, ...form.uplink ? { uplink: form.uplink } : {},
+  } : {
     name: form.name, type: form.type, gatewayIp: form.gateway,
     ...form.type === "vxlan" ? { ...form.encryption ? { encryption: form.encryption } : {}, ...form.isolated ? { isolated: true } : {}, ...form.ipv6 ? { ipv6: true } : {} } : { targetNode: form.node },
     ...form.type === "bridge" && form.uplink ? { uplink: form.uplink } : {},

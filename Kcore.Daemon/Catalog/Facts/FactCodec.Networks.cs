@@ -108,6 +108,9 @@ internal static partial class FactCodec
             : throw new WireFormatException("an excluded address is outside of the subnet");
     }
 
+    private static LanConnection Connection(ref MapFields f, LanConnection? v) =>
+        new(f.Text(1, v?.Uplink), f.Text(2, v?.Bridge), (int)f.Number(3, (ulong?)v?.Mtu, int.MaxValue)) { IsDown = f.OptionalFlag(4, v?.IsDown) };
+
     private static void WriteNodes(ref MessagePackWriter writer, NodeSelection nodes)
     {
         writer.WriteArrayHeader(2);

@@ -129,7 +129,10 @@ internal static partial class FactCodec
     private static ParticipationFact Participation(ref MapFields f, ParticipationFact? v) => new(
         new NetworkUid(f.Id(1, v?.Network.Value)),
         (ObjectState)f.Number(2, (ulong?)v?.State, 255),
-        f.OptionalText(3, v?.Reason));
+        f.OptionalText(3, v?.Reason))
+    {
+        Connection = f.Map(4, v?.Connection, Connection),
+    };
 
     private static NicFact Nic(ref MapFields f, NicFact? v) => new(
         new AttachmentId(f.Id(1, v?.AttachmentId.Value)),

@@ -85,11 +85,15 @@ internal enum ObjectState
 }
 
 /// <summary>The participation of a node in a network.</summary>
-internal sealed record ParticipationFact(NetworkUid Network, ObjectState State, string? Reason);
+internal sealed record ParticipationFact(NetworkUid Network, ObjectState State, string? Reason)
+{
+    /// <summary>Null for a network without an uplink, and from nodes below <see cref="NetworkSpec.UplinkLevel"/>.</summary>
+    public LanConnection? Connection { get; init; }
+}
 
 /// <summary>A NIC, published by the node that hosts it.</summary>
 /// <param name="Address">Null until the lease is committed.</param>
-/// <param name="LeaseIndex">Log index of the lease. If two nodes publish the same MAC, the later lease wins.</param>
+/// <param name="LeaseIndex">Log index of the lease; without one, of the last move. If two nodes publish the same MAC, the later one wins.</param>
 /// <param name="Netns">The network namespace that the NIC leads into; null for a TAP.</param>
 internal sealed record NicFact(
     AttachmentId AttachmentId,

@@ -48,10 +48,16 @@ internal sealed record NetworkSpec
     /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on use <see cref="VlanRouter"/>.</summary>
     public const int VlanRouterLevel = 11;
 
+    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on know <see cref="AllNodes"/>, and change uplinks.</summary>
+    public const int UplinkLevel = 16;
+
     public required NetworkType Type { get; init; }
 
     /// <summary>IPv4 address. Together with <see cref="PrefixLength"/> it defines the subnet.</summary>
     public required IPAddress Gateway { get; init; }
+
+    /// <summary>False for a network with <see cref="AllNodes"/> whose subnet is unknown. It has 0.0.0.0/8 instead, which overlaps no other one.</summary>
+    public bool HasGateway => !Gateway.Equals(IPAddress.Any);
 
     /// <summary>8 to 30.</summary>
     public required int PrefixLength { get; init; }
@@ -176,14 +182,16 @@ internal sealed record NetworkSpec
     {
         ImmutableArray<SpecDifference>.Builder fields = ImmutableArray.CreateBuilder<SpecDifference>();
         Compare("type", TypeName, other.TypeName);
-        Compare("gatewayIp", Gateway.ToString(), other.Gateway.ToString());
-        Compare("internalNetmask", Netmask, other.Netmask);
+        Compare("allNodes", AllNodes ? "true" : "false", other.AllNodes ? "true" : "false");
+        Compare("gatewayIp", HasGateway ? Gateway.ToString() : null, other.HasGateway ? other.Gateway.ToString() : null);
+        Compare("internalNetmask", HasGateway ? Netmask : null, other.HasGateway ? other.Netmask : null);
         Compare("externalIp", ExternalIp?.ToString(), other.ExternalIp?.ToString());
         Compare("vlanId", VlanId.ToString(CultureInfo.InvariantCulture), other.VlanId.ToString(CultureInfo.InvariantCulture));
         Compare("vlanRouter", VlanRouter?.ToString(), other.VlanRouter?.ToString());
         Compare("enableOutboundNat", OutboundNat ? "true" : "false", other.OutboundNat ? "true" : "false");
         Compare("targetNode", TargetNode, other.TargetNode);
         Compare("uplink", Uplink, other.Uplink);
+        Compare("nodeUplinks", NodeUplinks.Text, other.NodeUplinks.Text);
         Compare("publish", Ports.Text, other.Ports.Text);
         Compare("exclude", Excluded.Text, other.Excluded.Text);
         Compare("encryption", EncryptionName, other.EncryptionName);
@@ -202,7 +210,7 @@ internal sealed record NetworkSpec
         {
             if (!string.Equals(mine, theirs, StringComparison.Ordinal))
             {
-                fields.Add(new SpecDifference(field, theirs ?? "(none)", mine ?? "(none)"));
+                fields.Add(new SpecDifference(field, theirs ?? "(none)", mine ?? "(none)") { IsOfLan = AllNodes && other.AllNodes });
             }
         }
     }
@@ -211,10 +219,14 @@ internal sealed record NetworkSpec
 /// <param name="Field">The name of the field in a manifest.</param>
 internal sealed record SpecDifference(string Field, string From, string To)
 {
+    /// <summary>True for a network with <see cref="NetworkSpec.AllNodes"/>. Its subnet is that of the LAN, which can be renumbered.</summary>
+    public bool IsOfLan { get; init; }
+
     /// <summary>
     /// True if the field can change while guests use the network. All other fields determine what guests have configured, or the addresses that the log assigns.
     /// </summary>
-    public bool IsChangeable => Field is "publish" or "externalIp" or "vlanRouter" or "enableOutboundNat" or "isolated" or "dhcp" or "adopt" or "ipv6";
+    public bool IsChangeable => Field is "publish" or "externalIp" or "vlanRouter" or "enableOutboundNat" or "isolated" or "dhcp" or "adopt" or "ipv6"
+        or "uplink" or "nodeUplinks" || (IsOfLan && Field is "gatewayIp" or "internalNetmask");
 
     public override string ToString() => $"{Field}: {From} -> {To}";
 }

@@ -11,6 +11,9 @@ internal sealed record NodeUplinks(ImmutableArray<(NodeId Node, string Device)> 
 
     public static NodeUplinks None { get; } = new([]);
 
+    /// <summary>Null without entries.</summary>
+    public string? Text => Entries.IsEmpty ? null : string.Join(", ", Entries.Select(e => $"{e.Device} on node {e.Node.Short}"));
+
     public string? Of(NodeId node) => Entries.FirstOrDefault(e => e.Node == node).Device;
 
     /// <param name="device">Null removes the entry of the node.</param>

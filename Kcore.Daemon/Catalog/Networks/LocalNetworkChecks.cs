@@ -12,10 +12,7 @@ internal static class LocalNetworkChecks
     /// <exception cref="RefusedException">FailedPrecondition or AlreadyExists; the message names the conflict.</exception>
     public static void Check(string name, NetworkSpec spec, NodeId home, CatalogSnapshot now)
     {
-        foreach (Network other in now.View.LocalNetworks.Where(n => n.Home == home && n.Name != name))
-        {
-            CheckDevice(spec, other);
-        }
+        CheckDevices(name, spec, home, now);
 
         // The subnet of a bridge network belongs to an external network, so overlaps with it are allowed.
         if (!spec.IsTranslated)
@@ -68,11 +65,16 @@ internal static class LocalNetworkChecks
         : null;
 
     /// <summary>A device can be a port of only one bridge, and each VLAN id can exist only once on a device.</summary>
-    private static void CheckDevice(NetworkSpec spec, Network other)
+    /// <exception cref="RefusedException">FailedPrecondition: another network has the device on this node.</exception>
+    public static void CheckDevices(string name, NetworkSpec spec, NodeId node, CatalogSnapshot now)
     {
-        if (Leads(spec) && Leads(other.Spec) && spec.VlanId == other.Spec.VlanId && spec.Uplink == other.Spec.Uplink)
+        // Without an uplink, a network on all nodes finds the device by its subnet.
+        bool IsSame(NetworkSpec with) => spec.VlanId == with.VlanId && spec.UplinkOf(node) == with.UplinkOf(node)
+            && (spec.UplinkOf(node) is not null || spec.VlanId != 0 || (spec.AllNodes == with.AllNodes && (!spec.AllNodes || spec.Subnet == with.Subnet)));
+        IEnumerable<Network> here = now.View.AllNetworks.Where(n => n.Name != name && (n.Home == node || n.Spec.AllNodes));
+        if (Leads(spec) && here.FirstOrDefault(n => Leads(n.Spec) && IsSame(n.Spec)) is { } other)
         {
-            string device = spec.Uplink ?? "the gateway interface";
+            string device = spec.UplinkOf(node) ?? (spec.AllNodes ? "the NIC of the host's LAN" : "the gateway interface");
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 spec.VlanId == 0 ? $"{device} is the uplink of network '{other.Name}'" : $"VLAN {spec.VlanId} of {device} belongs to network '{other.Name}'",

@@ -62,9 +62,10 @@ internal sealed partial class NetworkService
 
         Network network = ToChange(requested, targetNode).Network;
         CatalogSnapshot snapshot = catalog.Current.Current;
-        CreateNetworkRequest now = NetworkRequest.Of(network.Name, PortChecks.Named(network.Spec, snapshot), network.Home is { } home ? snapshot.NameOf(home) : null);
+        CreateNetworkRequest now = RequestOf(
+            network.Name, PortChecks.Named(network.Spec, snapshot), network.Home is { } home ? snapshot.NameOf(home) : null, snapshot);
         bool translates = request.EnableOutboundNat ?? now.EnableOutboundNat;
-        return now with
+        return WithUplink(now, request.Uplink, targetNode, snapshot) with
         {
             Publish = [.. (now.Publish ?? []).Except(removed).Union(added)],
             ExternalIp = request.ExternalIp ?? now.ExternalIp,

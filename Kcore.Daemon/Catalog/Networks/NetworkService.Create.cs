@@ -55,11 +55,11 @@ internal sealed partial class NetworkService
             events.Add(
                 decision.Existing is null ? "NetworkCreated" : "NetworkChanged",
                 decision.Existing is not { } before ? $"network '{decision.Name}' created" : $"network '{decision.Name}' changed: " + ChangeText.Between(
-                    NetworkRequest.Of(decision.Name, before.Spec, null), NetworkRequest.Of(decision.Name, spec, null), ApiJson.Default.CreateNetworkRequest),
+                    RequestOf(decision.Name, before.Spec, null, now), RequestOf(decision.Name, spec, null, now), ApiJson.Default.CreateNetworkRequest),
                 (decision.Home ?? self.Id).ToString(),
                 decision.Name,
                 ("type", spec.TypeName),
-                ("cidr", spec.Subnet.ToString()));
+                ("cidr", spec.HasGateway ? spec.Subnet.ToString() : ""));
         }
 
         return ReceiptOf(decision, isDry: false, now);
@@ -146,7 +146,7 @@ internal sealed partial class NetworkService
                 conflict.Message,
                 conflict.Problem.Details,
                 possible.Decision is null ? "kctl get networks --all"
-                    : possible.Decision.Existing is { } known ? PortChecks.Command(possible.Request, known.Spec.Ports)
+                    : possible.Decision.Existing is { } known ? ChangeCommand(possible.Request, known, possible.Decision, now)
                     : KctlCommand.Of(possible.Request));
         }
     }
@@ -169,7 +169,7 @@ internal sealed partial class NetworkService
     {
         (string name, NetworkSpec spec) = NetworkRequest.Check(request);
         NodeId? target = Target(spec.TargetNode, now);
-        NodeId? home = spec.Type == NetworkType.Vxlan ? null : target ?? self.Id;
+        NodeId? home = spec.Type == NetworkType.Vxlan || spec.AllNodes ? null : target ?? self.Id;
         if (home is null && target is { } asked && now.View.Nodes.TryGetValue(asked, out NodeFact? fact) && fact.VxlanDisabled)
         {
             Witnesses.Exclude(asked, now, "networks", "--target-node");
@@ -184,6 +184,7 @@ internal sealed partial class NetworkService
             Encryption = LeavesEncryptionOpen(request, spec) ? EncryptionLeftOpen(name, now.View) : spec.Encryption,
             Nodes = home is null && target is { } only ? NodeSelection.OnlyOn(only) : NodeSelection.All,
         };
+        spec = spec.AllNodes ? CompletedLan(spec, request, existing?.Spec, now) : spec;
         if (!Equals(existing?.Spec.Prefix6, spec.Prefix6))
         {
             CheckPrefix(name, home, spec, now);
@@ -195,7 +196,11 @@ internal sealed partial class NetworkService
             return Change(existing, spec, updates, target, place);
         }
 
-        if (home is null)
+        if (spec.AllNodes)
+        {
+            CheckUplinks(name, home, spec, before: null, now);
+        }
+        else if (home is null)
         {
             CheckOverlay(name, spec, now);
         }
@@ -226,6 +231,11 @@ internal sealed partial class NetworkService
             if (!differences.IsEmpty && known.Home is { } at)
             {
                 LocalNetworkChecks.Check(known.Name, wanted, at, now);
+            }
+
+            if (differences.Any(d => d.Field is "uplink" or "nodeUplinks"))
+            {
+                CheckUplinks(known.Name, known.Home, wanted, known.Spec, now);
             }
 
             if (differences.Any(d => d.Field is "publish" or "externalIp"))

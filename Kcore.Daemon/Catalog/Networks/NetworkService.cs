@@ -46,6 +46,15 @@ internal sealed partial class NetworkService(
         NodeId? target = Target(targetNode, now);
         Network network = Meant(name, target, now);
 
+        if (network.Spec.AllNodes && target is not null)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                $"network '{name}' is on all nodes and cannot leave one of them",
+                ["without --target-node, it is deleted everywhere"],
+                $"kctl describe network {name}");
+        }
+
         // An overlay leaves one node and stays on the others.
         NodeId? place = network.Home is null ? target : null;
         CheckUnused(network, place, now);
@@ -166,7 +175,7 @@ internal sealed partial class NetworkService(
         }
 
         uint vni = DerivedNames.Vni(name);
-        Network? sameVni = now.View.Networks.Values.FirstOrDefault(n => DerivedNames.Vni(n.Name) == vni);
+        Network? sameVni = now.View.Networks.Values.FirstOrDefault(n => n.IsOverlay && DerivedNames.Vni(n.Name) == vni);
         if (sameVni is not null)
         {
             throw new NetworkConflictException(

@@ -13,15 +13,21 @@ internal static class KctlCommand
     /// <summary>The command that creates a network with this specification.</summary>
     /// <param name="targetNode">Name of the node that has the network. Null for an overlay on all nodes.</param>
     public static string? Of(string name, NetworkSpec spec, string? targetNode) =>
-        Of(NetworkRequest.Of(name, spec, targetNode) with { GatewayIp = $"{spec.Gateway}/{spec.PrefixLength}", InternalNetmask = null });
+        Of(NetworkRequest.Of(name, spec, targetNode) with
+        {
+            GatewayIp = spec.HasGateway ? $"{spec.Gateway}/{spec.PrefixLength}" : null,
+            InternalNetmask = null,
+        });
 
     /// <returns>Null if only a manifest can express the request.</returns>
     public static string? Of(CreateNetworkRequest request) => request.AllowedTcpPorts is { IsDefaultOrEmpty: false } || request.AllowedUdpPorts is { IsDefaultOrEmpty: false }
+        || request.NodeUplinks is { IsEmpty: false }
         ? null
         : Text(
         [
             "kctl", "create", "network", request.Name,
             .. Option("--type", request.Type),
+            .. Flag("--all-nodes", request.AllNodes),
             .. Option("--gateway-ip", request.GatewayIp),
             .. Option("--internal-netmask", request.InternalNetmask),
             .. Option("--pod-cidr", request.PodCidr),

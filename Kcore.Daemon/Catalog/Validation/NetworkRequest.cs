@@ -15,6 +15,9 @@ internal static class NetworkRequest
 {
     private const int DefaultPrefix = 24;
 
+    /// <summary>See <see cref="NetworkSpec.HasGateway"/>.</summary>
+    private const int UnknownPrefix = 8;
+
     /// <returns>The encryption is none if the request does not specify it. The caller then has to choose it.</returns>
     /// <exception cref="RefusedException">InvalidArgument, naming the field.</exception>
     public static (string Name, NetworkSpec Spec) Check(CreateNetworkRequest request)
@@ -25,6 +28,7 @@ internal static class NetworkRequest
             throw Invalid("network name 'default' is reserved: every node has its own");
         }
 
+        LanRequest.Check(request);
         if (string.Equals(request.Type?.Trim(), NetworkSpec.RoutedName, StringComparison.OrdinalIgnoreCase))
         {
             return (name, RoutedRequest.Check(name, request));
@@ -51,23 +55,27 @@ internal static class NetworkRequest
             throw Invalid("a vxlan network takes no vlan-id: its frames travel inside UDP", $"vlan-id: {request.VlanId}", KctlCommand.Of(request with { VlanId = 0 }));
         }
 
-        if (string.IsNullOrWhiteSpace(request.GatewayIp))
+        bool hasGateway = !string.IsNullOrWhiteSpace(request.GatewayIp);
+        if (!hasGateway && request.AllNodes != true)
         {
-            throw Invalid("gateway-ip is required", next: KctlCommand.Of(request with { GatewayIp = "10.250.0.1/24", InternalNetmask = null }));
+            CreateNetworkRequest rest = request with { InternalNetmask = null };
+            throw type == NetworkType.Bridge && request is { EnableOutboundNat: false, Uplink: not NetworkSpec.NoUplink }
+                ? Invalid("gateway-ip is required", "a bridge network on all nodes finds it by itself", KctlCommand.Of(LanRequest.OnAllNodes(rest)))
+                : Invalid("gateway-ip is required", next: KctlCommand.Of(rest with { GatewayIp = "10.250.0.1/24" }));
         }
 
-        (uint gateway, int prefix) = Gateway(request, request.GatewayIp.Trim(), request.InternalNetmask);
+        (uint gateway, int prefix) = hasGateway ? Gateway(request, request.GatewayIp!.Trim(), request.InternalNetmask) : (0u, UnknownPrefix);
         bool isOnVlan = type == NetworkType.Nat && request.VlanId != 0;
         (IPAddress? external, int externalPrefix) = External(request, isOnVlan);
         uint mask = Ipv4.Mask(prefix);
-        if ((gateway & ~mask) == 0 || (gateway & ~mask) == ~mask)
+        if (hasGateway && ((gateway & ~mask) == 0 || (gateway & ~mask) == ~mask))
         {
             throw Invalid(
                 "gateway-ip is the network or broadcast address of its subnet",
                 $"gateway-ip: {Ipv4.ToAddress(gateway)}/{prefix}");
         }
 
-        if (gateway >> 28 >= 0xe || gateway >> 24 is 0 or 127)
+        if (hasGateway && (gateway >> 28 >= 0xe || gateway >> 24 is 0 or 127))
         {
             throw Invalid("gateway-ip is not an address that a host can have", $"gateway-ip: {Ipv4.ToAddress(gateway)}");
         }
@@ -118,7 +126,9 @@ internal static class NetworkRequest
         {
             throw Invalid(
                 "a bridge network with an uplink has no outbound NAT: its guests are on the uplink's own network",
-                next: KctlCommand.Of(request with { Uplink = NetworkSpec.NoUplink, VlanId = 0 }));
+                "with --uplink none, guests are in no LAN and can have outbound NAT",
+                KctlCommand.Of(uplink is null && request.VlanId == 0
+                    ? request with { Uplink = NetworkSpec.NoUplink } : request with { EnableOutboundNat = false }));
         }
 
         if (type == NetworkType.Nat && request.NoOutboundNat)
@@ -137,6 +147,7 @@ internal static class NetworkRequest
             OutboundNat = type == NetworkType.Bridge ? request.EnableOutboundNat : !request.NoOutboundNat,
             TargetNode = target,
             Uplink = uplink,
+            AllNodes = request.AllNodes == true,
             Ports = ports,
             Encryption = encryption,
             Reuse = reuse,
@@ -162,8 +173,9 @@ internal static class NetworkRequest
     {
         Name = name,
         Type = spec.TypeName,
-        GatewayIp = spec.Gateway.ToString(),
-        InternalNetmask = spec.Netmask,
+        AllNodes = spec.AllNodes ? true : null,
+        GatewayIp = spec.HasGateway ? spec.Gateway.ToString() : null,
+        InternalNetmask = spec.HasGateway ? spec.Netmask : null,
         ExternalIp = spec.ExternalIp is null ? null : spec.ExternalPrefix == 0 ? spec.ExternalIp.ToString() : $"{spec.ExternalIp}/{spec.ExternalPrefix}",
         VlanId = spec.VlanId,
         VlanRouter = spec.VlanRouter?.ToString(),

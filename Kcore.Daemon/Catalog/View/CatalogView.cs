@@ -6,6 +6,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.View;
@@ -22,8 +23,11 @@ internal sealed record Network(
     string? Conflict,
     ImmutableArray<string> Losers)
 {
-    /// <summary>The only node that has the network, for the types nat and bridge; null for an overlay.</summary>
+    /// <summary>The only node that has the network, for the types nat and bridge; null for a network of the whole cluster.</summary>
     public NodeId? Home { get; init; }
+
+    /// <summary>True if the cluster's log assigns the addresses, and tunnels connect the nodes.</summary>
+    public bool IsOverlay => Spec.Type == NetworkType.Vxlan;
 
     /// <summary>
     /// Why another overlay keeps the subnet of this one; null if there is no overlap. Overlaps arise if both were created while their nodes could not
@@ -55,7 +59,7 @@ internal sealed record CatalogView
     /// <summary>The facts of each origin: of every node, and of the log.</summary>
     public required IReadOnlyDictionary<NodeId, OriginFacts> Origins { get; init; }
 
-    /// <summary>The overlays by name, in ordinal order, including those with a conflict.</summary>
+    /// <summary>The networks of the whole cluster by name, in ordinal order, including those with a conflict.</summary>
     public required ImmutableSortedDictionary<string, Network> Networks { get; init; }
 
     /// <summary>Networks that exist on a single node (nat and bridge), ordered by name and node, including those with a conflict.</summary>
@@ -184,9 +188,9 @@ internal sealed record CatalogView
                 [
                     .. copies.Select(n => $"it is of type {n.Spec.TypeName}, so it exists only on node {NameOf(n.Home!.Value)}"),
                     $"--target-node {NameOf(copies[0].Home!.Value)} uses it there",
-                    "a vxlan network exists on all nodes",
+                    LanAdvice.Concerns(copies[0]) ? LanAdvice.Hint : "a vxlan network exists on all nodes",
                 ],
-                OverlayInstead(name));
+                LanAdvice.Concerns(copies[0]) ? KctlCommand.Of(name, copies[0].Spec, NameOf(seenFrom)) : OverlayInstead(name));
     }
 
     /// <summary>Returns a command that creates an overlay for guests on several nodes, because a network that exists on one node cannot connect them.</summary>
@@ -248,6 +252,9 @@ internal sealed record CatalogView
 
         int Compare(HostedNic nic) => string.Compare(nic.Fact.Name, name, StringComparison.OrdinalIgnoreCase);
     }
+
+    /// <summary>Returns what a node reports about a network. Null until it does.</summary>
+    public ParticipationFact? PartOf(NetworkUid network, NodeId node) => ParticipantsOf(network).FirstOrDefault(p => p.Node == node).Fact;
 
     public ImmutableArray<(NodeId Node, ParticipationFact Fact)> ParticipantsOf(NetworkUid network) =>
         Participants.TryGetValue(network, out ImmutableArray<(NodeId, ParticipationFact)> nodes) ? nodes : [];

@@ -15,7 +15,8 @@ internal sealed record NetworkNics(
 
 /// <summary>
 /// Selects one NIC if several nodes publish the same MAC on a network. The node that holds the lease wins, so that a move takes effect in one step when the lease
-/// changes its owner. Otherwise the later lease wins, then the smaller node id. Networks without a change are not resolved again. Not thread-safe.
+/// changes its owner. Otherwise the later lease or move wins, then the smaller node id. Networks without a change are not resolved again.
+/// Not thread-safe.
 /// </summary>
 internal sealed class NicResolver
 {
@@ -63,7 +64,7 @@ internal sealed class NicResolver
             ILookup<bool, HostedNic>? parts = expected.Count == 0 ? null : told.ToLookup(n => expected.Contains((network, n.Fact.AttachmentId, n.Node)));
             arriving.AddRange(parts?[true] ?? []);
             ImmutableArray<HostedNic> nics = parts is null ? told : [.. parts[false]];
-            nics = _shared.Any(s => s.Network == network) ? Winners(nics, leases) : nics;
+            nics = _shared.Any(s => s.Network == network) ? Winners(nics, leases, moves) : nics;
             if (nics.Length < told.Length)
             {
                 _contested.Add(network);
@@ -147,7 +148,8 @@ internal sealed class NicResolver
     }
 
     /// <param name="nics">Ordered by name.</param>
-    private static ImmutableArray<HostedNic> Winners(ImmutableArray<HostedNic> nics, IReadOnlyDictionary<AttachmentId, LeaseFact> leases)
+    private static ImmutableArray<HostedNic> Winners(
+        ImmutableArray<HostedNic> nics, IReadOnlyDictionary<AttachmentId, LeaseFact> leases, ImmutableArray<MoveFact> moves)
     {
         Dictionary<PhysicalAddress, HostedNic> winners = new(nics.Length);
         foreach (HostedNic nic in nics)
@@ -162,6 +164,11 @@ internal sealed class NicResolver
 
         (bool, ulong, UInt128, UInt128) Claim(HostedNic nic) => (
             leases.TryGetValue(nic.Fact.AttachmentId, out LeaseFact? lease) && lease.Node == nic.Node,
-            nic.Fact.LeaseIndex, UInt128.MaxValue - nic.Node.Value, UInt128.MaxValue - nic.Fact.AttachmentId.Value);
+            Since(nic), UInt128.MaxValue - nic.Node.Value, UInt128.MaxValue - nic.Fact.AttachmentId.Value);
+
+        // On a bridge network, the hand-over counts before the target has published it.
+        ulong Since(HostedNic nic) => moves
+            .Where(m => !m.IsPending && m.Nic.Attachment == nic.Fact.AttachmentId && m.Nic.To == nic.Node && !leases.ContainsKey(m.Nic.Attachment))
+            .Select(m => m.HandedOver).Append(nic.Fact.LeaseIndex).Max();
     }
 }

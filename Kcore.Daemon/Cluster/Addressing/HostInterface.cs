@@ -43,6 +43,12 @@ internal sealed record HostInterface(
     /// <summary>The subnets of its addresses.</summary>
     public ImmutableArray<IPNetwork> Subnets { get; init; } = [];
 
+    /// <summary>The MAC of a card. Null for bridges, bonds and VLAN devices, which take theirs from a card.</summary>
+    public string? CardMac { get; init; }
+
+    /// <summary>The gateway of the default route through this device.</summary>
+    public IPAddress? DefaultGateway { get; init; }
+
     /// <summary>The address that the kernel uses towards the gateway of the default route.</summary>
     public IPAddress? DefaultRouteSource { get; init; }
 }

@@ -72,6 +72,8 @@ internal static class HostInterfaceReader
                 IsOwn = link.Group == KcoreMark.LinkGroup,
                 Master = link.Master is { } master ? names.GetValueOrDefault(master) : null,
                 Subnets = [.. byLink[link.Index].Select(a => Ipv4.Subnet(a.Address, a.PrefixLength))],
+                CardMac = link is { Kind: null or "veth", Group: not KcoreMark.LinkGroup } ? link.Mac?.ToString() : null,
+                DefaultGateway = route?.Gateway,
                 DefaultRouteSource = route?.Gateway is { } gateway ? socket.FindRoute(gateway)?.PreferredSource : null,
             };
         }

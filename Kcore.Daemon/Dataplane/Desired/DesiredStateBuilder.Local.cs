@@ -18,8 +18,10 @@ internal sealed partial class DesiredStateBuilder
     {
         if (Impossible(network) is { } reason)
         {
-            _refusals.Add(new Refusal(network.Name, null, Blocks: true, "network", network.Bridge, reason));
-            _spared.AddRange([network.Bridge, .. network.LocalNics.Select(n => n.Device)]);
+            _refusals.Add(new Refusal(network.Name, null, Blocks: true, "network", network.Bridge, reason) { IsPending = network.IsWaiting });
+
+            // A waiting network gives up the bridge of an earlier uplink, because the bridge of the host needs this name.
+            _spared.AddRange([.. network.IsWaiting ? [] : (string[])[network.Bridge], .. network.LocalNics.Select(n => n.Device)]);
             if (network.Vlan is { } spared)
             {
                 _spared.Add(spared.Device);

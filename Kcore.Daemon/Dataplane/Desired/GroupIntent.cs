@@ -120,7 +120,7 @@ internal sealed record GroupIntent
 
         IEnumerable<IGrouping<IPAddress, string>> guests =
             from network in view.AllNetworks
-            where network.Home is null && !network.Spec.Isolated
+            where network.IsOverlay && !network.Spec.Isolated
             from nic in view.NicsOf(network.Uid)
             let address = AddressOf(nic, view)
             where address is { AddressFamily: AddressFamily.InterNetwork }

@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Routing;
@@ -45,7 +46,7 @@ internal sealed class IntentBuilder
 
     public DataplaneIntent Next(
         LocalNode self, Underlay underlay, string? gatewayInterface, CatalogSnapshot catalog, AttachmentSet attachments, string? deletionsHeldBack,
-        Func<string, int?> mtuOf, HostObservations hosts)
+        Func<string, int?> mtuOf, HostObservations hosts, ImmutableDictionary<NetworkUid, UplinkChoice>? uplinks = null)
     {
         CatalogView view = catalog.View;
         Dictionary<NodeId, HostWay> ways = Ways(self.Id, catalog, hosts);
@@ -94,7 +95,7 @@ internal sealed class IntentBuilder
             Routed = routed,
             Transit = !routed.IsEmpty || overlays.Any(o => !o.Isolated) ? Transit(self.Id, view, ways, hasIpv6) : null,
             Groups = _groups,
-            Locals = new LocalIntents(self, underlay, node, view, attachments, _groups, mtuOf).Build(),
+            Locals = new LocalIntents(self, underlay, node, view, attachments, _groups, mtuOf, uplinks ?? []).Build(),
         };
         return intent with { ClusterPorts = ClusterPortIntent.Of(intent, catalog) };
     }
@@ -104,10 +105,11 @@ internal sealed class IntentBuilder
     /// are skipped, because those with many peers and NICs take most of the time.
     /// </summary>
     public static DataplaneIntent Renew(
-        DataplaneIntent last, LocalNode self, Underlay underlay, CatalogSnapshot catalog, AttachmentSet attachments, string? deletionsHeldBack, Func<string, int?> mtuOf) => last with
+        DataplaneIntent last, LocalNode self, Underlay underlay, CatalogSnapshot catalog, AttachmentSet attachments, string? deletionsHeldBack,
+        Func<string, int?> mtuOf, ImmutableDictionary<NetworkUid, UplinkChoice>? uplinks = null) => last with
         {
             Self = last.Self with { DeletionsHeldBack = deletionsHeldBack },
-            Locals = new LocalIntents(self, underlay, last.Self, catalog.View, attachments, last.Groups, mtuOf).Build(),
+            Locals = new LocalIntents(self, underlay, last.Self, catalog.View, attachments, last.Groups, mtuOf, uplinks ?? []).Build(),
         };
 
     /// <summary>Returns an intent without networks and peers, which removes everything of Kcore from the host.</summary>

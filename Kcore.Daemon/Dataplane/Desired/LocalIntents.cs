@@ -8,13 +8,17 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Dataplane.Cards;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
-/// <summary>Builds the intents for the networks that exist only on this node, from the catalog and the attachments.</summary>
+/// <summary>Builds the intents for the nat and bridge networks of this node, from the catalog and the attachments.</summary>
 /// <param name="node">Contains the host's devices that networks use by default.</param>
 /// <param name="mtuOf">Returns the MTU of a device of this host. Null if the device does not exist.</param>
-internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent node, CatalogView view, AttachmentSet attachments, GroupIntent groups, Func<string, int?> mtuOf)
+/// <param name="uplinks">See <see cref="UplinkCards.Of"/>.</param>
+internal sealed partial class LocalIntents(
+    LocalNode self, Underlay underlay, NodeIntent node, CatalogView view, AttachmentSet attachments, GroupIntent groups, Func<string, int?> mtuOf,
+    IReadOnlyDictionary<NetworkUid, UplinkChoice> uplinks)
 {
     /// <summary>The default device for networks that need a physical network. It does not change with the default route.</summary>
     private readonly string _lan = node.MissingGateway ?? node.LanInterface ?? node.EgressInterface;
@@ -25,18 +29,23 @@ internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent
     private static bool IsOnHostBridge(NetworkSpec spec) =>
         spec is { Type: NetworkType.Bridge, VlanId: 0, Uplink: { } uplink } && DeviceName.IsUsable(uplink) && Directory.Exists($"/sys/class/net/{uplink}/bridge");
 
-    public static bool IsHere(Network network, LocalNode self) => network.Home == self.Id && network.Conflict is null;
+    public static bool IsHere(Network network, LocalNode self) =>
+        (network.Spec.AllNodes ? !self.IsWitness : network.Home == self.Id) && network.Conflict is null;
 
     public ImmutableArray<LocalNetworkIntent> Build()
     {
-        Network[] here = [.. view.LocalNetworks.Where(n => IsHere(n, self)).OrderBy(n => n.Created).ThenBy(n => n.Name, StringComparer.Ordinal)];
+        Network[] here = [.. view.AllNetworks.Where(n => IsHere(n, self)).OrderBy(n => n.Created).ThenBy(n => n.Name, StringComparer.Ordinal)];
         Network[] overlays = self.VxlanDisabled ? [] : [.. view.Networks.Values.Where(n => IntentBuilder.IsHere(n, self.Id))];
-        return
-        [
-            .. here
-                .Select((n, i) => Intent(n) with { Conflict = n.Spec.IsTranslated ? Conflict(n, overlays, here.Take(i)) : Management(n.Spec) })
-                .OrderBy(n => n.Name, StringComparer.Ordinal),
-        ];
+        List<LocalNetworkIntent> intents = [];
+        foreach (Network network in here)
+        {
+            LocalNetworkIntent intent = Intent(network);
+            intents.Add(network.Spec.AllNodes
+                ? Checked(intent, network.Spec, intents)
+                : intent with { Conflict = network.Spec.IsTranslated ? Conflict(network, overlays, here.Take(intents.Count)) : Management(intent) });
+        }
+
+        return [.. intents.OrderBy(n => n.Name, StringComparer.Ordinal)];
     }
 
     /// <summary>
@@ -52,7 +61,8 @@ internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent
     /// Returns why the uplink cannot be used, if it is the management interface. The check is needed here, because the node that received the request may not
     /// know the devices of this host.
     /// </summary>
-    private string? Management(NetworkSpec spec) => spec.VlanId == 0 && spec.Uplink != NetworkSpec.NoUplink && !IsOnHostBridge(spec) && (spec.Uplink ?? _lan) is var uplink && uplink == underlay.Advertised.Interface
+    private string? Management(LocalNetworkIntent network) =>
+        network is { IsOnHostBridge: false, Uplink: { } uplink } && uplink == underlay.Advertised.Interface
         ? $"{uplink} is the management interface: it has the advertised address {underlay.Advertised.Address}; give another with --uplink"
         : null;
 
@@ -60,11 +70,13 @@ internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent
     {
         NetworkSpec spec = network.Spec;
         bool nat = spec.IsTranslated, isAlone = spec.Uplink == NetworkSpec.NoUplink;
-        string parent = isAlone ? node.EgressInterface : spec.Uplink ?? (nat && spec.VlanId == 0 ? node.EgressInterface : _lan);
+        string parent = isAlone ? node.EgressInterface : UplinkOf(network) ?? (nat && spec.VlanId == 0 ? node.EgressInterface : _lan);
+        string carrier = spec.VlanId == 0 ? parent : CarrierOf(network, parent);
+        string bridge = IsOnHostBridge(network) ? parent : DerivedNames.Bridge(network.Name);
         VlanIntent? vlan = spec.VlanId == 0 ? null : new VlanIntent(
-            parent, spec.VlanId, DerivedNames.VlanDevice(parent, spec.VlanId), spec.ExternalPrefix == 0 ? null : spec.ExternalIp, spec.ExternalPrefix)
+            carrier, spec.VlanId, DerivedNames.VlanDevice(carrier, spec.VlanId), spec.ExternalPrefix == 0 ? null : spec.ExternalIp, spec.ExternalPrefix)
         {
-            Gateway = nat ? null : spec.Gateway,
+            Gateway = nat || !spec.HasGateway ? null : spec.Gateway,
         };
         AttachmentRecord[] records = [.. attachments.On(network.Uid).Where(a => (a.Address is not null || !nat) && a.IsHere(view, self.Id))];
         int mtu = parent == underlay.Advertised.Interface ? underlay.Mtu : mtuOf(parent) ?? underlay.Mtu;
@@ -77,8 +89,9 @@ internal sealed class LocalIntents(LocalNode self, Underlay underlay, NodeIntent
         {
             Name = network.Name,
             Uid = network.Uid,
-            Bridge = BridgeOf(network),
-            IsOnHostBridge = IsOnHostBridge(spec),
+            Bridge = bridge,
+            IsOnHostBridge = IsOnHostBridge(network),
+            Connection = vlan is null && (nat || isAlone) ? null : new LanConnection(carrier, bridge, mtu),
             Mtu = mtu,
             Prefix6 = prefix,
             Obstacle6 = obstacle,

@@ -5,7 +5,7 @@ using Kcore.Daemon.Catalog.Networks;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
-/// <summary>A network that exists only on this node. It is either routed with address translation (nat) or bridged to a physical network.</summary>
+/// <summary>A network without tunnels. It is either routed with address translation (nat) or bridged to a physical network.</summary>
 internal sealed record LocalNetworkIntent
 {
     public required string Name { get; init; }
@@ -39,6 +39,12 @@ internal sealed record LocalNetworkIntent
 
     /// <summary>Why the network cannot be used on this node. Its existing objects stay unchanged.</summary>
     public string? Conflict { get; init; }
+
+    /// <summary>True if <see cref="Conflict"/> ends by itself, when the card of the host has become a port of a bridge.</summary>
+    public bool IsWaiting { get; init; }
+
+    /// <summary>Null for a network without an uplink.</summary>
+    public LanConnection? Connection { get; init; }
 }
 
 /// <summary>How guests of a nat network reach the outside, and how they are reached from there.</summary>

@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -41,6 +42,7 @@ internal sealed partial class DataplaneFeed(
     Published<MeshStatus> mesh,
     NodeIdentity identity,
     DataplaneOptions options,
+    UplinkCards cards,
     TimeProvider time,
     ILogger logger) : HostUpkeep("the facts of this node", time, logger, _recheck)
 {
@@ -107,12 +109,13 @@ internal sealed partial class DataplaneFeed(
         }
 
         string? heldBack = gate.HeldBack(facts.Gossip.Members);
+        ImmutableDictionary<NetworkUid, UplinkChoice> uplinks = cards.Of(facts.View, link);
 
         // While an address of the host conflicts with an IPv6 prefix, rebuild the intent every time. No input signals the removal of that address.
         bool isComplete = _last?.Overlays.All(o => o.Obstacle6 is null or HostSubnets.NoIpv6) == true;
         _last = isComplete && _builtFrom == (facts, link, wanted, seen)
-            ? IntentBuilder.Renew(_last!, self, link, facts, wanted, heldBack, UnderlayWatch.MtuOf)
-            : _builder.Next(self, link, link.Gateway, facts, wanted, heldBack, UnderlayWatch.MtuOf, seen);
+            ? IntentBuilder.Renew(_last!, self, link, facts, wanted, heldBack, UnderlayWatch.MtuOf, uplinks)
+            : _builder.Next(self, link, link.Gateway, facts, wanted, heldBack, UnderlayWatch.MtuOf, seen, uplinks);
         _builtFrom = (facts, link, wanted, seen);
         Intend(_last);
         if (!self.VxlanDisabled && facts.View.Networks.Values.Any(n => IntentBuilder.IsHere(n, self.Id) && IntentBuilder.IsEncrypted(n)))

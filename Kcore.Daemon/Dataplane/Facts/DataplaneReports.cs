@@ -99,7 +99,7 @@ internal sealed partial class DataplaneReports(LocalNode self, EventLog events, 
             {
                 events.Add("NetworkFailed", $"network '{network}': {failure}", self.Id.ToString(), network);
             }
-            else if (health.IsReady && (!known || !last!.IsReady || (health.Shortfalls.IsEmpty && !last.Shortfalls.IsEmpty)))
+            else if (health.IsReady && health.Outage is null && (!known || !last!.IsReady || (health.Shortfalls.IsEmpty && !last.Shortfalls.IsEmpty)))
             {
                 events.Add("NetworkReady", $"network '{network}' is ready on node {self.Name}", self.Id.ToString(), network);
             }

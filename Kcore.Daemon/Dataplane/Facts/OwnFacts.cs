@@ -81,13 +81,14 @@ internal static class OwnFacts
             CardAddresses = underlay.Cards.Addresses.Ipv4(),
         });
         foreach (Network network in catalog.View.AllNetworks.Where(n =>
+            n.Spec.AllNodes ? !self.IsWitness :
             n.Home is null ? !self.VxlanDisabled && n.Spec.Type == NetworkType.Vxlan && n.Spec.Nodes.Contains(self.Id) : n.Home == self.Id))
         {
             (ObjectState state, string? reason) = network.Conflict is { } conflict ? (ObjectState.Failed, Shortened(conflict))
                 : IntentBuilder.IsEncrypted(network)
                 ? StateOf(network, self.Id, catalog, kernel, mesh, services)
                 : StateOf(network, kernel, services);
-            Add(new ParticipationFact(network.Uid, state, reason));
+            Add(new ParticipationFact(network.Uid, state, reason) { Connection = kernel.Networks.GetValueOrDefault(network.Name)?.Connection });
         }
 
         return wanted;
@@ -107,7 +108,7 @@ internal static class OwnFacts
         bool hasIpv6 = record.HasAddressIn(prefix) && kernel.Of(record) is not { LacksIpv6: true };
 
         // A NIC that is only prepared here has no lease index, so that this fact does not contradict the node that has the NIC.
-        ulong index = record.State == NicState.Arriving ? 0 : lease?.Index ?? 0;
+        ulong index = record.State == NicState.Arriving ? 0 : lease?.Index ?? (record.Local ? record.Since : 0);
         return new NicFact(record.Id, record.Network, record.Name, record.Mac, record.Address, index, record.Device, record.Netns, record.Ifname, state, reason)
         {
             AllowSpoofing = record.AllowSpoofing,
@@ -128,6 +129,11 @@ internal static class OwnFacts
         if (health.Failure is { } failure)
         {
             return (health.IsPending ? ObjectState.Pending : ObjectState.Failed, Shortened(failure));
+        }
+
+        if (health.Outage is { } outage)
+        {
+            return (ObjectState.Failed, Shortened(outage));
         }
 
         // Missing DNS or published ports are reported as the reason only. Guests still reach each other, so the network is ready.

@@ -364,6 +364,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         info.AltNames)
     {
         Up = info.IsUp,
+        HasCarrier = info.Flags.HasFlag(LinkFlags.LowerUp),
         FiltersVlans = info.Bridge is { FiltersVlans: true },
         AcceptsRouters = info.Settings.AcceptRouterAdvertisements == 1,
         Master = info.Master is { } master && byIndex.TryGetValue(master, out LinkInfo? of) ? of.Name : null,

@@ -79,6 +79,9 @@ internal sealed record ForeignLink(
 {
     public bool Up { get; init; }
 
+    /// <summary>False if the device is down, or its cable is not connected.</summary>
+    public bool HasCarrier { get; init; } = true;
+
     /// <summary>True if the host uses router advertisements (IPv6) from this device, unless it forwards packets.</summary>
     public bool AcceptsRouters { get; init; }
 

@@ -64,6 +64,7 @@ internal sealed class LinkComparison
         Uplinks = [.. uplinks.Wanted(this)];
         ReleasedUplinks = [.. uplinks.Gone(desired.SparedDevices)];
         _moved.UnionWith(Uplinks.OfType<DataplaneStep.Enslave>().Select(s => s.Device));
+        DisconnectReplacedUplinks();
     }
 
     public List<DataplaneStep> Bridges { get; } = [];
@@ -81,7 +82,7 @@ internal sealed class LinkComparison
 
     public List<DataplaneStep> Guests { get; } = [];
 
-    /// <summary>Deletions of devices whose name is needed for a device of another kind.</summary>
+    /// <summary>Deletions of devices whose name is needed for a device of another kind, and releases of uplinks that have a successor.</summary>
     public List<DataplaneStep> Replaced { get; } = [];
 
     public List<DataplaneStep> Gone { get; } = [];
@@ -102,6 +103,28 @@ internal sealed class LinkComparison
 
     /// <summary>True if the device is deleted or left alone, so that its entries need no steps of their own.</summary>
     public bool IsGoing(string device) => _going.Contains(device) || _desired.SparedDevices.Contains(device);
+
+    /// <summary>
+    /// Removes the old uplink of a bridge before it gets the new one, also while deletions are held back. Two uplinks to the same switch would form a loop.
+    /// </summary>
+    private void DisconnectReplacedUplinks()
+    {
+        HashSet<string?> connected =
+        [
+            .. _desired.Uplinks.Where(u => IsWorkedOn(u.Origin)).Select(u => u.Value.Bridge),
+            .. _desired.Links.Where(l => l.Value is Link.Vlan { Master: not null } && IsWorkedOn(l.Origin)).Select(l => l.Value.Master),
+        ];
+        Replaced.AddRange(ReleasedUplinks.Concat(Gone).Where(IsReplaced));
+        ReleasedUplinks.RemoveAll(IsReplaced);
+        Gone.RemoveAll(IsReplaced);
+
+        bool IsReplaced(DataplaneStep step) => step switch
+        {
+            DataplaneStep.ReleaseUplink => _observed.Owned.Uplinks.Any(u => u.Device == step.Device && connected.Contains(u.Bridge)),
+            DataplaneStep.DeleteLink { Link: Link.Vlan vlan } => connected.Contains(vlan.Master),
+            _ => false,
+        };
+    }
 
     private string? Obstacle(Link wanted)
     {

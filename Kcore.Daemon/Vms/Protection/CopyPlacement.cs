@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Vms.Moves;
@@ -49,8 +50,8 @@ internal static class CopyPlacement
                 throw new RefusedException(
                     ErrorCode.FailedPrecondition,
                     $"VM '{vm}' cannot be protected: its network '{network.Name}' exists on node {now.NameOf(self)} only",
-                    ["networks of type vxlan are on all nodes"],
-                    now.View.OverlayFor(network.Name, vm, networks));
+                    LanAdvice.Concerns(network) ? [LanAdvice.Hint] : ["networks of type vxlan, and of type bridge with --all-nodes, are on all nodes"],
+                    LanAdvice.Concerns(network) ? LanAdvice.NextFor(network, vm, networks, now) : now.View.OverlayFor(network.Name, vm, networks));
             }
         }
     }

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -16,7 +17,9 @@ internal static class LocalNetworks
             .FirstOrDefault(n => n is not null && (n.Spec.Type == NetworkType.Nat || !IsElsewhere(n)));
         return local is null ? null
             : $"VM '{vm.Name}' can neither move nor be protected while it is on network '{local.Name}', which exists only on node {now.NameOf(self)}; "
-                + $"to use a vxlan network instead: {now.View.OverlayFor(local.Name, vm.Name, vm.Nics.Select(n => n.Network))}";
+                + (LanAdvice.Concerns(local)
+                    ? $"{LanAdvice.Hint}; next: {LanAdvice.NextFor(local, vm.Name, vm.Nics.Select(n => n.Network), now)}"
+                    : $"to use a vxlan network instead: {now.View.OverlayFor(local.Name, vm.Name, vm.Nics.Select(n => n.Network))}");
 
         bool IsElsewhere(Network bridge) => now.View.LocalNetworks.Any(n => n.Name == bridge.Name && n.Home != self && n.Spec.Type == NetworkType.Bridge);
     }

@@ -116,7 +116,11 @@ internal sealed class LoneNode : IAsyncDisposable
     public ImmutableArray<HostInterface> Devices { get; set; } =
     [
         new("lo", InterfaceKind.Loopback, true, [IPAddress.Loopback]),
-        new("eth0", InterfaceKind.Link, true, [], DefaultRouteMetric: 0),
+        new("eth0", InterfaceKind.Link, true, [IPAddress.Parse("192.168.1.10")], DefaultRouteMetric: 0)
+        {
+            Subnets = [IPNetwork.Parse("192.168.0.0/23")],
+            DefaultGateway = IPAddress.Parse("192.168.1.1"),
+        },
         new("eth1", InterfaceKind.Link, true, []),
     ];
 

@@ -70,6 +70,57 @@ public sealed class LocalNetworkTests
         Assert.Equal("kbr-office", kernel.Foreign[at].Master);
     }
 
+    [Theory]
+    [InlineData(null)]
+    [InlineData("the catalog may be incomplete")]
+    public void A_bridge_never_has_its_old_and_its_new_uplink_at_once(string? heldBack)
+    {
+        Check(Intents.Office, Intents.Office with { Uplink = "eth2" }, "eth1", "eth2");
+        Check(Intents.Tagged, Intents.Tagged with { Vlan = new VlanIntent("eth1", 120, "eth1.120") }, "eth0.120", "eth1.120");
+
+        void Check(LocalNetworkIntent before, LocalNetworkIntent after, string old, string next)
+        {
+            DataplaneIntent intent = Intents.With() with { Locals = [after] };
+            intent = intent with { Self = intent.Self with { DeletionsHeldBack = heldBack } };
+            DesiredState desired = DesiredStateBuilder.From(intent);
+            DataplanePlan plan = Planner.Plan(desired, Converged(before).Observe(desired));
+
+            Assert.Equal([old, next], plan.Steps.Select(s => s.Device).Where(d => d == old || d == next).Distinct());
+            Assert.Equal(after.LocalNics.Select(n => n.Mac), Announcements.After(plan.Steps, intent).Select(a => a.Mac).Distinct());
+        }
+    }
+
+    [Fact]
+    public void A_network_that_waits_for_a_bridge_of_the_host_frees_the_name_and_keeps_its_guests_devices()
+    {
+        ModelKernel kernel = Converged(Intents.Office);
+        DataplanePlan plan = Plan(kernel, Intents.Office with { Uplink = "eth0", Conflict = "waits", IsWaiting = true });
+
+        Assert.True(Assert.Single(plan.Refusals).IsPending);
+        Assert.Equal(["eth1", "kbr-office"], plan.Steps.Select(s => s.Device));
+    }
+
+    [Theory]
+    [InlineData("eth1", false, true, true)]
+    [InlineData("eth1", true, false, false)]
+    [InlineData("br0", false, true, true)]
+    [InlineData("br0", true, false, false)]
+    public void The_carrier_of_the_card_counts_and_not_that_of_its_bridge_or_of_other_guests(string uplink, bool card, bool others, bool isOut)
+    {
+        ModelKernel kernel = new();
+        kernel.Foreign.RemoveAll(f => f.Name is "eth1" or "br0");
+        kernel.Foreign.AddRange(
+        [
+            new("eth1", "", null, null, false, []) { Up = true, HasCarrier = card, Master = "br0" },
+            new("br0", "bridge", null, null, false, []) { Up = true, HasCarrier = others },
+            new("veth7", "veth", null, null, false, []) { Up = true, HasCarrier = others, Master = "br0" },
+        ]);
+        DesiredState desired = DesiredStateBuilder.From(Intents.With() with { Locals = [Intents.Office with { Connection = new(uplink, "br0", 1500) }] });
+
+        string? outage = UplinkCarrier.Outages(desired, kernel.Observe(desired)).GetValueOrDefault("office");
+        Assert.Equal(isOut, outage?.StartsWith("uplink eth1 has no carrier", StringComparison.Ordinal) == true);
+    }
+
     [Fact]
     public void The_device_of_the_default_route_is_never_made_a_port_087()
     {

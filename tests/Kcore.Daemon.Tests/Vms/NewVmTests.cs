@@ -51,6 +51,7 @@ public sealed class NewVmTests
     [InlineData("private local", "private", "kctl detach nic --vm web-01 ")]
     [InlineData("private", "private", null)]
     [InlineData("lan", "", "network 'lan', which exists only on node node-a")]
+    [InlineData("lan", "", "--all-nodes connects the LAN to every server; next: kctl create network lan --type bridge")]
     [InlineData("lan", "lan", null)]
     public void A_network_of_one_node_gets_a_warning_with_the_way_out(string networks, string shared, string? way)
     {

@@ -176,11 +176,15 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             After = "kctl node drain h3 --undo",
         },
         new("docs/monitoring.md", Private, Lead, "kctl attach nic web-01 --network private"),
-        new("docs/lan.md", "ip link add eth1 type veth peer name lan1", "ip link set eth1 up", "ip link add br0 type bridge", "ip link set br0 up")
+        new("docs/lan.md", "ip link add eth1 type veth peer name lan1", "ip link set lan1 up", "ip link add br0 type bridge", "ip link set br0 up")
         {
-            Between = [("kctl create network office", 2, "kctl delete network office"), ("kctl create network lan", 1, "kctl delete network office")],
-            Skipped = [("kctl create network cameras", "needs VLANs")],
-            After = "kctl delete vm web-01 --force; kctl delete network lan; ip link delete eth1; ip link delete br0",
+            Skipped =
+            [
+                ("kctl create network lan", "moves the addresses of the hosts"),
+                ("kctl create vm", "LanVmTests does it"),
+                ("kctl create network cameras", "needs VLANs"),
+            ],
+            After = "kctl delete network storage; kctl delete network office; ip link delete eth1; ip link delete br0",
         },
         new("docs/move.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192"),
         new("docs/networks.md")

@@ -77,6 +77,7 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : HostsTest(cl
         SystemdHost host = Cluster.Hosts[1];
         await Cluster.AgreeAsync(TimeSpan.FromSeconds(30));
         await host.RunAsync("ip", "link", "add", "eth1", "type", "veth", "peer", "name", "far1");
+        await host.RunAsync("ip", "link", "set", "far1", "up");
         Directory.CreateDirectory(Path.GetDirectoryName(host.PathOf(Settings))!);
         await File.WriteAllTextAsync(host.PathOf(Settings), "[Match]\nName=eth1\n[Network]\nLinkLocalAddressing=no\n");
         try

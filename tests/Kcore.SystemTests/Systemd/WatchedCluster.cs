@@ -33,7 +33,7 @@ public class WatchedCluster : InstalledCluster
 
         // A second network card, and foreign objects of the kinds that purge removes.
         foreach (string command in (string[])[
-            "ip link add eth1 type veth peer name far1", "ip link set eth1 up", "ip link set eth1 down",
+            "ip link add eth1 type veth peer name far1", "ip link set far1 up", "ip link set eth1 up", "ip link set eth1 down",
             "ip link add br-foreign type bridge", "nft add table inet foreign"])
         {
             await host.RunAsync(command.Split(' '));

@@ -3,6 +3,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster.Addressing;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Catalog.Networks;
@@ -107,7 +108,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
         await SuggestsAsync("kctl create network b --gateway-ip 10.250.0.1/20 --publish 81:x:80 --publish 53:dns:53/udp", other with { GatewayIp = "10.99.0.1", InternalNetmask = "20" });
         await SuggestsAsync("kctl create network b --gateway-ip 10.98.0.1 --publish 8081:x:80", other with { Publish = ["8080:x:80"] });
         await SuggestsAsync("kctl create network b --gateway-ip 10.98.0.1", other with { Publish = null, ExternalIp = "192.0.2.77" });
-        await SuggestsAsync("kctl create network b --type bridge --gateway-ip 192.168.8.1 --uplink none", Bridge("b", "eth0"));
+        await SuggestsAsync("kctl create network b --type bridge --all-nodes", Bridge("b", "eth0"));
         await SuggestsAsync("kctl create network overlay0-2 --type vxlan --gateway-ip 10.98.0.1", new CreateNetworkRequest { Name = "overlay0", Type = "vxlan", GatewayIp = "10.98.0.1" });
 
         // No subnet helps if the port is in use, too.
@@ -163,6 +164,20 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
     [InlineData(100, "10.99.1.10/16", "10.99.1.1", "overlaps")]
     public Task A_router_that_guests_cannot_use_is_refused(int vlan, string? external, string router, string cause) =>
         RefusedAsync(ErrorCode.InvalidArgument, cause, Lan with { VlanId = vlan, ExternalIp = external, VlanRouter = router });
+
+    [Fact]
+    public async Task An_uplink_can_be_changed_but_not_to_the_management_interface()
+    {
+        _node.Devices = _node.Devices.Add(new("eth2", InterfaceKind.Link, true, []));
+        await _service.CreateAsync(Bridge("office", "eth1"), updates: false, default);
+        NetworkUid uid = View.LocalNetworks[0].Uid;
+
+        Assert.Equal("updated", (await _service.ChangeAsync("office", null, new ChangeNetworkRequest { Uplink = "eth2" }, default)).Verb);
+        Assert.Equal((uid, "eth2"), (Assert.Single(View.LocalNetworks).Uid, View.LocalNetworks[0].Spec.Uplink));
+
+        RefusedException refusal = await Assert.ThrowsAsync<RefusedException>(() => _service.CreateAsync(Bridge("office", "eth0"), updates: true, default));
+        Assert.Equal("kctl set network office --uplink eth1 --target-node node-a", refusal.Problem.Next);
+    }
 
     [Fact]
     public async Task A_VLAN_may_be_on_the_management_interface()
