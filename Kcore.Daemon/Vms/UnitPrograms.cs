@@ -77,12 +77,17 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
 
     /// <summary>Waits until the daemon has created the bridge of a network.</summary>
     public Task EnsureNetworkAsync(string network, CancellationToken token) =>
-        UntilThereAsync([DerivedNames.Bridge(network)], $"network '{network}'", $"kctl describe network {network}", token);
+        UntilThereAsync(
+            () => DeviceFiles.OfHost.HasNetwork(network) ? null : DerivedNames.Bridge(network),
+            $"network '{network}'",
+            $"kctl describe network {network}",
+            token);
 
     /// <summary>Waits until the daemon has created the devices of a VM's NICs and attached them to their bridges, and then for its gate.</summary>
     public async Task EnsureNicsAsync(string vm, CancellationToken token)
     {
-        await UntilThereAsync(VmStart.Read(directories.Of(vm).Start).Devices, $"VM '{vm}'", "kctl get nics", token);
+        IReadOnlyCollection<string> devices = VmStart.Read(directories.Of(vm).Start).Devices;
+        await UntilThereAsync(() => devices.FirstOrDefault(d => !DeviceFiles.OfHost.IsReady(d)), $"VM '{vm}'", "kctl get nics", token);
         await PassGateAsync(token);
     }
 
@@ -169,10 +174,10 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         }
     }
 
-    private async Task UntilThereAsync(IReadOnlyCollection<string> devices, string what, string next, CancellationToken token)
+    private async Task UntilThereAsync(Func<string?> firstMissing, string what, string next, CancellationToken token)
     {
         long begun = time.GetTimestamp();
-        while (devices.FirstOrDefault(d => !IsReady(d)) is { } missing)
+        while (firstMissing() is { } missing)
         {
             if (time.GetElapsedTime(begun) > DeviceTimeout)
             {
@@ -180,22 +185,6 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
             }
 
             await Task.Delay(Look, time, token);
-        }
-    }
-
-    /// <summary>Whether a device is up. A device other than a bridge must also be attached to one.</summary>
-    private static bool IsReady(string device)
-    {
-        string directory = "/sys/class/net/" + device;
-        const int Up = 1;
-        try
-        {
-            int flags = Convert.ToInt32(File.ReadAllText(directory + "/flags").Trim(), 16);
-            return (flags & Up) != 0 && (Directory.Exists(directory + "/bridge") || Directory.Exists(directory + "/brport"));
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
-        {
-            return false;
         }
     }
 
