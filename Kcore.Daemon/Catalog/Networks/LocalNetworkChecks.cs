@@ -12,7 +12,7 @@ internal static class LocalNetworkChecks
     /// <exception cref="RefusedException">FailedPrecondition or AlreadyExists; the message names the conflict.</exception>
     public static void Check(string name, NetworkSpec spec, NodeId home, CatalogSnapshot now)
     {
-        CheckDevices(name, spec, home, now);
+        CheckUplinkFree(name, spec, home, now);
 
         // The subnet of a bridge network belongs to an external network, so overlaps with it are allowed.
         if (!spec.IsTranslated)
@@ -66,7 +66,7 @@ internal static class LocalNetworkChecks
 
     /// <summary>A device can be a port of only one bridge, and each VLAN id can exist only once on a device.</summary>
     /// <exception cref="RefusedException">FailedPrecondition: another network has the device on this node.</exception>
-    public static void CheckDevices(string name, NetworkSpec spec, NodeId node, CatalogSnapshot now)
+    public static void CheckUplinkFree(string name, NetworkSpec spec, NodeId node, CatalogSnapshot now)
     {
         // Without an uplink, a network on all nodes finds the device by its subnet.
         bool IsSame(NetworkSpec with) => spec.VlanId == with.VlanId && spec.UplinkOf(node) == with.UplinkOf(node)

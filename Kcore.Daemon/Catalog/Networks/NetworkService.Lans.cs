@@ -93,7 +93,7 @@ internal sealed partial class NetworkService
 
         foreach (NodeId node in now.View.Nodes.Keys.Append(self.Id).Where(n => !now.IsWitness(n)))
         {
-            LocalNetworkChecks.CheckDevices(name, spec, node, now);
+            LocalNetworkChecks.CheckUplinkFree(name, spec, node, now);
         }
 
         // Other nodes report their devices in the state of the network.
