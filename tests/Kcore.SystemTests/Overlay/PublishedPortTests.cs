@@ -25,7 +25,10 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
         Guest web = await network.AttachAsync(b, "web-01");
         (await a.KctlAsync("create", "group", "web", "--member", "web-01", "--allow", "none")).OrThrow();
         (await a.KctlAsync("publish", $"{Port}:web-01:{Port}")).OrThrow();
-        Assert.Contains($"*:{Port}/tcp -> web-01:{Port}", (await b.KctlAsync("describe", "network", "shop")).Stdout, StringComparison.Ordinal);
+        Assert.Contains(
+            $"*:{Port}/tcp -> web-01:{Port}\n    https://{a.Address}:{Port}\n    https://{b.Address}:{Port}\n",
+            (await b.KctlAsync("describe", "network", "shop")).Stdout,
+            StringComparison.Ordinal);
         await using (Echo.Tcp(web, Port, lan.Directory))
         {
             await AnswersAsync(lan, a, Port);

@@ -146,6 +146,19 @@ public sealed class IntentBuilderTests
         Assert.Equal((egress, lan), (node.EgressInterface, node.LanInterface));
     }
 
+    [Theory]
+    [InlineData("eth0 eth1", false, "eth0 eth1")]
+    [InlineData("eth0 eth1", true, "")]
+    [InlineData("eth0", false, "")]
+    public void The_cards_of_a_host_are_kept_apart_unless_it_is_a_router(string cards, bool isRouter, string separate)
+    {
+        Underlay underlay = Underlay with { Cards = HostCards.None with { Names = [.. cards.Split(' ')] } };
+        IntentBuilder builder = new() { IsRouter = isRouter };
+
+        NodeIntent node = builder.Next(Self, underlay, null, Snapshot(Prod), Attachments(), null, _ => null, HostObservations.None).Self;
+        Assert.Equal(separate, string.Join(' ', node.SeparateCards));
+    }
+
     [Fact]
     public void Intents_are_compared_by_what_they_say()
     {
