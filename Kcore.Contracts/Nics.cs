@@ -122,6 +122,9 @@ public sealed record NicInfo(
     /// <summary>Further names of the guest in the DNS. Null if there are none.</summary>
     public ImmutableArray<string>? Aliases { get; init; }
 
+    /// <summary>Why the guest may be unable to use the NIC. Only in the answer to attaching a NIC to a VM. Null if there are none.</summary>
+    public ImmutableArray<string>? Warnings { get; init; }
+
     /// <summary>Frames from the guest that were dropped at its port, grouped by reason. Empty for a NIC on another node.</summary>
     public ImmutableArray<NicDrop> Dropped { get; init; } = [];
 }

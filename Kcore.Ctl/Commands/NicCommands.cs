@@ -52,7 +52,10 @@ internal static class NicCommands
                     AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
                     Vlans = TrunkCommands.Read(parsed, vlans),
                 };
-                session.Print(session.Client.AttachVmNic(owner, added), NicText.WriteAttached, n => n.Name);
+                Reply<NicInfo> attached = session.Client.AttachVmNic(owner, added);
+                session.Print(attached, NicText.WriteAttached, n => n.Name);
+                session.Out.Flush();
+                VmReceipts.Warn(session, attached.Value.Warnings ?? []);
                 return ExitCode.Done;
             }
 

@@ -19,13 +19,18 @@ internal static class VmReceipts
         reply.Value is { Vm: not null } receipt ? receipt : throw CommandFailure.BadReply("kcored's answer names no VM");
 
     /// <summary>Writes warnings to standard error. JSON and YAML contain them in the document.</summary>
-    public static void Warn(Session session, VmReceipt receipt)
+    public static void Warn(Session session, IEnumerable<string> warnings)
     {
-        foreach (string warning in session.IsText ? receipt.Warnings.OrEmpty() : [])
+        foreach (string warning in session.IsText ? warnings : [])
         {
             session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {warning}"));
         }
+    }
 
+    /// <summary>Also names the changes that wait for the next start.</summary>
+    public static void Warn(Session session, VmReceipt receipt)
+    {
+        Warn(session, receipt.Warnings.OrEmpty());
         IEnumerable<string> pending = receipt.Fields.OrEmpty().Select(field => field switch
         {
             "cpu" or "memoryBytes" => "CPUs and memory",

@@ -9,7 +9,7 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Attaches and detaches NICs of this node's VMs at the request of users. <see cref="GuestNics"/> does the work, which continues after a crash of the daemon.</summary>
-internal sealed class VmNicService(VmTable table, LocalVms locals, VmAdmission admission, VmReports reports, TimeProvider time)
+internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms locals, VmAdmission admission, VmReports reports, TimeProvider time)
 {
     /// <summary>How long a command waits for the guest.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(12);
@@ -46,8 +46,9 @@ internal sealed class VmNicService(VmTable table, LocalVms locals, VmAdmission a
             throw new RefusedException(refusal.Code, refusal.Message, refusal.Details, refusal.Next);
         }
 
-        return Find(locals.Find(name), asked.Network) ?? throw new RefusedException(
+        NicInfo made = Find(locals.Find(name), asked.Network) ?? throw new RefusedException(
             ErrorCode.Unavailable, $"VM '{name}' has no address on network '{asked.Network}' yet; it gets the NIC by itself", next: $"kctl describe vm {name}");
+        return made with { Warnings = AddressWarnings.Of(vm, [asked], catalog.Current.Current.View) is [_, ..] warnings ? warnings : null };
     }
 
     /// <summary>Detaches a NIC. Its address is released as soon as the guest has released the device.</summary>
@@ -99,7 +100,12 @@ internal sealed class VmNicService(VmTable table, LocalVms locals, VmAdmission a
             Verb = "updated",
             Vm = dryRun ? receipt.Vm : reports.Summarise(locals.Find(vm.Name)),
             Fields = [.. receipt.Fields, "nics"],
-            Warnings = [.. receipt.Warnings, .. changed.Where(n => n.Reason is not null).Select(n => $"the NIC on network {n.Network} is {n.State}: {n.Reason}")],
+            Warnings =
+            [
+                .. receipt.Warnings,
+                .. changed.Where(n => n.Reason is not null).Select(n => $"the NIC on network {n.Network} is {n.State}: {n.Reason}"),
+                .. AddressWarnings.Of(vm, missing, catalog.Current.Current.View),
+            ],
         };
     }
 

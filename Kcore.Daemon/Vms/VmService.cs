@@ -133,6 +133,7 @@ internal sealed class VmService(
                 ? [$"VM '{created.Name}' has the machine type {nearest}, because QEMU on node {self.Name} does not provide {asked}"]
                 : Array.Empty<string>(),
             .. health.Memory(created) is { } memory ? [memory] : Array.Empty<string>(),
+            .. AddressWarnings.Of(created, created.Nics, catalog.Current.Current.View),
             .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
         ];
 

@@ -5,7 +5,8 @@ import { card, list } from "./list.js";
 import { button, link } from "./parts.js";
 import { choice, field, open, showWarnings } from "./dialog.js";
 
-const inform = (vm, nic) => showWarnings(vm.name, nic.reason && [`the NIC on ${nic.network} is ${nic.state}: ${nic.reason}`]);
+const inform = (vm, nic) => showWarnings(vm.name,
+  [...nic.reason ? [`the NIC on ${nic.network} is ${nic.state}: ${nic.reason}`] : [], ...nic.warnings ?? []]);
 
 /** The NICs of a VM, for its page. @param path the route of the VM */
 export function nicsOf(data, vm, path, nics) {

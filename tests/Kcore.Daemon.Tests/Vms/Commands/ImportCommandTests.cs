@@ -36,6 +36,7 @@ public sealed class ImportCommandTests
 
         KctlResult plan = await bench.RunAsync($"{Import(bench, "db.vma.gz")} --dry-run");
         Assert.Contains("virtio3: it is not in the backup", plan.Stdout, StringComparison.Ordinal);
+        Assert.Equal(["set network private --dhcp"], AddressWarningTests.Advice(plan));
         await RefusesAsync(bench, "cut.vma", "the backup is incomplete");
         await ImportsAsync(bench, "db.vma.gz");
 
@@ -116,7 +117,7 @@ public sealed class ImportCommandTests
 
     private static async Task ImportsAsync(VmBench bench, string file)
     {
-        await bench.RunAsync(Import(bench, file));
+        Assert.Equal(["set network private --dhcp"], AddressWarningTests.Advice(await bench.RunAsync(Import(bench, file))));
 
         VmDetail vm = await bench.DescribeAsync("db");
         Assert.Equal(("Stopped", Descriptions.Uuid, "10.213.77.40"), (vm.Summary.State, vm.Uuid, vm.Summary.Address));
