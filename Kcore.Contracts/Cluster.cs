@@ -69,6 +69,9 @@ public sealed record ClusterReport
     /// <summary>The range from which each node has the address that it uses to route traffic to guests on other nodes.</summary>
     public string? TransitRange { get; init; }
 
+    /// <summary>The size of the largest tunnel packet that nodes send, in bytes. Null if only the MTU of their cards limits it.</summary>
+    public int? PathMtu { get; init; }
+
     /// <summary>
     /// One sentence for each node that runs an older version than others. Features that only the newer version supports stay off until these nodes are
     /// upgraded. Null if there are none.
@@ -123,6 +126,9 @@ public sealed record ClusterSettingsRequest
 
     /// <summary>Default encryption of <c>vxlan</c> networks that are created from now on: <c>none</c> or <c>wireguard</c>.</summary>
     public string? Encryption { get; init; }
+
+    /// <summary>The size of the largest packet that all paths between the hosts carry, in bytes, or <c>off</c>. Overlays derive their MTU from it.</summary>
+    public string? PathMtu { get; init; }
 
     /// <summary>A <c>/18</c> range. Each node gets an address from it and uses that address to route traffic to guests on other nodes.</summary>
     public string? TransitRange { get; init; }

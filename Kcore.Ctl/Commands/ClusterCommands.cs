@@ -47,6 +47,10 @@ internal static class ClusterCommands
         Setting(
             open, "transit-range", "Set the address range that nodes use among themselves to reach guests on other nodes. Change it if your LAN uses the same addresses. Connections between hosts and guests are interrupted.",
             "RANGE", "an IPv4 range with the length /18 (default 198.19.192.0/18)", "kctl cluster set transit-range 172.30.0.0/18", value => new ClusterSettingsRequest { TransitRange = value }, value => $"transit range {value}"),
+        Setting(
+            open, "path-mtu", "Set the largest packet that all paths between the hosts carry. Guests get 50 bytes less, or 110 if encrypted.",
+            "BYTES", "a size, or off to use the MTU of each host (default off)", "kctl cluster set path-mtu 1420",
+            value => new ClusterSettingsRequest { PathMtu = value }, value => $"path MTU {value}; running VMs and containers get it at their next start"),
     };
 
     /// <param name="result">Returns a text that describes the new setting.</param>

@@ -34,6 +34,11 @@ internal static class ClusterText
             labels.Add("Transit", range);
         }
 
+        if (report.PathMtu is { } mtu)
+        {
+            labels.Add("Path MTU", $"{mtu}");
+        }
+
         if (report.HeldBack is { } blocked)
         {
             labels.Add("Blocked", $"{blocked} addresses");

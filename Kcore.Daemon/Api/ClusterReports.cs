@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Streams;
@@ -71,6 +72,7 @@ internal sealed class ClusterReports(
             HeldBack = heldBack,
             DefaultEncryption = now.View.DefaultEncryption,
             TransitRange = now.View.TransitRange?.ToString(),
+            PathMtu = PathMtu.Of(now.View),
             OlderNodes = OlderNodes.Of(now) is { IsEmpty: false } older ? older : null,
             Degraded = [.. Degraded(told, isQuorate, voters, problems)],
             Next = problems.FirstOrDefault(f => f.Next is not null)?.Next,

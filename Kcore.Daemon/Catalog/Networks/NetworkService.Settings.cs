@@ -16,9 +16,11 @@ internal sealed partial class NetworkService
     /// </exception>
     public Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, CancellationToken token) => (Given(request.Encryption), Given(request.TransitRange)) switch
     {
-        ({ } encryption, null) when NetworkSpec.NameOf(NetworkRequest.EncryptionOf(encryption)) is var value =>
+        (null, null) when Given(request.PathMtu) is { } mtu => SetPathMtuAsync(mtu.Trim(), token),
+        ({ } encryption, null) when Given(request.PathMtu) is null
+            && NetworkSpec.NameOf(NetworkRequest.EncryptionOf(encryption)) is var value =>
             SetAsync(new Setting(SettingFact.Encryption, "DefaultEncryption", value, "encryption of new vxlan networks", v => v.DefaultEncryption, _ => { }), token),
-        (null, { } text) when Range(text) is var range => SetAsync(TransitRange(range), token),
+        (null, { } text) when Given(request.PathMtu) is null && Range(text) is var range => SetAsync(TransitRange(range), token),
         (null, null) => throw new RefusedException(ErrorCode.InvalidArgument, "the request has no setting", next: "kctl cluster set --help"),
         _ => throw new RefusedException(ErrorCode.InvalidArgument, "the request has two settings", ["each setting needs a request of its own"]),
     };

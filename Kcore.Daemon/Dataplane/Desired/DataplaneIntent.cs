@@ -80,8 +80,11 @@ internal sealed record NodeIntent
     /// <summary>The device of the host's present or last default route. Null if it never had one.</summary>
     public string? DefaultRouteDevice { get; init; }
 
-    /// <summary>The MTU in bytes of the device that carries the tunnel packets. Overlays have 50 bytes less, or 70 with IPv6.</summary>
+    /// <summary>The size of the largest tunnel packet in bytes. Overlays have 50 bytes less, or 70 with IPv6.</summary>
     public required int UnderlayMtu { get; init; }
+
+    /// <summary>True if <see cref="UnderlayMtu"/> comes from the setting of the cluster, and not from the card of this host.</summary>
+    public bool HasPathMtu { get; init; }
 
     /// <summary>The UDP port on which this node receives packets of the encrypted mesh.</summary>
     public ushort WireguardPort { get; init; } = MeshIntent.Port;

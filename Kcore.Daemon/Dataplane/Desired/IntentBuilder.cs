@@ -62,7 +62,8 @@ internal sealed class IntentBuilder
             DefaultRouteDevice = underlay.DefaultRouteDevice,
             SeparateCards = IsRouter || underlay.Cards.Names.Length < 2 ? [] : underlay.Cards.Names,
             LanInterface = gatewayInterface is null && underlay.Advertised.Interface != egress ? underlay.Advertised.Interface : null,
-            UnderlayMtu = underlay.Mtu,
+            UnderlayMtu = PathMtu.Limit(underlay.Mtu, view),
+            HasPathMtu = PathMtu.Of(view) < underlay.Mtu,
             VxlanDisabled = self.VxlanDisabled,
             WireguardPort = self.WireguardPort,
             ClusterPorts = (self.GossipPort, self.RaftPort),
@@ -224,7 +225,8 @@ internal sealed class IntentBuilder
     private static string? ObstacleOf(NodeIntent node, bool isEncrypted)
     {
         int mtu = isEncrypted ? KernelFacts.EncryptedMtu(node.UnderlayMtu, node.Vtep) : KernelFacts.OverlayMtu(node.UnderlayMtu, node.Vtep);
-        return mtu < Ipv6.MtuMin ? $"the MTU of {node.UnderlayInterface} ({node.UnderlayMtu}) leaves {mtu} for guests, and IPv6 needs {Ipv6.MtuMin}" : null;
+        string cause = node.HasPathMtu ? "the path-mtu of the cluster" : $"the MTU of {node.UnderlayInterface}";
+        return mtu < Ipv6.MtuMin ? $"{cause} ({node.UnderlayMtu}) leaves {mtu} for guests, and IPv6 needs {Ipv6.MtuMin}" : null;
     }
 
     /// <summary>Returns the IPv6 prefix of a network. Null without IPv6, and if this host cannot have it.</summary>

@@ -97,7 +97,7 @@ internal static class NftSkeleton
     ];
 
     /// <summary>The VXLAN identifier (RFC 7348 §5): 24 bits, after the UDP header and 4 bytes of the VXLAN header. nft has no name for this field.</summary>
-    private const string Vni = "@th,96,24";
+    internal const string Vni = "@th,96,24";
 
     /// <summary>Tunnel packets of Kcore's networks and path probes.</summary>
     private const string OurTunnels = $"udp dport 4789 {Vni} @vnis";
@@ -169,9 +169,6 @@ internal static class NftSkeleton
     private const string GatewayMacs = "gateway_macs";
 
     private const string FromGuests = "iifname @bridges accept";
-
-    /// <summary>Hands a path probe over to the daemon. The kernel's VXLAN code would drop it, because no device has that VNI.</summary>
-    internal static readonly string HandOver = $"udp dport 4789 ip saddr @vteps4 {Vni} {PathPacket.Vni} ip daddr set {PathPacket.HandedOverTo} accept";
 
     /// <summary>
     /// Matches frames that are neither ARP nor concerned by <see cref="GatewayMacs"/>. The first three bytes of their source MAC (offset 6 in the Ethernet
@@ -343,7 +340,8 @@ internal static class NftSkeleton
         new(Inet, "input", "filter", "input", 300,
         [
             $"udp dport 4789 ip saddr @vteps4 {Vni} != {PathPacket.Vni} accept",
-            HandOver,
+            ProbeFilter.FromNodes,
+            ProbeFilter.FromOthers,
             "udp dport 4789 ip6 saddr @vteps6 accept",
             $"{OurTunnels} drop",
             FromGuests,

@@ -16,7 +16,7 @@ internal static class MeshIntents
         AddressOf(self.Id, catalog.View) is { } own
             ? new MeshIntent(
                 own,
-                KernelFacts.MeshMtu(underlay.Mtu, underlay.Advertised.Address),
+                KernelFacts.MeshMtu(PathMtu.Limit(underlay.Mtu, catalog.View), underlay.Advertised.Address),
                 [
                     .. catalog.View.Nodes
                         .Where(n => n.Key != self.Id && !n.Value.VxlanDisabled && hasNotLeft(n.Key) && AddressOf(n.Key, catalog.View) is not null)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Paths;
 
@@ -9,13 +10,20 @@ namespace Kcore.Daemon.Dataplane.Paths;
 /// </summary>
 internal static class MtuDifference
 {
-    /// <param name="others">The underlay MTU of each other node, in bytes.</param>
-    /// <returns>A description of the problem and its remedy. Null if there is no problem.</returns>
-    public static string? Of(Underlay local, IEnumerable<int> others)
+    /// <param name="others">The size of the largest tunnel packet that each other node sends, in bytes.</param>
+    /// <param name="narrowest">The smallest limit of all known cards and paths, in bytes.</param>
+    /// <returns>Null if there is no problem.</returns>
+    public static Finding? Of(Underlay local, IEnumerable<int> others, int narrowest)
     {
-        (int Mtu, int Count) usual = others.Where(m => m > 0).CountBy(m => m).Select(m => (m.Key, m.Value)).OrderByDescending(m => m.Value).ThenBy(m => m.Key).FirstOrDefault();
-        return local.Mtu >= usual.Mtu ? null : string.Create(
-            CultureInfo.InvariantCulture,
-            $"{local.Advertised.Interface} has MTU {local.Mtu}, {usual.Count} other node{(usual.Count == 1 ? " has" : "s have")} {usual.Mtu}: large frames of guests do not arrive here; ip link set {local.Advertised.Interface} mtu {usual.Mtu}");
+        (int mtu, int count) = others.Where(m => m > 0).CountBy(m => m).OrderByDescending(m => m.Value).ThenBy(m => m.Key).FirstOrDefault();
+        string card = local.Advertised.Interface;
+        string? command = MtuAdvice.CommandFor(narrowest);
+        string difference = string.Create(
+            CultureInfo.InvariantCulture, $"{card} has MTU {local.Mtu}, {count} other node{(count == 1 ? " has" : "s have")} {mtu}");
+        string raise = string.Create(CultureInfo.InvariantCulture, $"if the LAN carries it, raise the MTU of {card} to {mtu}");
+        return local.Mtu >= mtu
+            ? null
+            : new Finding(
+                "address", Severity.Failure, $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(command)}", command);
     }
 }

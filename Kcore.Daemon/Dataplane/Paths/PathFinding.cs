@@ -11,8 +11,13 @@ namespace Kcore.Daemon.Dataplane.Paths;
 internal sealed record PathFinding(string What, string Remedy, string Next)
 {
     /// <summary>Returns null if no problem is known.</summary>
-    public static PathFinding? Of(string peer, PathObservation sight, Underlay local) => sight switch
+    /// <param name="narrowest">The smallest limit of all known cards and paths, in bytes. With it, all findings of a node advise the same size.</param>
+    public static PathFinding? Of(string peer, PathObservation sight, Underlay local, int? narrowest = null) => sight switch
     {
+        { State: PathState.Broken, Translation: { IsOwn: true } own } => Translated(
+            $"tunnel packets of this node arrive at node {peer} from {own.From} instead of {local.Advertised.Address}", peer, sight, local),
+        { State: PathState.Broken, Translation: { } other } => Translated(
+            $"tunnel packets of node {peer} arrive here from {other.From} instead of {sight.Address}", peer, sight, local),
         { State: PathState.Broken, IsEncrypted: true } => new(
             $"encrypted packets to node {peer} ({sight.Address} in the mesh) {(sight.Hears ? "do not arrive there, although its own arrive here" : "are not answered, and none of its own arrive here")}",
             $"let the WireGuard ports of both nodes (UDP 51820 unless wireguardPort says otherwise) pass between {local.Advertised.Address} and node {peer}, and UDP 4789 on {MeshIntent.Device} of both: "
@@ -32,22 +37,30 @@ internal sealed record PathFinding(string What, string Remedy, string Next)
                 $"{sight.Loss} % of the {(sight.IsEncrypted ? "encrypted packets" : "packets")} to node {peer} ({sight.Address}) and back get lost"),
             $"ip -s link show dev {local.Advertised.Interface} counts the errors of this host's card; if there are none, check the cables and switches between this host and node {peer}",
             Next: $"ip -s link show dev {KctlCommand.Quoted(local.Advertised.Interface)}"),
-        { State: PathState.TooSmall, IsEncrypted: true } => new(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"the encrypted path to node {peer} ({sight.Address} in the mesh) carries packets of at most {sight.Passes} bytes, overlays send up to {sight.Full}: large frames of guests are lost"),
-            string.Create(CultureInfo.InvariantCulture, $"raise the MTU on the way to node {peer} to {local.Mtu}, or lower that of {local.Advertised.Interface} by {sight.Full - sight.Passes}, and of the device node {peer} uses"),
-            Next: $"kctl describe node {peer}"),
-        { State: PathState.TooSmall } => new(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"the path to node {peer} ({sight.Address}) carries packets of at most {sight.Passes} bytes, overlays send up to {sight.Full}: large frames of guests are lost or cut up"),
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"raise the MTU on the way to node {peer} to {sight.Full}, or set the MTU of {local.Advertised.Interface} to {sight.Passes}, and of the device node {peer} uses"),
-            Next: $"kctl describe node {peer}"),
+
+        // After a smaller MTU was set, the state stays until the next full-size question.
+        { State: PathState.TooSmall, Passes: { } passes } when passes < sight.Full =>
+            TooSmall(peer, sight, local, narrowest ?? MtuAdvice.OnUnderlay(passes, sight, local)),
         _ => null,
     };
 
     public override string ToString() => $"{What}: {Remedy}";
+
+    private static PathFinding Translated(string what, string peer, PathObservation sight, Underlay local) => new(
+        $"{what} and are dropped, because a router translates addresses (NAT)",
+        $"turn off NAT between {local.Advertised.Address} and {sight.Address} on that router, or connect the hosts by a VPN and advertise its addresses",
+        Next: $"kctl describe node {peer}");
+
+    private static PathFinding TooSmall(string peer, PathObservation sight, Underlay local, int narrowest)
+    {
+        string? command = MtuAdvice.CommandFor(narrowest);
+        string path = sight.IsEncrypted ? $"the encrypted path to node {peer} ({sight.Address} in the mesh)" : $"the path to node {peer} ({sight.Address})";
+        string sizes = string.Create(CultureInfo.InvariantCulture, $"carries packets of at most {sight.Passes} bytes, overlays send up to {sight.Full}");
+        return new PathFinding(
+            $"{path} {sizes}: large frames of guests are lost{(sight.IsEncrypted ? "" : " or cut up")}",
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"raise the MTU on the way to node {peer} to {MtuAdvice.OnUnderlay(sight.Full, sight, local)}{MtuAdvice.Alternative(command)}"),
+            Next: command ?? $"kctl describe node {peer}");
+    }
 }

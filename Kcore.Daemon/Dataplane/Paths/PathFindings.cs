@@ -1,7 +1,9 @@
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Paths;
 
@@ -15,10 +17,17 @@ internal sealed class PathFindings(
         {
             CatalogSnapshot now = catalog.Current.Current;
             Underlay local = underlay.Current;
-            IEnumerable<int> others = now.View.Nodes.Where(n => n.Key != self.Id && !n.Value.IsWitness).Select(n => n.Value.UnderlayMtu);
-            if (!self.IsWitness && MtuDifference.Of(local, others) is { } mtu)
+            int[] others =
+            [
+                .. now.View.Nodes
+                    .Where(n => n.Key != self.Id && n.Value is { IsWitness: false, UnderlayMtu: > 0 })
+                    .Select(n => PathMtu.Limit(n.Value.UnderlayMtu, now.View)),
+            ];
+            KeyValuePair<NodeId, PathObservation>[] sights = [.. paths.Current.SelectMany(p => p.Paths.OrderBy(s => s.Key))];
+            int narrowest = sights.Select(s => MtuAdvice.CarriedBy(s.Value, local)).OfType<int>().Concat(others).Append(local.Mtu).Min();
+            if (!self.IsWitness && MtuDifference.Of(local, others, narrowest) is { } mtu)
             {
-                yield return new Finding("address", Severity.Failure, mtu);
+                yield return mtu;
             }
 
             if (paths.Current.Select(p => p.Obstacle).FirstOrDefault(o => o is not null) is { } obstacle)
@@ -32,7 +41,7 @@ internal sealed class PathFindings(
                 yield return new Finding("paths", Severity.Warning, unasked, "systemctl status kcored");
             }
 
-            foreach (PathFinding finding in paths.Current.SelectMany(p => p.Paths.OrderBy(s => s.Key)).Select(p => PathFinding.Of(now.NameOf(p.Key), p.Value, local)).OfType<PathFinding>())
+            foreach (PathFinding finding in sights.Select(p => PathFinding.Of(now.NameOf(p.Key), p.Value, local, narrowest)).OfType<PathFinding>())
             {
                 yield return new Finding("paths", Severity.Failure, finding.ToString(), finding.Next);
             }

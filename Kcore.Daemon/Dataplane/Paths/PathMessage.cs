@@ -8,6 +8,9 @@ internal enum PathMessageKind : byte
 {
     Question = 1,
     Answer = 2,
+
+    /// <summary>A probe of the receiver has arrived from the IPv4 address in the nonce instead of its own. Older versions ignore this kind.</summary>
+    Translated = 3,
 }
 
 /// <summary>
@@ -40,7 +43,7 @@ internal sealed record PathMessage(PathMessageKind Kind, int Bytes, uint KeyId, 
 
     /// <summary>Parses a message without checking its tag. Returns null if it is not a probe. The input is untrusted.</summary>
     public static PathMessage? Read(ReadOnlySpan<byte> source) =>
-        source.Length < Size || source[0] != Version || source[1] is not ((byte)PathMessageKind.Question or (byte)PathMessageKind.Answer)
+        source.Length < Size || source[0] != Version || source[1] is < (byte)PathMessageKind.Question or > (byte)PathMessageKind.Translated
             ? null
             : new PathMessage(
                 (PathMessageKind)source[1],

@@ -32,7 +32,15 @@ internal sealed record PathObservation(PathState State, IPAddress Address, int F
 
     /// <summary>The packet loss on the way there and back, in percent. 0 if no loss was measured.</summary>
     public int Loss { get; init; }
+
+    /// <summary>Null unless the path is broken and probes arrive from another address than that of their sender.</summary>
+    public PathTranslation? Translation { get; init; }
 }
+
+/// <summary>A router between two hosts replaces the source address of tunnel packets, so the receiver drops them.</summary>
+/// <param name="From">The address from which the packets arrive.</param>
+/// <param name="IsOwn">True for the packets of this node, as the peer has reported. False for the packets of the peer.</param>
+internal sealed record PathTranslation(IPAddress From, bool IsOwn);
 
 /// <summary>The paths to all peers with which this node shares an overlay.</summary>
 /// <param name="Obstacle">Why this node cannot send questions. Null if it can.</param>

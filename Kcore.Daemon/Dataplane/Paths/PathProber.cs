@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Reconciliation;
@@ -44,6 +45,7 @@ internal sealed partial class PathProber(
     private readonly LossWatch _loss = new(way.Rules, PathPacket.BytesMin);
     private readonly PathTalk _talk = new(self.Id, ring);
     private readonly AnswerBudget _answers = new(way.Rules);
+    private readonly AnswerBudget _notices = new(way.Rules);
     private readonly byte[] _received = new byte[PathPacket.BytesMax + 60];
     private readonly Dictionary<NodeId, PathState> _told = [];
     private readonly long _started = time.GetTimestamp();
@@ -158,16 +160,36 @@ internal sealed partial class PathProber(
     }
 
     /// <summary>
-    /// Processes a received packet. A packet is ignored if its source is not the address that the catalog lists for the member. So a forged question cannot
-    /// direct an answer to another host.
+    /// Processes a received packet. If its source is not the address that the catalog lists for the member, a router has translated it, and it is not
+    /// answered. The notice about this goes to the address in the catalog, so a forged question cannot direct a packet to another host.
     /// </summary>
     private void Take(TunnelSocket socket, PathEnd local, int length)
     {
         if (_talk.Read(_received.AsSpan(0, length), Scope, out IPAddress from) is not { } message
             || Scope is not { } scope
-            || way.AddressOf(message.From, catalog.Current.Current.View) is not { } peer
-            || !peer.Equals(from))
+            || way.AddressOf(message.From, catalog.Current.Current.View) is not { } peer)
         {
+            return;
+        }
+
+        if (!peer.Equals(from))
+        {
+            // The probers of both ways receive all probes.
+            if (!way.IsEncrypted && !MeshPool.Contains(from) && peer.AddressFamily == AddressFamily.InterNetwork)
+            {
+                _watch.Translated(message.From, new PathTranslation(from, IsOwn: false), Now);
+                if (message.Kind == PathMessageKind.Question && _notices.TryTake(message.From, Now))
+                {
+                    Send(socket, _talk.Translated(message, from, local.Address, peer, scope), peer, _ => { });
+                }
+            }
+
+            return;
+        }
+
+        if (message.Kind == PathMessageKind.Translated)
+        {
+            _watch.Translated(message.From, new PathTranslation(Ipv4.ToAddress((uint)(message.Nonce & uint.MaxValue)), IsOwn: true), Now);
             return;
         }
 

@@ -15,6 +15,9 @@ internal sealed record PathRules
     /// <summary>The interval between two questions to a peer that does not answer.</summary>
     public TimeSpan Broken { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long a translated address is reported after the last probe that showed it.</summary>
+    public TimeSpan Translation { get; init; } = TimeSpan.FromSeconds(20);
+
     /// <summary>The time after which a question counts as unanswered.</summary>
     public TimeSpan Patience { get; init; } = TimeSpan.FromMilliseconds(500);
 

@@ -18,6 +18,12 @@ internal sealed class PathTalk(NodeId self, KeyRing ring)
     public byte[] Answer(PathMessage question, IPAddress local, IPAddress to, ClusterRef cluster) =>
         Packet(question with { Kind = PathMessageKind.Answer, From = self, To = question.From }, PathPacket.BytesMin, local, to, cluster);
 
+    /// <summary>Returns the notice that a question has arrived from another address than that of its sender.</summary>
+    /// <param name="to">The address of the sender in the catalog.</param>
+    public byte[] Translated(PathMessage question, IPAddress from, IPAddress local, IPAddress to, ClusterRef cluster) => Packet(
+        new PathMessage(PathMessageKind.Translated, PathPacket.BytesMin, question.KeyId, self, question.From, Ipv4.ToNumber(from)),
+        PathPacket.BytesMin, local, to, cluster);
+
     /// <summary>
     /// Returns the message of a packet. Returns null unless a member of this cluster sent it to this node and it arrived complete. The input is untrusted.
     /// </summary>

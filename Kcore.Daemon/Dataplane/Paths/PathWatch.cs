@@ -88,6 +88,18 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
         }
     }
 
+    /// <summary>
+    /// Records that a probe has arrived from another address than that of its sender. It only explains a path that is broken anyway, so a replayed probe
+    /// causes no finding. If both directions are translated, the observation of this node counts.
+    /// </summary>
+    public void Translated(NodeId node, PathTranslation translation, TimeSpan now)
+    {
+        if (_paths.TryGetValue(node, out Path? path) && !(translation.IsOwn && path.Translation is { IsOwn: false }))
+        {
+            (path.Translation, path.TranslatedAt) = (translation, now);
+        }
+    }
+
     /// <summary>Records an answer. Answers without an open question are ignored.</summary>
     /// <returns>True if the path works but the peer did not answer the question before this one.</returns>
     public bool Answered(NodeId node, UInt128 nonce, TimeSpan now)
@@ -100,6 +112,7 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
         bool missed = (path.State != PathState.Broken && path.Misses > 0) || (path.State == PathState.Works && path.FullMisses > 0);
         path.Open = null;
         path.Misses = 0;
+        path.Translation = null;
         Passed(path, open.Bytes, now);
         return missed;
     }
@@ -160,9 +173,11 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
     }
 
     private bool Shows(PathObservation sight, Path path) =>
-        sight.State == path.Shown && sight.Full == _fullBytes && sight.Passes == path.ShownPasses && sight.Hears == path.ShownHears && sight.Address.Equals(path.Address);
+        sight.State == path.Shown && sight.Full == _fullBytes && sight.Passes == path.ShownPasses && sight.Hears == path.ShownHears
+        && sight.Address.Equals(path.Address) && sight.Translation == path.ShownTranslation;
 
-    private PathObservation Sight(Path path) => new(path.Shown, path.Address, _fullBytes, path.ShownPasses, path.ShownHears) { IsEncrypted = isEncrypted };
+    private PathObservation Sight(Path path) =>
+        new(path.Shown, path.Address, _fullBytes, path.ShownPasses, path.ShownHears) { IsEncrypted = isEncrypted, Translation = path.ShownTranslation };
 
     private int SizeFor(Path path, TimeSpan now) => path switch
     {
@@ -203,6 +218,7 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
         {
             // At the first miss, discard earlier questions of the peer, because they may have arrived before the path was cut.
             path.HeardSince &= path.Misses > 0;
+            path.Translation = now - path.TranslatedAt < rules.Translation ? path.Translation : null;
             path.Misses++;
             if (path.Misses >= rules.BrokenCount)
             {
@@ -300,12 +316,18 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
         /// <summary>True if a question of the peer arrived after this node's first unanswered question.</summary>
         public bool HeardSince { get; set; }
 
+        public PathTranslation? Translation { get; set; }
+
+        public TimeSpan TranslatedAt { get; set; }
+
         /// <summary>The state to report. It is unknown while the peer's daemon is not alive, because nothing can answer then.</summary>
         public PathState Shown => IsAlive ? State : PathState.Unknown;
 
         public int? ShownPasses => Shown == PathState.TooSmall ? Passes : null;
 
         public bool ShownHears => Shown == PathState.Broken && HeardSince;
+
+        public PathTranslation? ShownTranslation => Shown == PathState.Broken ? Translation : null;
 
         public void Forget()
         {

@@ -22,8 +22,8 @@ internal sealed record PathWay(bool IsEncrypted, PathRules Rules)
 
     /// <summary>Returns null while this node has no address for this way.</summary>
     public PathEnd? EndOf(NodeId self, Underlay link, CatalogView view) =>
-        !IsEncrypted ? new PathEnd(link.Advertised.Address, link.Mtu)
-        : view.Mesh.TryGetValue(self, out IPAddress? inside) ? new PathEnd(inside, KernelFacts.MeshMtu(link.Mtu, link.Advertised.Address))
+        !IsEncrypted ? new PathEnd(link.Advertised.Address, PathMtu.Limit(link.Mtu, view))
+        : view.Mesh.TryGetValue(self, out IPAddress? inside) ? new PathEnd(inside, KernelFacts.MeshMtu(PathMtu.Limit(link.Mtu, view), link.Advertised.Address))
         : null;
 
     public IPAddress? AddressOf(NodeId node, CatalogView view) =>

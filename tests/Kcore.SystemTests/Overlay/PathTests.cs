@@ -48,11 +48,52 @@ public sealed class PathTests(ThreeNodes three, ITestOutputHelper output) : Shar
                 "the restored path is reported",
                 async () => (await A.EventsAsync(before)).Any(e => e.Type == "PathRestored" && e.Message.Contains(C.Name, StringComparison.Ordinal)) ? null : string.Join('\n', await FindingsAsync(A)));
             Assert.Equal("works", await PathAsync(A, C));
+
+            // The advice gives all hosts one MTU, and no other advice follows.
+            Assert.EndsWith("kctl cluster set path-mtu 1400", Assert.Single(await FindingsAsync(A)), StringComparison.Ordinal);
+            (await A.KctlAsync("cluster", "set", "path-mtu", "1400")).OrThrow();
+            foreach (LanNode node in Lan.Nodes)
+            {
+                await Until.SeenAsync($"{node.Name} uses the MTU and is healthy", async () =>
+                    (await Link.FindAsync(node.Namespace, network.Bridge))!.Mtu is not 1350 and var mtu ? $"the MTU is {mtu}"
+                    : await node.KctlAsync("doctor") is { ExitCode: not 0 } doctor ? doctor.ToString()
+                    : null);
+            }
+
+            Assert.Equal(1350, (await network.AttachAsync(B, "narrow")).Nic.Mtu);
         }
         finally
         {
+            await A.KctlAsync("cluster", "set", "path-mtu", "off");
             await Lan.HealAsync();
             await NftAsync(C.Namespace, $"add {Rule}\ndelete {Rule}\n");
+        }
+    }
+
+    [SkippableFact]
+    [Trait("Category", "slow")]
+    public async Task Both_nodes_name_a_translation_of_addresses_instead_of_a_firewall()
+    {
+        const string Router = "10.77.0.99";
+        await ReadyAsync();
+        string chain = $"chain out {{\n type filter hook postrouting priority 90;\n ip daddr {A.Address} udp dport 4789 ip saddr set {Router}\n }}";
+        await NftAsync(C.Namespace, $"{Rule} {{\n {chain}\n}}\n");
+        try
+        {
+            await using TestNetwork network = await TestNetwork.CreateAsync(Lan, Lan.Nodes, "translated", Three.NextSubnet());
+            foreach (LanNode node in (LanNode[])[A, C])
+            {
+                await Until.SeenAsync($"{node.Name} names the translation", async () =>
+                    await FindingsAsync(node) is var all && all is [var only] && only.Contains($"{Router} instead of {C.Address}", StringComparison.Ordinal)
+                        ? null
+                        : string.Join('\n', all));
+            }
+
+            Assert.Empty(await FindingsAsync(B));
+        }
+        finally
+        {
+            await NftAsync(C.Namespace, $"delete {Rule}\n");
         }
     }
 

@@ -305,6 +305,22 @@ public sealed class NetworkServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_path_MTU_limits_larger_cards_until_it_is_turned_off()
+    {
+        Assert.Equal("unchanged", (await MtuAsync("off")).Verb);
+        await RefusedAsync(ErrorCode.InvalidArgument, "from 686", () => MtuAsync("142"));
+        await RefusedAsync(
+            ErrorCode.InvalidArgument, "two settings", () => _service.SetAsync(new ClusterSettingsRequest { Encryption = "none", PathMtu = "1420" }, default));
+
+        Assert.Equal(new ChangeReceipt("set", "PathMtu", "1420", "node-a"), await MtuAsync(" 1420 "));
+        Assert.Equal((1420, 1400), (PathMtu.Limit(9000, View), PathMtu.Limit(1400, View)));
+        await MtuAsync("off");
+        Assert.Equal(9000, PathMtu.Limit(9000, View));
+
+        Task<ChangeReceipt> MtuAsync(string bytes) => _service.SetAsync(new ClusterSettingsRequest { PathMtu = bytes }, default);
+    }
+
+    [Fact]
     public async Task The_range_of_the_nodes_addresses_can_be_chosen_unless_it_is_in_use()
     {
         await _service.CreateAsync(Prod, updates: false, default);

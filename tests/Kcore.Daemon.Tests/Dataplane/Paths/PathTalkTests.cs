@@ -25,6 +25,16 @@ public sealed class PathTalkTests : IDisposable
         _b = new PathTalk(B, _ringB);
     }
 
+    [Fact]
+    public void The_notice_of_a_translation_has_the_address_from_which_the_question_came()
+    {
+        var router = IPAddress.Parse("198.51.100.2");
+        byte[] notice = Ip(_b.Translated(_b.Read(Question(1500), Cluster, out _)!, router, AddressB, AddressA, Cluster), AddressB, AddressA);
+
+        PathMessage? heard = _a.Read(notice, Cluster, out _);
+        Assert.Equal((PathMessageKind.Translated, router), (heard!.Kind, Ipv4.ToAddress((uint)heard.Nonce)));
+    }
+
     [Theory]
     [InlineData(PathPacket.BytesMin)]
     [InlineData(1399)]

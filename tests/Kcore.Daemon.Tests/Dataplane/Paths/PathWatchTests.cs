@@ -54,6 +54,23 @@ public sealed class PathWatchTests
     }
 
     [Fact]
+    public void A_translated_address_explains_only_a_broken_path_and_only_while_such_probes_arrive()
+    {
+        PathTranslation theirs = new(IPAddress.Parse("198.51.100.2"), IsOwn: false);
+        _carries[B] = 0;
+        Run(10);
+        _watch.Translated(B, theirs, _now);
+        _watch.Translated(B, new PathTranslation(IPAddress.Parse("198.51.100.1"), IsOwn: true), _now);
+        _watch.Translated(C, theirs, _now);
+        Run(6);
+        Assert.Equal(theirs, Of(B).Translation);
+        Assert.Null(Of(C).Translation);
+
+        Run(25);
+        Assert.Equal((PathState.Broken, null), (Of(B).State, Of(B).Translation));
+    }
+
+    [Fact]
     public void A_few_lost_questions_in_a_row_break_nothing()
     {
         Run(10);

@@ -68,7 +68,7 @@ public sealed class TunnelSocketKernelTests
                 KernelLab.In(ns, "nft add table inet ours");
                 KernelLab.In(ns, $"nft add set inet ours vteps4 {{ type ipv4_addr ; elements = {{ {Intents.Vtep(other)} }} ; }}");
                 KernelLab.In(ns, "nft add chain inet ours input { type filter hook input priority 300 ; }");
-                KernelLab.In(ns, $"nft add rule inet ours input {NftSkeleton.HandOver}");
+                KernelLab.In(ns, $"nft add rule inet ours input {ProbeFilter.FromNodes}");
             }
 
             _left = Open(Left, 1);

@@ -1,0 +1,30 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog.View;
+
+namespace Kcore.Daemon.Catalog.Networks;
+
+// The setting that gives all overlays of the cluster one MTU.
+internal sealed partial class NetworkService
+{
+    /// <exception cref="RefusedException">InvalidArgument if the value is no size. FailedPrecondition if a node would ignore it.</exception>
+    private Task<ChangeReceipt> SetPathMtuAsync(string text, CancellationToken token)
+    {
+        int? bytes = text.Equals(PathMtu.Off, StringComparison.OrdinalIgnoreCase) ? null : PathMtu.Parse(text) ?? throw new RefusedException(
+            ErrorCode.InvalidArgument, $"path-mtu must be a number from {PathMtu.Min} to {PathMtu.Max}, or off", next: "kctl cluster set path-mtu 1420");
+        return SetAsync(
+            new Setting(PathMtu.Setting, "PathMtu", PathMtu.TextOf(bytes), "MTU of the paths between the hosts", v => PathMtu.TextOf(PathMtu.Of(v)), Check),
+            token);
+
+        void Check(CatalogSnapshot now)
+        {
+            if (bytes is not null && OlderNodes.Below(PathMtu.Level, now) is { } older)
+            {
+                throw new RefusedException(
+                    ErrorCode.FailedPrecondition,
+                    $"node {older.Name} runs version {older.Version}, which does not know path-mtu",
+                    [$"after an upgrade of kcored on {older.Name} this is possible"],
+                    "kctl get nodes -o wide");
+            }
+        }
+    }
+}
