@@ -185,6 +185,9 @@ public sealed record NetworkSummary(
 
     /// <summary>The request that creates this network. Null unless the list was requested with <c>specs=true</c>.</summary>
     public CreateNetworkRequest? Spec { get; init; }
+
+    /// <summary>Whether the nodes give guests their addresses by DHCP. Only for a <c>vxlan</c> network.</summary>
+    public bool? Dhcp { get; init; }
 }
 
 /// <summary>Details of a network, as shown by <c>kctl describe network</c>.</summary>
@@ -282,6 +285,9 @@ public sealed record NetworkDetail
 
     /// <summary>The domain of the guests' names, for example <c>private.kcore.internal</c>. Null for a <c>bridge</c> network.</summary>
     public string? Domain { get; init; }
+
+    /// <summary>The domains that guests on the serving node search after <see cref="Domain"/>. Null if its host has no search domains.</summary>
+    public ImmutableArray<string>? SearchDomains { get; init; }
 
     /// <summary>
     /// Usage of the address pool. Null for a <c>bridge</c> network, and for a <c>vxlan</c> network until the cluster's log has committed its pool.

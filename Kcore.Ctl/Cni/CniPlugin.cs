@@ -131,7 +131,7 @@ internal sealed class CniPlugin(CniRequest request, KcoreClient client, Func<Pro
             throw new CniError(CniError.UnsupportedField, "ipam cannot be used, because Kcore assigns the addresses", "remove ipam from the configuration");
         }
 
-        return CniResult.Of(request, Attach(), _network?.Domain);
+        return CniResult.Of(request, Attach(), _network);
     }
 
     private NicInfo Attach() => _nics.Attach(

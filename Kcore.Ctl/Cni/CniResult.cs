@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
+using Kcore.Ctl.Containers;
 
 namespace Kcore.Ctl.Cni;
 
@@ -7,7 +8,7 @@ namespace Kcore.Ctl.Cni;
 internal static class CniResult
 {
     /// <summary>Describes a NIC, in addition to what earlier plugins of the chain have created.</summary>
-    public static JsonObject Of(CniRequest request, NicInfo nic, string? domain)
+    public static JsonObject Of(CniRequest request, NicInfo nic, NetworkDetail? network)
     {
         var result = new JsonObject { ["cniVersion"] = request.Version };
         JsonArray interfaces = Before("interfaces"), ips = Before("ips"), routes = Before("routes");
@@ -40,8 +41,8 @@ internal static class CniResult
         result["dns"] = request.Configuration["dns"]?.DeepClone() ?? request.PreviousResult?["dns"]?.DeepClone() ?? new JsonObject
         {
             ["nameservers"] = new JsonArray(nic.Gateway),
-            ["domain"] = domain,
-            ["search"] = domain is null ? [] : new JsonArray(domain),
+            ["domain"] = network?.Domain,
+            ["search"] = SearchDomains.Of(network),
         };
         return result;
 

@@ -120,7 +120,7 @@ internal sealed class NetavarkPlugin(KcoreClient client, PublishedPorts ports)
 
     private JsonObject SetUp(string netns, Container container)
     {
-        string? domain = Of(container.Network).Domain;
+        JsonArray search = SearchDomains.Of(Of(container.Network));
         NicInfo nic = _nics.Attach(
             new AttachNicRequest
             {
@@ -154,7 +154,7 @@ internal sealed class NetavarkPlugin(KcoreClient client, PublishedPorts ports)
 
         return new JsonObject
         {
-            ["dns_search_domains"] = domain is null ? [] : new JsonArray(domain),
+            ["dns_search_domains"] = search,
             ["dns_server_ips"] = new JsonArray(nic.Gateway),
             ["interfaces"] = new JsonObject
             {

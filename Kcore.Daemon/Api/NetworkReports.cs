@@ -10,6 +10,7 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Paths;
 using Kcore.Daemon.Dataplane.Routing;
@@ -71,6 +72,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         network.Fault)
     {
         AllNodes = network.Spec.AllNodes ? true : null,
+        Dhcp = network.Spec is { Type: NetworkType.Vxlan, IsRouted: false } ? network.Spec.Dhcp : null,
     };
 
     /// <summary>
@@ -95,6 +97,7 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
                 ErrorCode.NotFound, $"network '{copies[0].Name}' is not on node '{targetNode.Trim()}'", next: $"kctl describe network {copies[0].Name}");
         NetworkSpec spec = network.Spec;
         bool overlay = spec.Type == NetworkType.Vxlan;
+        bool hasDomain = spec is not ({ Type: NetworkType.Bridge, OutboundNat: false } or { IsRouted: true });
         uint vni = spec.IsRouted ? TransitIntent.Vni : DerivedNames.Vni(network.Name);
         now.View.Pools.TryGetValue(network.Uid, out PoolFact? pool);
         Underlay link = underlay.Current;
@@ -138,7 +141,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             Adopt = overlay ? NetworkSpec.NameOf(spec.Adoption) : null,
             Ipv6Cidr = network.Prefix6?.ToString(),
             Ipv6Gateway = network.Prefix6 is { } prefix && Gateway(network, now) is { } gateway ? Ipv6.AddressOf(prefix, gateway).ToString() : null,
-            Domain = spec is { Type: NetworkType.Bridge, OutboundNat: false } or { IsRouted: true } ? null : DerivedNames.Domain(network.Name),
+            Domain = hasDomain ? DerivedNames.Domain(network.Name) : null,
+            SearchDomains = hasDomain && ResolvConf.Read().GuestSearch is [_, ..] search ? search : null,
             EmergencyReserve = overlay ? spec.EmergencyReserve : null,
             NodeSubnet = SubnetOf(network, self.Id, now)?.ToString(),
             NodeIpv6Subnet = Subnet6Of(network, Mtu(network, parent, link, now), now)?.ToString(),
@@ -193,8 +197,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
     /// <summary>The MTU that guests get; null if unknown. Of the devices on another node, only the MTU of its underlay is known.</summary>
     private int? Mtu(Network network, string? parent, Underlay link, CatalogSnapshot now) => network switch
     {
-        { Home: null } when IntentBuilder.IsEncrypted(network) => KernelFacts.EncryptedMtu(link.Mtu, link.Advertised.Address),
-        { Home: null } => KernelFacts.OverlayMtu(link.Mtu, link.Advertised.Address),
+        { Home: null } when IntentBuilder.IsEncrypted(network) => KernelFacts.EncryptedMtu(PathMtu.Limit(link.Mtu, now.View), link.Advertised.Address),
+        { Home: null } => KernelFacts.OverlayMtu(PathMtu.Limit(link.Mtu, now.View), link.Advertised.Address),
         { Home: { } home } when home == self.Id => parent == link.Advertised.Interface ? link.Mtu : UnderlayWatch.MtuOf(parent!) ?? link.Mtu,
         { Home: { } home, Spec.Type: NetworkType.Nat } when now.View.Nodes.TryGetValue(home, out NodeFact? host) => host.UnderlayMtu,
         _ => null,

@@ -31,7 +31,8 @@ internal sealed partial class DataplaneLoop(
     Random random,
     ILogger<DataplaneLoop> logger,
     NetworkdPorts? networkd = null,
-    DataplaneOptions? options = null)
+    DataplaneOptions? options = null,
+    CheckedSubnets? subnets = null)
 {
     /// <summary>
     /// How long to collect further notifications before a pass. A deleted bridge raises dozens of them, and so does each repair. The delay applies only if the
@@ -133,7 +134,7 @@ internal sealed partial class DataplaneLoop(
         using RulesetReader rulesets = new(home, _nft, _commits);
         StepExecutor executor = new(home, socket, sysctls, uplinks, rulesets, networkd);
         executor.KeepPorts();
-        DataplanePass pass = new(new KernelReader(home, socket, sysctls, uplinks, time), executor, rulesets);
+        DataplanePass pass = new(new KernelReader(home, socket, sysctls, uplinks, time, subnets), executor, rulesets);
         DataplaneIntent? intent = null;
         TimeSpan passAt = TimeSpan.Zero;
         TimeSpan fullAt = TimeSpan.Zero;

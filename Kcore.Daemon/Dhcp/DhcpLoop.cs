@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink.Route;
@@ -41,6 +42,7 @@ internal sealed partial class DhcpLoop(
     private ResolverKeeper? _resolver;
     private ReconcileStatus? _indexesOf;
     private TimeSpan _fullAt = TimeSpan.Zero;
+    private (ResolvConf Content, TimeSpan At) _host = (ResolvConf.Empty, TimeSpan.Zero);
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
@@ -64,6 +66,7 @@ internal sealed partial class DhcpLoop(
             _fullAt = Now + _fullLook;
         }
 
+        ResolvConf host = ReadHost();
         ServedNetwork[] wanted = [.. ServedNetwork.Of(intent)];
         var processes = new Lazy<IReadOnlyList<ServerProcess>>(() => ServerProcess.FindAll(files.Directory));
         foreach (ServedNetwork network in wanted)
@@ -76,14 +79,14 @@ internal sealed partial class DhcpLoop(
                 && BridgeIndex(network.Bridge, seen) is { } index)
             {
                 (_checksums ??= new DhcpChecksums(home, Logger)).Keep(network.Bridge, index, () => processes.Value.Any(p => p.Name == network.Name));
-                await keeper.KeepAsync(network.ServerOn(index), full, processes, token);
+                await keeper.KeepAsync(network.ServerOn(index) with { Search = host.GuestSearch }, full, processes, token);
             }
         }
 
         // Publish the state of the DHCP servers first, so that guests waiting for an address do not wait for the resolver.
         Publish(wanted, resolver);
-        await resolver.KeepAsync(intent, full, token);
-        namespaces.Keep(intent, full);
+        await resolver.KeepAsync(intent, host.Servers, full, token);
+        namespaces.Keep(intent, host.GuestSearch, full);
         Publish(wanted, resolver);
 
         // Stop the server of a deleted network now, not at the next full check.
@@ -91,6 +94,14 @@ internal sealed partial class DhcpLoop(
         {
             await RemoveOthersAsync(wanted, processes.Value, token);
         }
+    }
+
+    /// <summary>An empty file counts only after a while, because many programs truncate the file before they write it.</summary>
+    private ResolvConf ReadHost()
+    {
+        var content = ResolvConf.Read();
+        _host = content != ResolvConf.Empty || Now - _host.At > _fullLook ? (content, Now) : _host;
+        return _host.Content;
     }
 
     private DnsmasqKeeper KeeperOf(string network)

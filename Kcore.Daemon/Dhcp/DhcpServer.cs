@@ -33,6 +33,11 @@ internal sealed record DhcpServer(
     /// </summary>
     public uint Identity { get; init; }
 
+    /// <inheritdoc cref="Dataplane.Hosts.ResolvConf.GuestSearch"/>
+    public ImmutableArray<string> Search { get; init; } = [];
+
+    public override string Settings => DnsmasqText.Options(this);
+
     public override int Port => 67;
 
     public override string Title => $"DHCP server of network {Network}";

@@ -12,9 +12,9 @@ namespace Kcore.Daemon.Dhcp;
 /// <param name="Bridges">
 /// The bridges on whose gateway addresses the resolver answers. Never empty, because dnsmasq would then answer on all addresses.
 /// </param>
-/// <param name="ResolvFile">The file that lists the host's name servers. Null if there are none.</param>
+/// <param name="Servers">The host's name servers.</param>
 /// <param name="Names">See <see cref="GuestNames"/>.</param>
-internal sealed record DnsResolver(ImmutableArray<string> Bridges, string? ResolvFile, ImmutableArray<string> Names) : DnsmasqServer
+internal sealed record DnsResolver(ImmutableArray<string> Bridges, ImmutableArray<string> Servers, ImmutableArray<string> Names) : DnsmasqServer
 {
     /// <summary>The prefix of the names of its files.</summary>
     public const string Name = "resolver";
@@ -29,6 +29,9 @@ internal sealed record DnsResolver(ImmutableArray<string> Bridges, string? Resol
 
     public override ImmutableArray<string> Hosts => Names;
 
+    /// <summary>dnsmasq watches this file. It does not get the host's own file, because it would follow a link only at its start.</summary>
+    public override string Settings => string.Concat(Servers.Select(server => $"nameserver {server}\n"));
+
     /// <summary>Describes the program without a particular configuration, which is enough to stop it.</summary>
     public static ProgramDescription Describe(DnsmasqFiles files) => DescribeWith(files.ConfigurationOf(Name, ""));
 
@@ -36,7 +39,8 @@ internal sealed record DnsResolver(ImmutableArray<string> Bridges, string? Resol
 
     /// <remarks>
     /// With bind-dynamic, other programs can use port 53 on all other addresses. If the host's name server forwards to this resolver, dns-loop-detect breaks
-    /// the loop. With domain-needed, names without a dot are answered here, so no server outside learns the names of guests.
+    /// the loop. With domain-needed, names without a dot are answered here, so no server outside learns the names of guests. With expand-hosts, each
+    /// short name also exists in the domain of all guests (<see cref="Dataplane.Hosts.ResolvConf.GuestSearch"/>).
     /// </remarks>
     public override string Configuration(DnsmasqFiles files, string? user)
     {
@@ -53,9 +57,11 @@ internal sealed record DnsResolver(ImmutableArray<string> Bridges, string? Resol
             no-hosts
             addn-hosts={files.HostsOf(Name)}
             local=/{DerivedNames.GuestDomain}/
+            domain={DerivedNames.GuestDomain}
+            expand-hosts
             domain-needed
             localise-queries
-            {(ResolvFile is null ? "no-resolv" : $"resolv-file={ResolvFile}")}
+            resolv-file={files.SettingsOf(Name)}
             dns-loop-detect
             pid-file=
             log-facility={files.LogOf(Name)}

@@ -1,8 +1,8 @@
 namespace Kcore.Daemon.Dhcp;
 
 /// <summary>
-/// The runtime files of one daemon's dnsmasq servers: <c>NAME.VERSION.conf</c>, <c>NAME.hosts</c>, <c>NAME.leases</c> and <c>NAME.log</c>. NAME is the name of
-/// the network, which contains no dot.
+/// The runtime files of one daemon's dnsmasq servers: <c>NAME.VERSION.conf</c>, <c>NAME.hosts</c>, <c>NAME.settings</c>, <c>NAME.leases</c> and
+/// <c>NAME.log</c>. NAME is the name of the network, which contains no dot.
 /// </summary>
 internal sealed class DnsmasqFiles(string directory)
 {
@@ -15,6 +15,8 @@ internal sealed class DnsmasqFiles(string directory)
     public string Directory => directory;
 
     public string HostsOf(string network) => Path.Combine(directory, network + ".hosts");
+
+    public string SettingsOf(string network) => Path.Combine(directory, network + ".settings");
 
     public string LeasesOf(string network) => Path.Combine(directory, network + ".leases");
 

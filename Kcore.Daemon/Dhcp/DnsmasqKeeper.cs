@@ -32,6 +32,7 @@ internal sealed partial class DnsmasqKeeper(
     // True if the running server has read the reservations on disk. Unknown, and so false, after a restart of the daemon.
     private bool _isTold;
     private ImmutableArray<string> _told = [];
+    private string _toldSettings = "";
 
     public bool IsRunning => _running is { IsAlive: true };
 
@@ -87,8 +88,8 @@ internal sealed partial class DnsmasqKeeper(
             }
         }
 
-        bool fresh = look && FilesAreWhole(path, configuration, hosts);
-        bool told = _isTold && _told.SequenceEqual(hosts);
+        bool fresh = look && FilesAreWhole(server, path, configuration, hosts);
+        bool told = _isTold && _told.SequenceEqual(hosts) && _toldSettings == server.Settings;
         bool stale = !told && StaleLeases(server).Count > 0;
         if (_running is { } old && (old.Configuration != path || stale))
         {
@@ -103,9 +104,9 @@ internal sealed partial class DnsmasqKeeper(
         else if (_running is { } present && (!told || (look && !fresh)))
         {
             // The server knows other reservations or names, so the files differ as well. They can be large.
-            if (_isTold || !FilesAreWhole(path, configuration, hosts))
+            if (_isTold || !FilesAreWhole(server, path, configuration, hosts))
             {
-                Write(path, configuration, hosts);
+                Write(server, path, configuration, hosts);
             }
 
             present.Reload();
@@ -192,9 +193,9 @@ internal sealed partial class DnsmasqKeeper(
 
     private async Task StartAsync(DnsmasqServer server, string path, string configuration, ImmutableArray<string> hosts, bool repaired, CancellationToken token)
     {
-        if (!FilesAreWhole(path, configuration, hosts))
+        if (!FilesAreWhole(server, path, configuration, hosts))
         {
-            Write(path, configuration, hosts);
+            Write(server, path, configuration, hosts);
         }
 
         IReadOnlyCollection<string> stale = StaleLeases(server);
@@ -248,7 +249,7 @@ internal sealed partial class DnsmasqKeeper(
 
     private void Told(DnsmasqServer server, ImmutableArray<string> hosts)
     {
-        (_isTold, _told) = (true, hosts);
+        (_isTold, _told, _toldSettings) = (true, hosts, server.Settings);
         Health = new DhcpHealth(null, server.Attachments);
     }
 
@@ -258,14 +259,21 @@ internal sealed partial class DnsmasqKeeper(
         observer.DriftRepaired(new DriftRepair($"{server.RepairedObject} dnsmasq {what}", server.Network, now - since, _repairs.Note(name, now)));
     }
 
-    private bool FilesAreWhole(string path, string configuration, ImmutableArray<string> hosts) =>
-        DnsmasqFiles.Read(path) == configuration && (DnsmasqFiles.Read(files.HostsOf(name)) ?? "") == string.Concat(hosts);
+    private bool FilesAreWhole(DnsmasqServer server, string path, string configuration, ImmutableArray<string> hosts) =>
+        DnsmasqFiles.Read(path) == configuration
+        && DnsmasqFiles.Read(files.SettingsOf(name)) == server.Settings
+        && (DnsmasqFiles.Read(files.HostsOf(name)) ?? "") == string.Concat(hosts);
 
-    private void Write(string path, string configuration, ImmutableArray<string> hosts)
+    private void Write(DnsmasqServer server, string path, string configuration, ImmutableArray<string> hosts)
     {
         if (!hosts.IsEmpty || File.Exists(files.HostsOf(name)))
         {
             files.Write(files.HostsOf(name), hosts.AsSpan());
+        }
+
+        if (DnsmasqFiles.Read(files.SettingsOf(name)) != server.Settings)
+        {
+            files.Write(files.SettingsOf(name), server.Settings);
         }
 
         if (DnsmasqFiles.Read(path) != configuration)

@@ -21,6 +21,9 @@ internal abstract record DnsmasqServer
     /// <summary>The parts of the file that dnsmasq reads again on SIGHUP. Empty if there is no such file.</summary>
     public virtual ImmutableArray<string> Hosts => [];
 
+    /// <summary>The text of the file with the settings that come from the host. dnsmasq reads it again without a restart.</summary>
+    public abstract string Settings { get; }
+
     /// <summary>The attachments whose NICs have a reserved address.</summary>
     public virtual ImmutableHashSet<string> Attachments => [];
 

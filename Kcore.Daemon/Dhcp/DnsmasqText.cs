@@ -55,13 +55,13 @@ internal static class DnsmasqText
             dhcp-option=option:dns-server,{server.Gateway}
             dhcp-option=option:mtu,{server.Mtu}
             dhcp-option=option:domain-name,{domain}
-            dhcp-option=option:domain-search,{domain}
+            dhcp-optsfile={files.SettingsOf(server.Network)}
             dhcp-hostsfile={files.HostsOf(server.Network)}
             dhcp-leasefile={files.LeasesOf(server.Network)}
             pid-file=
             log-facility={files.LogOf(server.Network)}
             quiet-dhcp
-            {(server.Range is null ? OverlayOnly : "")}{Ipv6Of(server, domain)}
+            {(server.Range is null ? OverlayOnly : "")}{Ipv6Of(server)}
             """).ToString();
     }
 
@@ -69,17 +69,23 @@ internal static class DnsmasqText
     /// Guests get their IPv6 addresses by DHCPv6, and their default route by router advertisements. These do not let guests choose addresses (SLAAC), because the
     /// host could not check them.
     /// </summary>
-    private static string Ipv6Of(DhcpServer server, string domain) => server.Prefix6 is not { } prefix ? "" : string.Create(CultureInfo.InvariantCulture, $"""
+    private static string Ipv6Of(DhcpServer server) => server.Prefix6 is not { } prefix ? "" : string.Create(CultureInfo.InvariantCulture, $"""
         dhcp-range={prefix.BaseAddress},static,{Ipv6.PrefixLength},{Lease}
         enable-ra
         ra-param={server.Bridge},mtu:{server.Mtu},60,1800
         dhcp-duid={ExampleEnterprise},{server.Identity:x8}
         dhcp-option=option6:dns-server,[{Ipv6.AddressOf(prefix, server.Gateway)}]
-        dhcp-option=option6:domain-search,{domain}
         quiet-dhcp6
         quiet-ra
 
         """);
+
+    /// <summary>Returns the DHCP options that change with the search domains of the host.</summary>
+    public static string Options(DhcpServer server)
+    {
+        string domains = string.Join(',', server.Search.Prepend(DerivedNames.Domain(server.Network)));
+        return $"option:domain-search,{domains}\n{(server.Prefix6 is null ? "" : $"option6:domain-search,{domains}\n")}";
+    }
 
     /// <summary>Returns one line for each NIC: MAC, address, and the NIC's name if it is valid as a host name.</summary>
     public static string Hosts(DhcpServer server)

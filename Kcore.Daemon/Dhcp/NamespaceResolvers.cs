@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Net;
-using System.Text;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Reconciliation;
@@ -21,14 +20,18 @@ internal sealed class NamespaceResolvers(string directory)
 
     private Dictionary<string, string>? _written;
     private DataplaneIntent? _keptFor;
+    private ImmutableArray<string> _search = [];
 
     // The NICs of each network.
     private ImmutableArray<LocalNicIntent>[] _nics = [];
 
+    /// <param name="search">The domains that follow those of the networks.</param>
     /// <param name="look">Also check files that this object has not changed.</param>
     /// <exception cref="IOException">A file cannot be written.</exception>
-    public void Keep(DataplaneIntent intent, bool look)
+    public void Keep(DataplaneIntent intent, ImmutableArray<string> search, bool look)
     {
+        look |= !search.SequenceEqual(_search);
+        _search = search;
         if (!look && ReferenceEquals(intent, _keptFor))
         {
             return;
@@ -91,7 +94,7 @@ internal sealed class NamespaceResolvers(string directory)
     }
 
     /// <summary>Returns the namespaces of guests, each with the gateway of its first NIC as name server and the domains of all its networks.</summary>
-    private static IEnumerable<(string Namespace, string Text)> Wanted(DataplaneIntent intent) => Networks(intent)
+    private IEnumerable<(string Namespace, string Text)> Wanted(DataplaneIntent intent) => Networks(intent)
         .OrderBy(n => n.Network, StringComparer.Ordinal)
         .SelectMany(n => n.Nics.Where(nic => NameOf(nic) is not null).Select(nic => (Namespace: NameOf(nic)!, n.Network, nic.Gateway)))
         .GroupBy(n => n.Namespace, StringComparer.Ordinal)
@@ -103,8 +106,8 @@ internal sealed class NamespaceResolvers(string directory)
         .. intent.Locals.Where(l => l is { Nat: not null, Conflict: null }).Select(l => (l.Name, l.LocalNics)),
     ];
 
-    private static string Text(IPAddress gateway, IEnumerable<string> networks) =>
-        new StringBuilder("search ").AppendJoin(' ', networks.Select(DerivedNames.Domain)).Append("\nnameserver ").Append(gateway).Append('\n').ToString();
+    private string Text(IPAddress gateway, IEnumerable<string> networks) =>
+        $"search {string.Join(' ', networks.Select(DerivedNames.Domain).Concat(_search))}\nnameserver {gateway}\n";
 
     private static string? NameOf(LocalNicIntent nic) =>
         nic is { Arriving: false, Attachment: NicAttachment.Netns { Path: var path } } && path.StartsWith(Namespaces, StringComparison.Ordinal) && !path[Namespaces.Length..].Contains('/')

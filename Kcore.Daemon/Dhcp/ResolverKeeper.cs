@@ -45,8 +45,9 @@ internal sealed class ResolverKeeper(
     /// <summary>Networks whose guests can use the resolver.</summary>
     public ImmutableSortedSet<string> Resolved { get; private set; } = ServiceStatus.None.Resolved;
 
+    /// <param name="servers">The name servers of the host.</param>
     /// <param name="look">Also check the files, search for old processes, and check which addresses other programs listen on.</param>
-    public async Task KeepAsync(DataplaneIntent intent, bool look, CancellationToken token)
+    public async Task KeepAsync(DataplaneIntent intent, ImmutableArray<string> servers, bool look, CancellationToken token)
     {
         ImmutableArray<Gateway> wanted = WantedBy(intent);
         var processes = new Lazy<IReadOnlyList<ServerProcess>>(() => ServerProcess.FindAll(files.Directory));
@@ -66,7 +67,7 @@ internal sealed class ResolverKeeper(
         {
             _names = ReferenceEquals(_names.Of, intent) ? _names : (intent, _guests.Hosts(intent));
             _keeper ??= new DnsmasqKeeper(DnsResolver.Name, files, supervisor, ends, home, observer, time, logger);
-            await _keeper.KeepAsync(new DnsResolver(bridges, WatchedFile("/etc/resolv.conf"), _names.Text), look, processes, token);
+            await _keeper.KeepAsync(new DnsResolver(bridges, servers, _names.Text), look, processes, token);
         }
         else if (intent.Self.DeletionsHeldBack is null && (look || _keeper is not null) && Directory.Exists(files.Directory))
         {
@@ -113,17 +114,6 @@ internal sealed class ResolverKeeper(
             .Select(n => n.Gateway)
             .OrderBy(g => g.Bridge, StringComparer.Ordinal),
     ];
-
-    /// <summary>
-    /// Returns the path, or null if a directory on the way to the file is missing. dnsmasq would exit in that case, because it cannot watch the file.
-    /// </summary>
-    internal static string? WatchedFile(string path)
-    {
-        // ResolveLinkTarget throws if there is neither a file nor a link.
-        var file = new FileInfo(path);
-        string target = file.LinkTarget is null ? path : file.ResolveLinkTarget(returnFinalTarget: true)!.FullName;
-        return Directory.Exists(Path.GetDirectoryName(target)) ? path : null;
-    }
 
     private static IEnumerable<string> BridgesOf(string configuration) => (DnsmasqFiles.Read(configuration) ?? "")
         .Split('\n')

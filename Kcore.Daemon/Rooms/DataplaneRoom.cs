@@ -45,6 +45,8 @@ internal static class DataplaneRoom
         .AddSingleton<GroupReports>()
         .AddSingleton<IFindingSource>(p => p.GetRequiredService<GroupReports>())
         .AddSingleton(p => Dhcp(options.Node, p))
+        .AddSingleton(p => ActivatorUtilities.CreateInstance<NameServerProber>(p, TextList(options.Node, "name-servers.json")))
+        .AddSingleton(p => ActivatorUtilities.CreateInstance<CheckedSubnets>(p, TextList(options.Node, "checked-subnets.json")))
         .AddSingleton(new JsonRecordFile<HostBridge>(Path.Combine(options.Node.DataDir, "host-bridge.json"), HostBridgeJson.Default.HostBridge))
         .AddSingleton(new JsonRecordFile<AddedPermit[]>(Path.Combine(options.Node.DataDir, "firewall.json"), AddedPermitJson.Default.AddedPermitArray))
         .AddSingleton(p => ActivatorUtilities.CreateInstance<UplinkCards>(p, new JsonRecordFile<Dictionary<string, CardMemory>>(
@@ -61,6 +63,8 @@ internal static class DataplaneRoom
         .AddUpkeep<TransitRangeLoop>()
         .AddUpkeep<VlanProber>()
         .AddUpkeep<DhcpLoop>()
+        .AddUpkeep<NameServerProber>()
+        .AddUpkeep<CheckedSubnets>()
         .AddUpkeep<HostBridgeLoop>()
         .AddUpkeep<FirewallLoop>()
         .AddUpkeep<ReloadCheck>()
@@ -91,6 +95,9 @@ internal static class DataplaneRoom
         (SysctlJournal sysctls, UplinkJournal uplinks) = HostJournals.Open(options.DataDir, HostBoot.Id, bootedAt);
         return ActivatorUtilities.CreateInstance<DataplaneLoop>(p, sysctls, uplinks);
     }
+
+    private static JsonRecordFile<string[]> TextList(NodeOptions options, string name) =>
+        new(Path.Combine(options.DataDir, name), JournalJson.Default.StringArray);
 
     private static PathProber Prober(IServiceProvider p, PathWay way) => ActivatorUtilities.CreateInstance<PathProber>(p, way);
 

@@ -70,6 +70,8 @@ export async function createVm(data) {
     furtherDisks(),
     h("div", { class: "pair" }, choice("Network", "network", networks, networks[0]?.value), field("Address", "ip", { placeholder: "the next free one" })),
     hint(form => networks.some(n => n.value === form.network && n.type === "nat") && `On this network, the VM can neither move nor be protected. ${advice}`),
+    hint(form => Boolean(form.os) && data.networks.some(n => n.name === form.network && n.dhcp === false)
+      && `This network has no DHCP server, so the installer gets no address. To turn one on: kctl set network ${form.network} --dhcp`),
     choice("Node", "node", [...data.nodes.length > 1 ? [{ value: "", label: "the one with the most room" }] : [], ...nodes], preselected),
     data.nodes.length > 2 && protection(false),
     loginFields(),

@@ -41,6 +41,18 @@ public sealed class CniPluginTests
     }
 
     [Fact]
+    public void A_container_searches_the_domain_of_its_network_and_then_those_of_the_host()
+    {
+        JsonNode network = JsonNode.Parse(Samples.Network("Ready"))!;
+        (network["domain"], network["searchDomains"]) = ("private.kcore.internal", new JsonArray("kcore.internal", "home.arpa"));
+        using var daemon = new FakeDaemon(
+            line => line.StartsWith("GET /v1/networks", StringComparison.Ordinal) ? Reply(network.ToJsonString()) : Answer(line));
+
+        Assert.Equal(
+            """["private.kcore.internal","kcore.internal","home.arpa"]""", Call(daemon, "ADD", Configuration).Result!["dns"]!["search"]!.ToJsonString());
+    }
+
+    [Fact]
     public void The_result_of_earlier_plugins_stays_in_the_answer()
     {
         using var daemon = new FakeDaemon(Answer);

@@ -60,4 +60,5 @@ internal sealed record SysctlMemory(string Before, string Ours);
 
 [JsonSerializable(typeof(Dictionary<string, SysctlMemory>))]
 [JsonSerializable(typeof(Dictionary<string, bool>))]
+[JsonSerializable(typeof(string[]))]
 internal sealed partial class JournalJson : JsonSerializerContext;

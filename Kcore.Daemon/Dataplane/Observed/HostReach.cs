@@ -1,8 +1,8 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane.Observed;
@@ -19,6 +19,9 @@ internal sealed record HostReach(
 
     /// <summary>The device through which packets from the guests of each bridge leave the host. Null if the host has no route for them.</summary>
     public IReadOnlyDictionary<string, string?> GuestExits { get; init; } = FrozenDictionary<string, string?>.Empty;
+
+    /// <summary>The subnets that have passed the check for name servers before (<see cref="Apply.CheckedSubnets"/>).</summary>
+    public ImmutableHashSet<IPNetwork> CheckedSubnets { get; init; } = [];
 
     public static HostReach Nothing { get; } = new([], [], []);
 
@@ -44,15 +47,11 @@ internal sealed record HostReach(
     /// <param name="isKnown">True for addresses that belong to the network itself.</param>
     public string? TakenOver(IPNetwork subnet, Func<IPAddress, bool> isKnown) =>
         Routes.FirstOrDefault(r => r.Destination == subnet) is { Device: not null } route ? $"overlaps this host's route to {route.Destination} by {route.Device}"
+        : CheckedSubnets.Contains(subnet) ? null
         : NameServers.FirstOrDefault(s => subnet.Contains(s) && !isKnown(s)) is { } server ? $"{subnet} contains this host's name server {server}"
         : null;
 
-    /// <summary>Returns the name servers in the text of a resolv.conf(5) file, without those on the host itself.</summary>
-    public static IEnumerable<IPAddress> ReadNameServers(string text) =>
-        from line in text.Split('\n')
-        let words = line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)
-        where words is ["nameserver", _, ..]
-        let address = IPAddress.TryParse(words[1], out IPAddress? parsed) ? parsed : null
-        where address is { AddressFamily: AddressFamily.InterNetwork } && !IPAddress.IsLoopback(address)
-        select address;
+    /// <summary>Returns the IPv4 name servers of some files, without those on the host itself.</summary>
+    public static IEnumerable<IPAddress> NameServersOf(params IEnumerable<ResolvConf> files) =>
+        files.SelectMany(f => f.Servers).Where(s => !s.Contains(':')).Select(IPAddress.Parse).Where(a => !IPAddress.IsLoopback(a));
 }

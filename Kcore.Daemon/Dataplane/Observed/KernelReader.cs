@@ -9,6 +9,7 @@ using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Programs;
@@ -18,7 +19,8 @@ using Kcore.Netlink.Route;
 namespace Kcore.Daemon.Dataplane.Observed;
 
 /// <summary>Kernel dumps → observed state. Reads only.</summary>
-internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, SysctlFiles sysctls, UplinkJournal uplinks, TimeProvider time)
+internal sealed class KernelReader(
+    HomeNamespace home, RouteSocket socket, SysctlFiles sysctls, UplinkJournal uplinks, TimeProvider time, CheckedSubnets? subnets = null)
 {
     private const string BridgeNetfilter = "net/bridge/bridge-nf-call-iptables";
 
@@ -79,6 +81,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         ImmutableArray<(InterfaceAddress Address, int LinkIndex)> addresses = OwnAddresses(allAddresses, owned);
         bool hasIpv6 = addresses.Select(a => a.Address).Concat(desired.Addresses.Select(a => a.Value)).Any(a => a.Local.AddressFamily == AddressFamily.InterNetworkV6);
         IReadOnlyList<RouteInfo> routes = addresses.IsEmpty && desired.Uplinks.IsEmpty && desired.Addresses.IsEmpty ? [] : ReadRoutes(byIndex, owned, hasIpv6);
+        ImmutableHashSet<IPNetwork> checkedSubnets = subnets?.Update(desired, addresses.Select(a => a.Address)) ?? [];
         RoutingRule[] rules = [.. ReadRules(hasIpv6)];
         HashSet<int> used =
         [
@@ -112,6 +115,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
             Host = desired.Addresses.IsEmpty ? HostReach.Nothing : HostReach.Of(byIndex, allAddresses, routes, NameServers()) with
             {
                 AbsentAddresses = desired.Networks.SelectMany(n => n.Published).Select(p => p.External).Except(allAddresses.Select(a => a.Address)).ToFrozenSet(),
+                CheckedSubnets = checkedSubnets,
                 GuestExits = GuestExits.Read(desired, socket, byName, byIndex),
             },
             TakenPorts = _takenPorts.Read(desired),
@@ -374,29 +378,7 @@ internal sealed class KernelReader(HomeNamespace home, RouteSocket socket, Sysct
         device, port.Learning, port.Locked, port.NeighbourSuppress, port.Isolated,
         port is { UnicastFlood: true, MulticastFlood: true, BroadcastFlood: true });
 
-    /// <summary>
-    /// Returns the host's name servers. systemd-resolved writes its own address into the usual file and the real servers into a second one, so read both.
-    /// </summary>
-    private static IEnumerable<IPAddress> NameServers()
-    {
-        foreach (string path in (string[])["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"])
-        {
-            string text;
-            try
-            {
-                text = File.ReadAllText(path);
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                continue;
-            }
-
-            foreach (IPAddress server in HostReach.ReadNameServers(text))
-            {
-                yield return server;
-            }
-        }
-    }
+    private static IEnumerable<IPAddress> NameServers() => HostReach.NameServersOf(ResolvConf.Read(), ResolvConf.Read(ResolvConf.BehindStubPath));
 
     private static ImmutableArray<(InterfaceAddress Address, int LinkIndex)> OwnAddresses(IReadOnlyList<AddressInfo> all, Dictionary<int, Link> owned) =>
     [

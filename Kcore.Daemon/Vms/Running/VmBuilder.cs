@@ -5,6 +5,7 @@ using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
@@ -342,6 +343,7 @@ internal sealed class VmBuilder(
             : null)
     {
         Domain = nics.DomainOf(nic),
+        Search = ResolvConf.Read().GuestSearch,
         HasIpv6 = nic.Ipv6Address is not null,
     };
 }

@@ -87,7 +87,8 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     {
         // Every gateway of Kcore knows the names of all guests.
         IPAddress? server = nics.Select(n => n.Address?.Gateway).FirstOrDefault(g => g is not null);
-        string domains = string.Join(", ", nics.Select(n => n.Domain).OfType<string>().Distinct(StringComparer.Ordinal).Select(YamlScalar.Write));
+        IEnumerable<string> search = nics.Select(n => n.Domain).OfType<string>().Concat(nics.SelectMany(n => n.Search));
+        string domains = string.Join(", ", search.Distinct(StringComparer.Ordinal).Select(YamlScalar.Write));
         return server is null || (nics[0].Address is null && nics[0].Domain is null)
             ? []
             : [
@@ -115,6 +116,9 @@ internal sealed record SeedNic(PhysicalAddress Mac, int Mtu, SeedAddress? Addres
 {
     /// <summary>The DNS domain of the network. Null if Kcore does not provide the DNS server.</summary>
     public string? Domain { get; init; }
+
+    /// <summary>The domains that the guest searches after those of all its networks.</summary>
+    public ImmutableArray<string> Search { get; init; } = [];
 
     /// <summary>True if a guest that uses DHCP gets an IPv6 address in the same way.</summary>
     public bool HasIpv6 { get; init; }

@@ -1,12 +1,16 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane;
+using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Netlink.Route;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Dataplane;
 
@@ -161,6 +165,36 @@ public sealed class HostConflictTests
     }
 
     [Fact]
+    public void A_name_server_that_came_after_the_network_is_no_obstacle_after_a_reboot_until_the_network_is_deleted()
+    {
+        DirectoryInfo directory = Directory.CreateTempSubdirectory("kcore-subnets");
+        JsonRecordFile<string[]> file = new(Path.Combine(directory.FullName, "subnets.json"), JournalJson.Default.StringArray);
+        DataplaneIntent with = Intents.With(Intents.Prod), without = Intents.With();
+        Assert.Single(RefusalsAfterReboot());
+
+        Run(with, Gateway);
+        Assert.Empty(RefusalsAfterReboot());
+        Run(without with { Self = without.Self with { DeletionsHeldBack = "no peer yet" } });
+        Assert.Empty(RefusalsAfterReboot());
+
+        Run(without, Gateway);
+        Assert.Single(RefusalsAfterReboot());
+        Assert.Empty(directory.GetFiles());
+        directory.Delete();
+
+        ImmutableArray<Refusal> RefusalsAfterReboot() =>
+            Converge(new ModelKernel { Host = NameServer("10.88.0.53") with { CheckedSubnets = Run(with) } }, with).Refusals;
+
+        ImmutableHashSet<IPNetwork> Run(DataplaneIntent intent, params InterfaceAddress[] present)
+        {
+            CheckedSubnets subnets = new(file, TimeProvider.System, NullLogger.Instance);
+            ImmutableHashSet<IPNetwork> known = subnets.Update(DesiredStateBuilder.From(intent), present);
+            subnets.Save(known);
+            return known;
+        }
+    }
+
+    [Fact]
     public void A_route_of_the_host_to_the_same_subnet_is_an_obstacle_and_a_wider_one_is_not()
     {
         HostReach host = HostReach.Nothing with { Routes = [("tun0", IPNetwork.Parse("10.0.0.0/8")), ("eth0", IPNetwork.Parse("10.20.30.0/24"))] };
@@ -189,7 +223,7 @@ public sealed class HostConflictTests
     [Fact]
     public void Name_servers_are_read_without_those_on_the_host_itself() => Assert.Equal(
         [IPAddress.Parse("10.0.0.53")],
-        HostReach.ReadNameServers("# comment\nnameserver 127.0.0.53\nnameserver\t10.0.0.53 \nnameserver\nnameserver fe80::1%eth0\nsearch nameserver 10.0.0.1\n"));
+        HostReach.NameServersOf(new ResolvConf(["127.0.0.53"], []), new ResolvConf(["10.0.0.53", "fe80::1%eth0"], [])));
 
     private static LinkInfo Link(int index, string name) => new() { Index = index, Name = name, Flags = LinkFlags.Up, Mac = PhysicalAddress.None };
 

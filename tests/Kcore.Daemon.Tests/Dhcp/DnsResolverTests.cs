@@ -17,19 +17,21 @@ public sealed class DnsResolverTests
         no-hosts
         addn-hosts=/run/kcore/dns/resolver.hosts
         local=/kcore.internal/
+        domain=kcore.internal
+        expand-hosts
         domain-needed
         localise-queries
-        resolv-file=/etc/resolv.conf
+        resolv-file=/run/kcore/dns/resolver.settings
         dns-loop-detect
         pid-file=
         log-facility=/run/kcore/dns/resolver.log
 
         """,
-        new DnsResolver(["kbr-lan", "kbr-prod"], "/etc/resolv.conf", []).Configuration(new DnsmasqFiles("/run/kcore/dns"), null));
+        new DnsResolver(["kbr-lan", "kbr-prod"], ["192.0.2.53"], []).Configuration(new DnsmasqFiles("/run/kcore/dns"), null));
 
     [Fact]
-    public void A_host_without_name_servers_leaves_nothing_to_watch() => Assert.Contains(
-        "\nno-resolv\n", new DnsResolver(["kbr-lan"], null, []).Configuration(new DnsmasqFiles("/run/kcore/dns"), null), StringComparison.Ordinal);
+    public void The_name_servers_of_the_host_are_in_a_file_of_their_own() => Assert.Equal(
+        "nameserver 192.0.2.53\nnameserver fe80::1%eth0\n", new DnsResolver(["kbr-lan"], ["192.0.2.53", "fe80::1%eth0"], []).Settings);
 
     [Fact]
     public void It_answers_only_where_a_network_with_a_gateway_has_a_NIC_here_012()

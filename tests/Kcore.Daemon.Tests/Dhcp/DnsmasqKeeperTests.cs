@@ -19,7 +19,7 @@ public sealed class DnsmasqKeeperTests : IDisposable
         var files = new DnsmasqFiles(_host.PathOf("dns"));
         var keeper =
             new DnsmasqKeeper(DnsResolver.Name, files, _host.Systemd(), new ProcessEnds(), HomeNamespace.OfProcess, null!, _host, NullLogger.Instance);
-        var resolver = new DnsResolver(["kbr-lan"], null, ["10.0.0.2 web\n"]);
+        var resolver = new DnsResolver(["kbr-lan"], [], ["10.0.0.2 web\n"]);
 
         await keeper.KeepAsync(resolver, look: true, new(() => []), CancellationToken.None);
         Assert.Equal("10.0.0.2 web\n", DnsmasqFiles.Read(files.HostsOf(DnsResolver.Name)));

@@ -32,7 +32,7 @@ public sealed class DnsmasqTextTests
         dhcp-option=option:dns-server,10.99.0.1
         dhcp-option=option:mtu,1500
         dhcp-option=option:domain-name,lan.kcore.internal
-        dhcp-option=option:domain-search,lan.kcore.internal
+        dhcp-optsfile=/run/kcore/dhcp/lan.settings
         dhcp-hostsfile=/run/kcore/dhcp/lan.hosts
         dhcp-leasefile=/run/kcore/dhcp/lan.leases
         pid-file=
@@ -78,13 +78,15 @@ public sealed class DnsmasqTextTests
             ra-param=kbr-lan,mtu:1500,60,1800
             dhcp-duid=32473,0000abcd
             dhcp-option=option6:dns-server,[fd00:1:2:3::a63:1]
-            dhcp-option=option6:domain-search,lan.kcore.internal
             quiet-dhcp6
             quiet-ra
 
             """,
             DnsmasqText.Configuration(server, Files, null),
             StringComparison.Ordinal);
+        Assert.Equal(
+            "option:domain-search,lan.kcore.internal,home.arpa\noption6:domain-search,lan.kcore.internal,home.arpa\n",
+            (server with { Search = ["home.arpa"] }).Settings);
         Assert.Equal("52:54:00:00:00:01,[fd00:1:2:3::a63:64],10.99.0.100,web-01\n", DnsmasqText.Hosts(server));
         string[] leases = ["1764000000 52:54:00:00:00:99 10.99.0.100 old *", "duid 00:01", "1764000000 1 fd00:1:2:3::a63:64 old 00:02", "1764000000 1 fd00:1:2:3::a63:65 db 00:03"];
         Assert.Equal([leases[0], leases[2]], DnsmasqText.StaleLeases(leases, server));

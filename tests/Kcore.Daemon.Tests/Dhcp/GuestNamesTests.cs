@@ -103,14 +103,17 @@ public sealed class GuestNamesTests
         var resolvers = new NamespaceResolvers(directory.FullName);
         DataplaneIntent intent = Intents.With(Intents.Prod with { LocalNics = [Inside("web"), Inside("own"), Web] });
 
-        resolvers.Keep(intent, look: true);
+        resolvers.Keep(intent, [], look: true);
         Assert.EndsWith($"\nsearch prod.kcore.internal\nnameserver {Web.Gateway}\n", File.ReadAllText(made), StringComparison.Ordinal);
         Assert.Equal("nameserver 192.0.2.1\n", File.ReadAllText(own));
 
+        resolvers.Keep(intent, ["home.arpa"], look: false);
+        Assert.Contains("\nsearch prod.kcore.internal home.arpa\n", File.ReadAllText(made), StringComparison.Ordinal);
+
         DataplaneIntent none = Intents.With(Intents.Prod with { LocalNics = [] });
-        resolvers.Keep(none with { Self = none.Self with { DeletionsHeldBack = "starting" } }, look: true);
+        resolvers.Keep(none with { Self = none.Self with { DeletionsHeldBack = "starting" } }, [], look: true);
         Assert.True(File.Exists(made));
-        resolvers.Keep(none, look: true);
+        resolvers.Keep(none, [], look: true);
         Assert.False(Directory.Exists(Path.GetDirectoryName(made)));
         Assert.True(File.Exists(own));
         directory.Delete(recursive: true);

@@ -6,6 +6,7 @@ using System.Text.Json;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Firewalls;
+using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Fuzz.Mutators;
 using Kcore.Netlink;
@@ -37,6 +38,7 @@ internal static class KernelTargets
         ForeignRules,
         Trace,
         FirewallFile,
+        NameServers,
     ];
 
     private delegate object? Decode(scoped in NetlinkMessage message);
@@ -120,6 +122,16 @@ internal static class KernelTargets
             AllocationPerByte = 1024,
         };
     }
+
+    /// <summary>The resolv.conf of the host, which its administrator may have edited.</summary>
+    private static FuzzTarget NameServers() => new(
+        "resolv-conf",
+        new ByteMutator(isBigEndian: false, lengthMax: 4096),
+        ["# local\nnameserver 192.0.2.53\nnameserver fe80::1%eth0\ndomain lan\nsearch home.arpa lab.example.\noptions ndots:2\n"u8.ToArray()],
+        ResolvConf.Parse)
+    {
+        AllocationPerByte = 256,
+    };
 
     private static object? Each(byte[] bytes, Decode decode)
     {

@@ -60,7 +60,7 @@ public static class DhcpExchange
         mac.CopyTo(head, 28);
         new byte[] { 0x63, 0x82, 0x53, 0x63 }.CopyTo(head, 236);
         byte[] wanted = offer is null ? [] : [50, 4, .. offer.Address.GetAddressBytes(), 54, 4, .. offer.Server.GetAddressBytes()];
-        return [.. head, 53, 1, kind, .. wanted, 55, 7, 1, 3, 6, 12, 15, 26, 51, 255];
+        return [.. head, 53, 1, kind, .. wanted, 55, 8, 1, 3, 6, 12, 15, 26, 51, 119, 255];
     }
 
     /// <summary>Builds a packet from 0.0.0.0:68 to 255.255.255.255:67. A UDP checksum of zero means that there is none (RFC 768).</summary>

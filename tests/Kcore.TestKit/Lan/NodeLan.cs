@@ -289,6 +289,12 @@ public sealed class NodeLan : IAsyncDisposable
             await IpAsync(netns, "addr", "add", ExampleExternal + "/32", "dev", "lo");
         }
 
+        // The node gets no name servers and no search domains, instead of those of this machine. ip-netns(8) can only cover a file that exists.
+        if (File.Exists("/etc/resolv.conf"))
+        {
+            await File.WriteAllTextAsync(Path.Combine(System.IO.Directory.CreateDirectory($"/etc/netns/{netns}").FullName, "resolv.conf"), "");
+        }
+
         string directory = Path.Combine(_directory, name);
         System.IO.Directory.CreateDirectory(directory);
         _nodes.Add(new LanNode(name, netns, $"10.77.0.{number}", directory, KeyPath));

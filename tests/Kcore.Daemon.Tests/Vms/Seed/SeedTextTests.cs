@@ -81,6 +81,17 @@ public sealed class SeedTextTests
     }
 
     [Fact]
+    public void The_domains_of_the_host_follow_those_of_all_networks()
+    {
+        SeedNic first = Overlay with { Search = ["home.arpa"] }, second = first with { Domain = "back.kcore.internal" };
+
+        Assert.Contains(
+            "search: [\"prod.kcore.internal\", \"back.kcore.internal\", \"home.arpa\"]\n",
+            SeedText.For("a", "b", [first, second], [], null).NetworkConfig,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Domains_are_written_only_together_with_a_name_server()
     {
         SeedNic nat = Lan with { Domain = "default.kcore.internal" };
