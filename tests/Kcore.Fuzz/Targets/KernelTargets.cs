@@ -92,6 +92,7 @@ internal static class KernelTargets
         bytes => new NftablesBatch().AddTrace(Encoding.UTF8.GetString(bytes)))
     {
         IsRefusal = exception => exception is NetlinkException,
+        AllocationBase = 256 * 1024,
     };
 
     private static FuzzTarget FirewallFile() => new(
