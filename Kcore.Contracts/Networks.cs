@@ -240,6 +240,9 @@ public sealed record NetworkDetail
     /// <summary>Where clients reach each of <see cref="Published"/>. Null without published ports, and from older nodes.</summary>
     public ImmutableArray<PublishedUrls>? PublishedUrls { get; init; }
 
+    /// <summary>The addresses that guests move between them, such as the virtual addresses of VRRP.</summary>
+    public ImmutableArray<FloatingAddressInfo> FloatingAddresses { get; init; } = [];
+
     /// <summary>First and last address that a <c>nat</c> network allocates to guests.</summary>
     public string? DhcpRange { get; init; }
 

@@ -11,13 +11,18 @@ internal static class PublishCommands
 {
     public static Command BuildPublish(Func<ParseResult, Session> open)
     {
-        var rules = new Argument<string[]>("RULE") { Arity = ArgumentArity.ZeroOrMore, Description = "HOSTPORT:NIC:GUESTPORT[/udp]: port of the host, VM or NIC, port of the guest" };
+        var rules = new Argument<string[]>("RULE")
+        {
+            Arity = ArgumentArity.ZeroOrMore,
+            Description = "HOSTPORT:NIC:GUESTPORT[/udp]: port of the host; VM, NIC or floating address; port of the guest",
+        };
         var network = new Option<string?>("--network") { Description = "its network, if the guest has several", HelpName = "NETWORK" };
         var target = new Option<string?>("--target-node") { Description = "vxlan: publish the port only on this node (default: on every node of the network)", HelpName = "NODE" };
         var command = new CommandWithExamples(
             "publish",
             "Forward a port of the hosts to a guest, so that other computers can connect to it. The port follows the guest to another host.",
             "kctl publish 443:web-01:443",
+            "kctl publish 443:10.250.0.200:443",
             "kctl publish 53:dns:53/udp --target-node node-a")
         {
             rules, network, target,
@@ -27,8 +32,9 @@ internal static class PublishCommands
             string[] given = parsed.GetValue(rules) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port rule is required", "kctl publish 443:web-01:443");
             foreach (IGrouping<string, string> guest in given.GroupBy(GuestOf))
             {
-                NicInfo nic = NicCommands.Find(session, guest.Key, parsed.GetValue(network)).Value;
-                session.PrintReceipt(Publish(session, nic.Network, nic.Node, [.. guest.Select(r => On(parsed.GetValue(target), r))], isDry: false));
+                string? named = parsed.GetValue(network);
+                (string name, string? node) = FloatingTarget.Find(session, guest.Key, named) ?? PlaceOf(NicCommands.Find(session, guest.Key, named).Value);
+                session.PrintReceipt(Publish(session, name, node, [.. guest.Select(r => On(parsed.GetValue(target), r))], isDry: false));
             }
         });
     }
@@ -77,6 +83,8 @@ internal static class PublishCommands
             ? SetNetwork.Check(session.Client, now with { Publish = [.. present, .. rules.Where(r => !present.Contains(WithProtocol(r)))] })
             : SetNetwork.Send(session.Client, now, new ChangeNetworkRequest { Publish = rules });
     }
+
+    private static (string Network, string? Node) PlaceOf(NicInfo nic) => (nic.Network, nic.Node);
 
     /// <summary>Returns the guest that a rule names.</summary>
     private static string GuestOf(string rule) =>

@@ -66,6 +66,11 @@ internal static class NetworkText
                 .Indent(network.Published.SelectMany(p => PortText.Lines(p, network.PublishedUrls?.FirstOrDefault(u => u.Port == p)?.Urls)));
         }
 
+        if (!network.FloatingAddresses.OrEmpty().IsEmpty)
+        {
+            labels.Add("Floating addresses", $"{network.FloatingAddresses.Length}").Indent(network.FloatingAddresses.Select(FloatingLine));
+        }
+
         if (network.DhcpRange is { } range)
         {
             labels.Add("DHCP range", range);
@@ -163,6 +168,10 @@ internal static class NetworkText
         string warning = node.Warning is null ? "" : $"; {node.Warning}";
         return $"{node.Node}{place} {node.State}{health}{reason}{warning}";
     }
+
+    private static string FloatingLine(FloatingAddressInfo floating) =>
+        $"{floating.Address} at {floating.Nic} on {floating.Node}{(floating.Health == "alive" ? "" : $", node is {floating.Health}")}"
+        + (floating.AssignedTo is { } nic ? $"; not routed, because NIC {nic} has got this address" : "");
 
     private static ImmutableArray<string> Row(NetworkSummary n, bool wide)
     {

@@ -130,6 +130,14 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
             VlanRouter = spec.VlanRouter?.ToString(),
             Published = [.. ports.Select(p => p.Port)],
             PublishedUrls = ports.IsEmpty ? null : ports,
+            FloatingAddresses =
+            [
+                .. from copy in string.IsNullOrWhiteSpace(targetNode) ? copies : [network]
+                   from floating in now.View.Floating
+                   where floating.Claim.Network == copy.Uid
+                   select new FloatingAddressInfo(
+                       floating.Address.ToString(), floating.Holder, now.NameOf(floating.Node), now.StatusOf(floating.Node), floating.AssignedTo),
+            ],
             DhcpRange = spec.IsTranslated && GuestRange.Of(spec) is var range ? $"{range.First} - {range.Last}" : null,
             Vni = overlay ? (int)vni : null,
             VxlanDevice = overlay ? DerivedNames.VxlanDevice(vni) : null,

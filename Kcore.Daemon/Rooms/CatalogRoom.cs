@@ -23,6 +23,7 @@ internal static class CatalogRoom
         .AddSingleton(p => Self(options, version, p))
         .AddSingleton(p => new HostDevices(p.GetRequiredService<Published<Underlay>>(), options.Dataplane.GatewayInterface, HostInterfaceReader.Read))
         .AddSingleton<IFindingSource>(p => new GuestFindings(p.GetRequiredService<CatalogHub>()))
+        .AddSingleton<IFindingSource, FloatingFindings>()
         .AddSingleton<CatalogFindings>()
         .AddWitnessCheck(options.Node)
         .AddSingleton<GroupService>()

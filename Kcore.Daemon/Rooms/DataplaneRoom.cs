@@ -5,6 +5,7 @@ using Kcore.Daemon.Dataplane.Cards;
 using Kcore.Daemon.Dataplane.ClusterAddresses;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Firewalls;
+using Kcore.Daemon.Dataplane.Floating;
 using Kcore.Daemon.Dataplane.HostBridges;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -60,6 +61,7 @@ internal static class DataplaneRoom
         .AddLoop<ClusterAddressLoop>((address, token) => address.KeepAsync(token))
         .AddSingleton<IFindingSource>(p => p.GetRequiredService<ClusterAddressLoop>())
         .AddUpkeep<DataplaneFeed>()
+        .AddUpkeep<FloatingLoop>()
         .AddUpkeep<TransitRangeLoop>()
         .AddUpkeep<VlanProber>()
         .AddUpkeep<DhcpLoop>()

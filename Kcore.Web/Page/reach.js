@@ -77,6 +77,12 @@ function publish(data, network, guest) {
   }));
 }
 
+/**
+ * A port can lead to a floating address. The name of a guest has no dots.
+ * @param {string} target
+ */
+const isAddress = target => target.includes(".");
+
 /** @param {NetworkSpec} network */
 const portsOf = network => (network.spec.publish ?? []).map(rule => {
   const [to, guest = "", from, node] = rule.split(":").reverse();
@@ -93,7 +99,7 @@ export function publishedPorts(data, network) {
   const guests = data.nics.filter(n => n.network === network.name).map(n => n.name);
   return card("ports", "Published ports", button("Publish a port", () => publish(data, network)), list(
     ["Port", "Node", "Guest", "Port of the guest"],
-    portsOf(network).map(p => ({ cells: [p.from, p.node, marked(guests, p.guest), p.to], actions: p.actions })),
+    portsOf(network).map(p => ({ cells: [p.from, p.node, isAddress(p.guest) ? p.guest : marked(guests, p.guest), p.to], actions: p.actions })),
     `Other computers cannot reach the guests${network.type === "vxlan" ? " without a route" : ""}, until you publish a port.`));
 }
 

@@ -58,9 +58,15 @@ internal static partial class FactCodec
         IPAddress? router = f.OptionalAddress(24, v?.VlanRouter);
         bool allNodes = f.OptionalFlag(25, v?.AllNodes);
         NodeUplinks uplinks = f.Value(26, v is { NodeUplinks.Entries.IsEmpty: false } ? v.NodeUplinks : null, WriteUplinks, ReadUplinks) ?? NodeUplinks.None;
+        ulong floating = f.OptionalNumber(27, v?.Ports.ToFloating);
         ulong onAllCards = f.OptionalNumber(28, v?.Ports.OnAllCards);
-        return v ?? Validated(
-            spec with { Ports = Completed(spec.Ports, hosts, ids, atIpv6, onAllCards), VlanRouter = router, AllNodes = allNodes, NodeUplinks = uplinks });
+        return v ?? Validated(spec with
+        {
+            Ports = WithAddresses(Completed(spec.Ports, hosts, ids, atIpv6, onAllCards), floating),
+            VlanRouter = router,
+            AllNodes = allNodes,
+            NodeUplinks = uplinks,
+        });
     }
 
     private static NetworkSpec Validated(NetworkSpec spec)
@@ -165,7 +171,9 @@ internal static partial class FactCodec
             writer.WriteUInt64((ulong)rule.Protocol);
             writer.WriteUInt64((ulong)rule.Port);
             writer.WriteUInt64((ulong)rule.TargetPort);
-            writer.WriteString(rule.Nic ?? "");
+
+            // Released versions would ignore the whole network if a target had dots.
+            writer.WriteString(rule.Nic?.Replace('.', '_') ?? "");
         }
     }
 
@@ -213,6 +221,12 @@ internal static partial class FactCodec
             OnAllCards = ((onAllCards >> i) & 1) != 0,
         })]);
     }
+
+    /// <param name="floating">See <see cref="PortRules.ToFloating"/>.</param>
+    private static PortRules WithAddresses(PortRules ports, ulong floating) => new([.. ports.Rules.Select((rule, i) =>
+        ((floating >> i) & 1) == 0 ? rule
+        : (rule with { Nic = rule.Nic?.Replace('_', '.') }) is { Floating: not null } toAddress ? toAddress
+        : throw new WireFormatException("not a floating address"))]);
 
     private static void WriteRanges(ref MessagePackWriter writer, AddressRanges excluded)
     {

@@ -26,6 +26,7 @@ internal static partial class FactCodec
         new FactType<VmFact>(FactKind.Vm, f => FactKeys.Vm(f.Id), Vm),
         new FactType<BackupFact>(FactKind.Backup, f => FactKeys.Backup(f.Schedule, f.Vm), Backup),
         new FactType<FindingFact>(FactKind.Finding, f => FactKeys.Finding(f.Slot), Finding),
+        new FactType<FloatingFact>(FactKind.Floating, f => FactKeys.Floating(f.Slot), Floating),
         new FactType<ProcessorFact>(FactKind.Processor, _ => FactKeys.Processor, Processor),
         new FactType<ClusterAddressFact>(FactKind.ClusterAddress, _ => FactKeys.ClusterAddress, ClusterAddress),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
@@ -229,6 +230,13 @@ internal static partial class FactCodec
 
     private static ClusterAddressFact ClusterAddress(ref MapFields f, ClusterAddressFact? v) =>
         new(f.Address(1, v?.Address), f.Number(2, v?.Term, long.MaxValue), f.Flag(3, v?.Holds), f.OptionalText(4, v?.Obstacle));
+
+    private static FloatingFact Floating(ref MapFields f, FloatingFact? v) => new(
+        (int)f.Number(1, (ulong?)v?.Slot, FloatingFact.Slots - 1),
+        new NetworkUid(f.Id(2, v?.Network.Value)),
+        f.Address(3, v?.Address),
+        new AttachmentId(f.Id(4, v?.Nic.Value)),
+        f.Number(5, v?.Counter, FloatingFact.CounterMax));
 
     private static ProcessorFact Processor(ref MapFields f, ProcessorFact? v) => new(f.Text(1, v?.Vendor), f.Text(2, v?.Models, ProcessorFact.ModelsBytes));
 

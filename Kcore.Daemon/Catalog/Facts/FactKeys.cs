@@ -30,6 +30,8 @@ internal static class FactKeys
 
     public static string Finding(int slot) => "g" + slot.ToString(CultureInfo.InvariantCulture);
 
+    public static string Floating(int slot) => "fl" + slot.ToString(CultureInfo.InvariantCulture);
+
     public static string Vm(UInt128 id) => "m" + Hex(id);
 
     public static string Pool(NetworkUid network) => "o" + Hex(network.Value);

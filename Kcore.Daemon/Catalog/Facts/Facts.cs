@@ -28,6 +28,7 @@ internal enum FactKind : ushort
     Move = 28,
     LogLevel = 29,
     Protection = 30,
+    Floating = 40,
     ClusterAddress = 44,
 
     /// <summary>The cluster keys that a node holds: <see cref="Cluster.Trust.KeyHolding"/>. The catalog ignores this kind.</summary>

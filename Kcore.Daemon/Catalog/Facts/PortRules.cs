@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Net;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Facts;
@@ -12,7 +14,7 @@ internal enum TransportProtocol
 }
 
 /// <summary>Forwards a port of the external address to a NIC.</summary>
-/// <param name="Nic">Null for an allowed port without a target. It is forwarded to the only NIC of the network.</param>
+/// <param name="Nic">The name of a NIC, or a floating address. Null for an allowed port, which is forwarded to the only NIC of the network.</param>
 internal sealed record PublishRule(TransportProtocol Protocol, int Port, string? Nic, int TargetPort)
 {
     /// <summary>
@@ -28,6 +30,9 @@ internal sealed record PublishRule(TransportProtocol Protocol, int Port, string?
 
     /// <summary>False if the port is open only on the card of the advertised address, because the version that published it used no others.</summary>
     public bool OnAllCards { get; init; } = true;
+
+    /// <summary>The floating address that the port leads to. Null if it leads to a NIC, whose name cannot contain dots.</summary>
+    public IPAddress? Floating => Nic is not null && Ipv4Text.TryParse(Nic, out IPAddress? address) ? address : null;
 
     public string ProtocolName => Protocol == TransportProtocol.Udp ? "udp" : "tcp";
 
@@ -62,6 +67,9 @@ internal sealed record PortRules(ImmutableArray<PublishRule> Rules)
 
     /// <summary>A number with one bit for each rule, which is set if the port is open on all cards.</summary>
     public ulong OnAllCards => Bits(r => r.OnAllCards);
+
+    /// <summary>A number with one bit for each rule, which is set if the port leads to a floating address.</summary>
+    public ulong ToFloating => Bits(r => r.Floating is not null);
 
     /// <summary>Sorts the rules, so that the same rules in another order are equal.</summary>
     public static PortRules Sorted(IEnumerable<PublishRule> rules) => new([.. rules.OrderBy(r => r.Protocol).ThenBy(r => r.Port).ThenBy(r => r.Host, StringComparer.Ordinal)]);

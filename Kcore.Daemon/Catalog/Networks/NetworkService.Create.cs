@@ -70,7 +70,9 @@ internal sealed partial class NetworkService
         Warnings = WarningsOf(decision, now),
         Unmatched = GuestPattern.Unmatched(
             (decision.Spec?.Ports.Rules ?? []).Except(decision.Existing?.Spec.Ports.Rules ?? []).Select(r => r.Nic).OfType<string>(),
-            (decision.Existing is { } network ? now.View.NicsOf(network.Uid) : []).Select(n => n.Fact.Name)),
+            decision.Existing is { Uid: var uid }
+                ? now.View.NicsOf(uid).Select(n => n.Fact.Name).Concat(now.View.FloatingOf(uid).Select(f => f.Address.ToString()))
+                : []),
     };
 
     /// <summary>Makes the same checks as <see cref="CreateAsync"/> and changes nothing. Each request is checked as if those before it had been executed.</summary>
@@ -185,6 +187,7 @@ internal sealed partial class NetworkService
             Nodes = home is null && target is { } only ? NodeSelection.OnlyOn(only) : NodeSelection.All,
         };
         spec = spec.AllNodes ? CompletedLan(spec, request, existing?.Spec, now) : spec;
+        FloatingPorts.Check(name, spec, existing, now);
         if (!Equals(existing?.Spec.Prefix6, spec.Prefix6))
         {
             CheckPrefix(name, home, spec, now);

@@ -6,7 +6,7 @@ using Kcore.Gossip.Wire;
 
 namespace Kcore.Daemon.Catalog.Validation;
 
-/// <summary>Parses port rules, for example <c>8080:web-01:80</c>, <c>53:dns:53/udp</c> or <c>node-a:8080:web-01:80</c>.</summary>
+/// <summary>Parses port rules, for example <c>8080:web-01:80</c>, <c>53:10.250.0.200:53/udp</c> or <c>node-a:8080:web-01:80</c>.</summary>
 internal static class PublishText
 {
     private const string Form = "PORT:NIC:PORT, PORT:NIC:PORT/tcp or PORT:NIC:PORT/udp";
@@ -62,7 +62,8 @@ internal static class PublishText
             [_, var name] when name.Equals("udp", StringComparison.OrdinalIgnoreCase) => TransportProtocol.Udp,
             _ => throw Invalid("the protocol of a published port is tcp or udp", Shown(trimmed)),
         };
-        return new PublishRule(protocol, Port(port, trimmed), ObjectName.Check(nic, "NIC"), Port(parts[0], trimmed))
+        string guest = Ipv4Text.TryParse(nic.Trim(), out _) ? nic.Trim() : ObjectName.Check(nic, "NIC");
+        return new PublishRule(protocol, Port(port, trimmed), guest, Port(parts[0], trimmed))
         {
             Host = host is [var only] ? HostName(only.Trim(), trimmed) : null,
         };

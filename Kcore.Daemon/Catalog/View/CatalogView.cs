@@ -94,6 +94,13 @@ internal sealed record CatalogView
     /// </summary>
     public required ImmutableSortedDictionary<NetworkUid, ImmutableArray<HostedNic>> NicsByNetwork { get; init; }
 
+    /// <summary>The floating addresses of all networks. The array stays the same object while none of them changes.</summary>
+    public ImmutableArray<FloatingAddress> Floating { get; init; } = [];
+
+    /// <summary>Returns the floating addresses of a network, without those that a NIC has got in the meantime.</summary>
+    public IEnumerable<FloatingAddress> FloatingOf(NetworkUid network) =>
+        Floating.IsEmpty ? [] : Floating.Where(f => f.Claim.Network == network && f.AssignedTo is null);
+
     /// <summary>The number of published NICs for each MAC.</summary>
     public required ImmutableDictionary<(NetworkUid, PhysicalAddress), int> Macs { get; init; }
 

@@ -28,6 +28,7 @@ internal sealed class CatalogViewBuilder
     private readonly NicResolver _resolver = new();
     private readonly Kept<HostedVm[]> _vms = new();
     private Dictionary<NodeId, OriginFacts> _origins = [];
+    private ImmutableArray<FloatingAddress> _floating = [];
     private ImmutableDictionary<AttachmentId, LeaseFact> _leases = ImmutableDictionary<AttachmentId, LeaseFact>.Empty;
 
     private sealed record NetworkNames(
@@ -65,7 +66,7 @@ internal sealed class CatalogViewBuilder
             }
         }
 
-        return new CatalogView
+        var view = new CatalogView
         {
             Origins = origins,
             Networks = names.Overlays,
@@ -94,6 +95,9 @@ internal sealed class CatalogViewBuilder
             Groups = others.Groups,
             ClaimCounter = Math.Max(names.Counter, others.SettingCounter),
         };
+        ImmutableArray<FloatingAddress> floating = FloatingAddress.Resolve(present, view);
+        _floating = floating.SequenceEqual(_floating) ? _floating : floating;
+        return view with { Floating = _floating };
     }
 
     /// <summary>Removes VMs that another node has taken over or deleted. Their former node is probably off, so it cannot withdraw them itself.</summary>

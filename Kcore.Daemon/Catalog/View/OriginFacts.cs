@@ -27,7 +27,10 @@ internal sealed class OriginFacts
         Leases = Of(last?.Leases, f => f as LeaseFact);
         Reserved = Of(last?.Reserved, f => f is LeaseFact { IsReserved: true } lease ? lease : null);
         Findings = Of(last?.Findings, f => f as FindingFact);
-        Others = Of(last?.Others, f => f is NodeFact or ParticipationFact or HostedNic or HostedVm or ClaimFact or LeaseFact or FindingFact ? null : f);
+        Floating = Of(last?.Floating, f => f as FloatingFact);
+        Others = Of(
+            last?.Others,
+            f => f is NodeFact or ParticipationFact or HostedNic or HostedVm or ClaimFact or LeaseFact or FindingFact or FloatingFact ? null : f);
 
         ImmutableArray<T> Of<T>(ImmutableArray<T>? before, Func<object?, T?> of)
             where T : class => Select(before ?? [], old, facts, parts, of);
@@ -53,6 +56,8 @@ internal sealed class OriginFacts
     public ImmutableArray<LeaseFact> Reserved { get; }
 
     public ImmutableArray<FindingFact> Findings { get; }
+
+    public ImmutableArray<FloatingFact> Floating { get; }
 
     /// <summary>All other facts. There are never many.</summary>
     public ImmutableArray<object> Others { get; }

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Dataplane.Floating;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Gossip;
@@ -149,6 +150,9 @@ internal sealed record OverlayIntent
 
     /// <summary>The other nodes that take part.</summary>
     public ImmutableArray<PeerIntent> Peers { get; init; } = [];
+
+    /// <summary>The floating addresses of guests on this node, and on nodes that can be reached.</summary>
+    public ImmutableArray<FloatingIntent> Floating { get; init; } = [];
 
     /// <summary>The NICs on other nodes.</summary>
     public ImmutableArray<RemoteNicIntent> RemoteNics { get; init; } = [];

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Floating;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Netlink.Route;
 
@@ -178,6 +179,30 @@ internal sealed partial class DesiredStateBuilder
             AddRouteVia(router, new IPNetwork(second, 128), overlay.Encrypted, origin);
         }
     }
+
+    /// <summary>
+    /// Adds the routes to floating addresses on other nodes. They get no neighbour or forwarding entries, so that a failover within the network
+    /// needs no daemon.
+    /// </summary>
+    private void AddFloating(OverlayIntent overlay)
+    {
+        foreach (FloatingIntent floating in overlay.Floating)
+        {
+            if (floating.Vtep is null)
+            {
+                _here.Add(floating.Address);
+            }
+            else if (IsRouted(overlay) && _routers.TryGetValue(floating.Vtep, out TransitPeer? router))
+            {
+                Origin origin = new(overlay.Name, null, $"floating address of {floating.Holder} on {router.NodeName}");
+                AddRouteVia(router, new IPNetwork(floating.Address, 32), overlay.Encrypted, origin);
+            }
+        }
+    }
+
+    private static bool IsHere(IPAddress guest, OverlayIntent overlay) =>
+        overlay.LocalNics.Any(n => guest.Equals(n.Address) || guest.Equals(n.Address6))
+        || overlay.Floating.Any(f => f.Vtep is null && guest.Equals(f.Address));
 
     /// <summary>
     /// Adds the routes to guests of another node. Guests of encrypted networks reach all others through the mesh, with a table of their own.

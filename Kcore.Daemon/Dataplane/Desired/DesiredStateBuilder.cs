@@ -243,6 +243,7 @@ internal sealed partial class DesiredStateBuilder
 
         AddIpv6(overlay, origin);
         AddRemoteNics(overlay, macs, addresses);
+        AddFloating(overlay);
         AddNft(overlay, gatewayMac);
     }
 
@@ -435,7 +436,7 @@ internal sealed partial class DesiredStateBuilder
     /// <summary>Returns the published ports without those whose guest is on another host, while the hosts do not route to each other.</summary>
     private ImmutableArray<PublishedPort> Reachable(OverlayIntent overlay)
     {
-        ILookup<bool, PublishedPort> ports = overlay.Published.ToLookup(p => IsRouted(overlay) || overlay.LocalNics.Any(n => p.Target.Equals(n.Address) || p.Target.Equals(n.Address6)));
+        ILookup<bool, PublishedPort> ports = overlay.Published.ToLookup(p => IsRouted(overlay) || IsHere(p.Target, overlay));
         _refusals.AddRange(ports[false].Select(p => p.Refused(overlay.Name, overlay.Bridge, "its guest is on another host, and this host has no route there yet")));
         return [.. ports[true]];
     }

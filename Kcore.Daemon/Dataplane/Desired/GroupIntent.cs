@@ -81,6 +81,12 @@ internal sealed record GroupIntent
             members[address] = SetOf(name, sources, members.GetValueOrDefault(address));
         }
 
+        // A floating address is in the groups of the guest that has it.
+        foreach (FloatingAddress floating in networks.SelectMany(n => view.FloatingOf(n.Uid)))
+        {
+            members[floating.Address] = SetOf(floating.Holder, sources, members.GetValueOrDefault(floating.Address));
+        }
+
         ImmutableArray<string> sets = [.. members.Values.Where(set => set.Length > 0).Distinct().Order(StringComparer.Ordinal)];
         return new GroupIntent
         {
@@ -126,6 +132,11 @@ internal sealed record GroupIntent
             where address is { AddressFamily: AddressFamily.InterNetwork }
             from own in Ipv6.BothOf(network.Prefix6, address)
             group nic.Fact.Name by own;
+        guests = guests.Concat(
+            from network in view.Networks.Values
+            where !network.Spec.Isolated
+            from floating in view.FloatingOf(network.Uid)
+            group floating.Holder by floating.Address);
         Dictionary<string, ImmutableArray<Admission>> known = new(StringComparer.Ordinal);
         foreach (IGrouping<IPAddress, string> guest in guests.Where(names => !names.Any(_unnamed.Includes)))
         {

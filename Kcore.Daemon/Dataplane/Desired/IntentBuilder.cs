@@ -3,11 +3,13 @@ using System.Net;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Groups;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Cards;
+using Kcore.Daemon.Dataplane.Floating;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Routing;
@@ -149,7 +151,8 @@ internal sealed class IntentBuilder
             && (ReferenceEquals(catalog.View.Leases, _view.Leases) || !hasRemote);
 
         // If nothing else has changed, the intent of a NIC depends only on its record.
-        bool sameRules = sameGroups && samePrefix && last is { HasPrepared: false } && catalog.View.Moves == _view.Moves;
+        bool sameRules = sameGroups && samePrefix && last is { HasPrepared: false } && catalog.View.Moves == _view.Moves
+            && catalog.View.Floating == _view.Floating;
         bool sameLocals = sameRules && last!.Records == records;
         bool hasPrepared = false;
         LocalNicIntent?[] here = sameLocals ? last!.Nics : LocalNics(records, network, prefix, last, sameRules, catalog.View, self, out hasPrepared);
@@ -172,6 +175,7 @@ internal sealed class IntentBuilder
             WithoutKey = [.. WithoutKey(network, self, catalog)],
             Peers = samePeers ? before!.Peers : [.. Peers(network, catalog.View, ways)],
             RemoteNics = sameNics ? before!.RemoteNics : hasRemote ? [.. RemoteNics(network, prefix, catalog.View, ways)] : [],
+            Floating = catalog.View.Floating.IsEmpty ? [] : [.. FloatingAddresses(network, self, catalog.View, ways)],
             LocalNics = sameLocals ? before!.LocalNics : [.. Array.FindAll(here, n => n is not null)!],
             Published = before?.Published ?? [],
         };
@@ -206,7 +210,7 @@ internal sealed class IntentBuilder
             .. from rule in isOfOther ? [] : PortChecks.On(spec, self, catalog)
                let local = built.Intent.LocalNics.FirstOrDefault(n => n.Name == rule.Nic)
                let remote = local?.Address is null ? built.Intent.RemoteNics.FirstOrDefault(n => n.Name == rule.Nic) : null
-               let target = local?.Address ?? remote?.Address
+               let target = local?.Address ?? remote?.Address ?? built.Intent.Floating.FirstOrDefault(f => f.Address.Equals(rule.Floating))?.Address
                where target is not null
                from port in PublishedPort.Of(rule, spec, underlay, target, remote is null ? local?.Used6 : remote.Used6)
                select port,
@@ -279,6 +283,12 @@ internal sealed class IntentBuilder
         }
     }
 
+    private static IEnumerable<FloatingIntent> FloatingAddresses(Network network, NodeId self, CatalogView view, Dictionary<NodeId, HostWay> ways) =>
+        from floating in view.FloatingOf(network.Uid)
+        let vtep = ways.TryGetValue(floating.Node, out HostWay? way) ? Endpoint(network, way) : null
+        where vtep is not null || floating.Node == self
+        select new FloatingIntent(floating.Address, floating.Holder, vtep);
+
     /// <param name="last">The last result for the same network. Null if the network has changed.</param>
     /// <param name="sameRules">Whether the intents of unchanged records are still valid. There can be thousands.</param>
     private LocalNicIntent?[] LocalNics(
@@ -300,7 +310,8 @@ internal sealed class IntentBuilder
             }
 
             bool arriving = record.IsArriving(view, self);
-            NicFilter? filter = _groups.FilterOf(record.Name, PublishedPort.OpenAt(record.Name, network.Spec.Ports), Ipv6.BothOf(prefix, network.Spec.Gateway));
+            IEnumerable<PortRange> open = PublishedPort.OpenAt(record.Name, network.Spec.Ports).Concat(FloatingIntent.OpenAt(record, network, view));
+            NicFilter? filter = _groups.FilterOf(record.Name, open, Ipv6.BothOf(prefix, network.Spec.Gateway));
             return known.GetValueOrDefault(record) is { } same && last!.Intent.Prefix6 == prefix && same.Arriving == arriving && same.Filter == filter
                 ? same
                 : LocalNic(record, network, prefix, arriving, filter);

@@ -25,12 +25,15 @@ internal static class IntentComparison
 
     public static bool Same(OverlayIntent a, OverlayIntent b) =>
         ReferenceEquals(a, b)
-        || (a with { Peers = [], RemoteNics = [], LocalNics = [], WithoutKey = [], Published = [] } == b with { Peers = [], RemoteNics = [], LocalNics = [], WithoutKey = [], Published = [] }
-            && HaveSameLists(a, b));
+        || (WithoutLists(a) == WithoutLists(b) && HaveSameLists(a, b));
+
+    private static OverlayIntent WithoutLists(OverlayIntent overlay) =>
+        overlay with { Peers = [], RemoteNics = [], LocalNics = [], WithoutKey = [], Published = [], Floating = [] };
 
     public static bool HaveSameLists(OverlayIntent a, OverlayIntent b) =>
         a.WithoutKey.SequenceEqual(b.WithoutKey)
         && a.Published.SequenceEqual(b.Published)
+        && a.Floating.SequenceEqual(b.Floating)
         && (a.Peers == b.Peers || a.Peers.SequenceEqual(b.Peers))
         && (a.RemoteNics == b.RemoteNics || a.RemoteNics.SequenceEqual(b.RemoteNics))
         && (a.LocalNics == b.LocalNics || a.LocalNics.SequenceEqual(b.LocalNics));

@@ -9,6 +9,7 @@ using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Cards;
+using Kcore.Daemon.Dataplane.Floating;
 
 namespace Kcore.Daemon.Dataplane.Desired;
 
@@ -84,7 +85,7 @@ internal sealed partial class LocalIntents(
             : mtu < Ipv6.MtuMin ? $"the MTU of {parent} is {mtu}, and IPv6 needs {Ipv6.MtuMin}"
             : HostSubnets.HasIpv6 ? null : HostSubnets.NoIpv6;
         IPNetwork? prefix = nat && obstacle is null ? network.Prefix6 : null;
-        PublishedPort[] ports = nat ? [.. Ports(spec, records, prefix)] : [];
+        PublishedPort[] ports = nat ? [.. Ports(spec, records, prefix), .. PortsOfFloating(network)] : [];
         return new LocalNetworkIntent
         {
             Name = network.Name,
@@ -108,8 +109,16 @@ internal sealed partial class LocalIntents(
 
         IEnumerable<PortRange> Published(AttachmentRecord record) => ports
             .Where(p => p.Target.Equals(record.Address) || p.Target.Equals(Used6(record, prefix)))
-            .Select(p => PortRange.Of((int)p.Protocol, p.TargetPort, p.TargetPort));
+            .Select(p => PortRange.Of((int)p.Protocol, p.TargetPort, p.TargetPort))
+            .Concat(FloatingIntent.OpenAt(record, network, view));
     }
+
+    private IEnumerable<PublishedPort> PortsOfFloating(Network network) =>
+        from floating in view.FloatingOf(network.Uid)
+        from rule in network.Spec.Ports.Rules
+        where floating.Address.Equals(rule.Floating)
+        from port in PublishedPort.Of(rule, network.Spec, underlay, floating.Address, null)
+        select port;
 
     private static IPAddress? Used6(AttachmentRecord record, IPNetwork? prefix) => record.UsesAddressIn(prefix) ? Ipv6.AddressOf(prefix!.Value, record.Address!) : null;
 

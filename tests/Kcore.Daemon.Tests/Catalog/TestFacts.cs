@@ -138,6 +138,7 @@ internal static class TestFacts
         .. view.Nodes.OrderBy(n => n.Key).Select(n => $"node {n.Key} {n.Value}"),
         .. view.Participants.OrderBy(p => p.Key).Select(p => $"participants {p.Key} {string.Join(';', p.Value)}"),
         .. view.Nics.Select(n => $"nic {n}"),
+        .. view.Floating.Select(f => $"floating {f}"),
         .. view.Macs.Select(m => $"mac {m}").Order(StringComparer.Ordinal),
         .. view.Vms.Select(v => $"vm {v} nics {string.Join(';', v.Fact.Attachments)}"),
         .. view.Pools.Values.OrderBy(p => p.Network).Select(p => $"pool {p}"),

@@ -14,6 +14,7 @@ using Kcore.Netlink.Conntrack;
 using Kcore.Netlink.Messages;
 using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Nftables;
+using Kcore.Netlink.Packet;
 using Kcore.Netlink.Route;
 
 namespace Kcore.Fuzz.Targets;
@@ -39,6 +40,11 @@ internal static class KernelTargets
         Trace,
         FirewallFile,
         NameServers,
+        () => new FuzzTarget(
+            "arp-frame",
+            new ByteMutator(isBigEndian: true, lengthMax: 128),
+            [ArpFrame.Gratuitous(new PhysicalAddress([0x52, 0x54, 0, 0, 0, 1]), new IPAddress([10, 88, 0, 200]))],
+            bytes => ArpFrame.SenderOf(bytes)),
     ];
 
     private delegate object? Decode(scoped in NetlinkMessage message);

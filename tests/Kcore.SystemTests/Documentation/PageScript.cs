@@ -198,6 +198,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Skipped = [("kctl create network vlan-net", "needs VLANs"), ("ip route add", "belongs on another machine")],
             After = "kctl cluster set transit-range 198.19.192.0/18",
         },
+        new("docs/floating.md", Private),
         new("docs/nics.md", Private)
         {
             Between = [("kctl move nic web-01 --network private --to", 2, "kctl move nic web-01 --network private --to h1")],

@@ -35,6 +35,8 @@ internal sealed class TestNetwork : IAsyncDisposable
 
     public string Gateway => Subnet + ".1";
 
+    private bool IsEncrypted { get; init; }
+
     /// <summary>The VNI of a name: 10000 + (djb2 hash modulo 6000). This second implementation detects mistakes in the daemon's formula.</summary>
     public static uint VniOf(string name)
     {
@@ -51,7 +53,7 @@ internal sealed class TestNetwork : IAsyncDisposable
     public static async Task<TestNetwork> CreateAsync(
         NodeLan lan, IReadOnlyList<LanNode> members, string name, string subnet, params IReadOnlyList<string> more)
     {
-        TestNetwork network = new(lan, members, name, subnet);
+        TestNetwork network = new(lan, members, name, subnet) { IsEncrypted = more.Contains("wireguard") };
         (await members[0].KctlAsync(
             ["create", "network", name, "--gateway-ip", network.Gateway, "--internal-netmask", "255.255.255.0", "--type", "vxlan", .. more])).OrThrow();
         await network.ReadyAsync();
@@ -59,7 +61,7 @@ internal sealed class TestNetwork : IAsyncDisposable
     }
 
     /// <summary>The same network on other nodes, for a cluster that has grown. Dispose only the original network.</summary>
-    public TestNetwork On(IReadOnlyList<LanNode> members) => new(_lan, members, Name, Subnet);
+    public TestNetwork On(IReadOnlyList<LanNode> members) => new(_lan, members, Name, Subnet) { IsEncrypted = IsEncrypted };
 
     public Task<TimeSpan> ReadyAsync() => Until.SeenAsync(
         $"{Name} is programmed on {string.Join(", ", _members.Select(m => m.Name))}",
@@ -199,6 +201,11 @@ internal sealed class TestNetwork : IAsyncDisposable
         IReadOnlyList<FdbEntry> fdb = await FdbEntry.OfAsync(node.Namespace, Vxlan);
         string[] peers = [.. _members.Where(m => m != node).Select(m => m.Address).Order(StringComparer.Ordinal)];
         string[] floods = [.. fdb.Where(e => e.IsFlood).Select(e => e.Destination).Order(StringComparer.Ordinal)];
-        return peers.SequenceEqual(floods) ? null : $"flood entries go to [{string.Join(' ', floods)}], not to [{string.Join(' ', peers)}]";
+
+        // The tunnels of an encrypted network lead to addresses in the mesh, which the cluster chooses.
+        bool isInMesh = floods.Length == peers.Length && floods.All(f => f.StartsWith("100.127.", StringComparison.Ordinal));
+        return (IsEncrypted ? isInMesh : peers.SequenceEqual(floods))
+            ? null
+            : $"flood entries go to [{string.Join(' ', floods)}], not to [{string.Join(' ', peers)}]";
     }
 }

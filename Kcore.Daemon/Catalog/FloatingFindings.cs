@@ -1,0 +1,66 @@
+using System.Net;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Catalog;
+
+/// <summary>
+/// Finds floating addresses that a new NIC could get or has got. Kcore does not reserve them itself, because a guest could then use up the addresses of its
+/// network.
+/// </summary>
+internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
+{
+    public const string Check = "floating";
+
+    public IEnumerable<Finding> Findings => Finding.ClusterWide(Find(catalog.Current.Current));
+
+    internal static IEnumerable<Finding> Find(CatalogSnapshot now)
+    {
+        foreach (IGrouping<NetworkUid, FloatingAddress> addresses in now.View.Floating.GroupBy(f => f.Claim.Network))
+        {
+            Network network = now.View.NetworksByUid[addresses.Key];
+            foreach (FloatingAddress twice in addresses.Where(f => f.AssignedTo is not null))
+            {
+                yield return new Finding(
+                    Check,
+                    Severity.Failure,
+                    $"network {network.Name}: '{twice.Holder}' uses {twice.Address} as a floating address, but NIC '{twice.AssignedTo}' has got it; "
+                    + "give one of them another address",
+                    $"kctl get ips --network {network.Name}");
+            }
+
+            if (addresses.Where(f => f.AssignedTo is null && IsAssignable(f.Address, network, now.View)).ToArray() is [var first, .. var more])
+            {
+                string text = $"network {network.Name}: a new NIC can get the floating address {first.Address} of '{first.Holder}'"
+                    + (more.Length == 0 ? "" : $", and {more.Length} more");
+                yield return network.Spec.IsTranslated && GuestRange.Of(network.Spec) is var range
+                    ? new Finding(
+                        Check, Severity.Warning, $"{text}; choose one outside of {range.First} - {range.Last}", $"kctl describe network {network.Name}")
+                    : new Finding(
+                        Check,
+                        Severity.Warning,
+                        $"{text}; reserve it, or choose another one if it was assigned before",
+                        $"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}");
+            }
+
+            NodeFact? older =
+                OlderNodes.AllBelow(FloatingFact.Level, now).FirstOrDefault(n => !n.Value.VxlanDisabled && network.Spec.Nodes.Contains(n.Key)).Value;
+            if (older is not null && network is { Home: null, Spec.Isolated: false })
+            {
+                yield return new Finding(
+                    Check,
+                    Severity.Warning,
+                    $"network {network.Name}: node {older.Name} runs version {older.Version}, which does not route floating addresses; upgrade kcored there",
+                    "kctl get nodes");
+            }
+        }
+    }
+
+    private static bool IsAssignable(IPAddress address, Network network, CatalogView view) => network.Spec.IsTranslated
+        ? GuestRange.Of(network.Spec).Contains(address)
+        : !network.Spec.Excluded.Ranges.Any(r => r.First <= Ipv4.ToNumber(address) && Ipv4.ToNumber(address) <= r.Last)
+            && !(view.Origins.GetValueOrDefault(NodeId.Raft)?.Reserved ?? []).Any(l => l.Network == network.Uid && l.Address.Equals(address));
+}
