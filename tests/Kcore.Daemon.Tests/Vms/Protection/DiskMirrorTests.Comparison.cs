@@ -1,0 +1,106 @@
+using Kcore.Daemon.Tests.Vms.Backups;
+using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.TestKit;
+using Kcore.Transfers.Formats;
+
+namespace Kcore.Daemon.Tests.Vms.Protection;
+
+// The comparison of a replica with its disk.
+public sealed partial class DiskMirrorTests
+{
+    [SkippableTheory]
+    [InlineData(0, 0)]
+    [InlineData(1, 1)]
+    [InlineData(ReplicaComparison.RepairsMax, ReplicaComparison.RepairsMax)]
+    [InlineData(ReplicaComparison.RepairsMax + 1, null)]
+    public async Task A_comparison_repairs_a_few_changed_blocks_and_gives_up_at_more(int changed, int? repaired)
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await disk.WriteAsync(30);
+        await SynchronizeAsync(disk);
+        await using (var replica = new FileStream(_copy.Path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            for (int i = 0; i < changed; i++)
+            {
+                replica.Position = (3 * i * BlockSum.BlockBytes) + 1000;
+                replica.WriteByte(0xEE);
+            }
+        }
+
+        Assert.Equal(repaired, await CompareAsync());
+
+        if (repaired is not null)
+        {
+            AssertEqual(disk, "repaired");
+        }
+    }
+
+    [SkippableTheory]
+    [InlineData(0)]
+    [InlineData(300)]
+    public async Task A_comparison_does_not_take_writes_on_their_way_to_the_replica_for_damage(int delayMilliseconds)
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        _sendFirmware = token => Task.Delay(delayMilliseconds, token);
+
+        Task writing = disk.WriteAsync(0, 4096, 255);
+        Task<int?> comparing = CompareAsync();
+        await writing;
+        for (int i = 0; !comparing.IsCompleted; i++)
+        {
+            await disk.WriteAsync(0, 4096, (byte)(1 + (i % 200)));
+        }
+
+        Assert.Equal(0, await comparing);
+        AssertEqual(disk, "compared");
+    }
+
+    [SkippableFact]
+    public async Task A_write_that_begins_during_the_last_look_at_a_block_is_not_taken_for_damage()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        using var allowed = new ManualResetEventSlim();
+        TaskCompletionSource lastLook = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        int looks = 0;
+
+        // For two looks, the replica differs as if a write were on the link.
+        await SetFirstByteAsync((byte)~disk.Content[0]);
+        Task<int?> comparing = CompareAsync(at =>
+        {
+            if (at == 0 && ++looks == 3)
+            {
+                lastLook.SetResult();
+                allowed.Wait(Until.Patience);
+            }
+        });
+        await lastLook.Task.WaitAsync(Until.Patience);
+        await SetFirstByteAsync(disk.Content[0]);
+        _sendFirmware = token => Task.Delay(TimeSpan.FromSeconds(1), token);
+        await disk.BeginWriteAsync(0, 4096, 9);
+        await Until.SeenAsync("the disk has the write", async () => (await File.ReadAllBytesAsync(_files.Disk))[0] == 9 ? null : "not yet");
+        allowed.Set();
+
+        Assert.Equal(0, await comparing);
+        await disk.SettleAsync();
+        AssertEqual(disk, "compared");
+
+        async Task SetFirstByteAsync(byte value)
+        {
+            await using var replica = new FileStream(_copy.Path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+            replica.WriteByte(value);
+        }
+    }
+
+    private async Task<int?> CompareAsync(Action<long>? beforeRead = null)
+    {
+        await using ServedCopy sums = _copy.ForChecksums();
+        sums.BeforeRead = beforeRead;
+        await using PeerConnection connection = await sums.ConnectAsync(default);
+        CopyClient replica = await CopyClient.ConnectAsync(connection.Stream, default);
+        return await new ReplicaComparison(Boot, replica, (_monitor.Graph, _mirror.RelayOf(VmDisk.Boot)!), null, TimeProvider.System).RunAsync(default);
+    }
+}
