@@ -22,6 +22,8 @@ public sealed partial class KcoreClient
 
     public Reply<ChangeReceipt> ConfirmNode() => Post(Routes.Confirm, []);
 
+    public Reply<ChangeReceipt> RetryBridge() => Post(Routes.RetryBridge, []);
+
     public Reply<ChangeReceipt> RotateWireguardKey() => Post(Routes.WireguardKey, []);
 
     public Reply<ClusterReport> GetCluster() => Get(Routes.Cluster, Json.ClusterReport);

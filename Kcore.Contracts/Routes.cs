@@ -24,6 +24,7 @@ public static class Routes
     public const string Leave = "/v1/node/leave";
     public const string Reset = "/v1/node/reset";
     public const string Confirm = "/v1/node/confirm";
+    public const string RetryBridge = "/v1/node/retry-bridge";
     public const string WireguardKey = "/v1/node/wireguard-key";
     public const string Nics = "/v1/nics";
     public const string Reservations = "/v1/reservations";

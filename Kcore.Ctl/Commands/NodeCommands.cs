@@ -9,6 +9,7 @@ internal static class NodeCommands
     public static Command Build(Func<ParseResult, Session> open)
     {
         var command = new Command("node", "Add, drain, remove or reset nodes.") { InstallNode.Build(open), DrainNode.Build(open), Leave(open), Remove(open), Reset(open), RotateWireguardKey(open) };
+        command.Add(RetryBridge(open));
         return command;
     }
 
@@ -16,6 +17,13 @@ internal static class NodeCommands
     {
         var command = new CommandWithExamples("confirm", "Keep the bridge made by kctl create network --move-host-ip. Without this command, the address of the host returns to its network card after 60 s, and the network is deleted.", "kctl confirm");
         return command.Does(open, (_, session) => session.PrintReceipt(session.Client.ConfirmNode()));
+    }
+
+    private static Command RetryBridge(Func<ParseResult, Session> open)
+    {
+        var command = new CommandWithExamples(
+            "retry-bridge", "Try again to move the address of this host to the bridge of a network on all nodes.", "kctl node retry-bridge");
+        return command.Does(open, (_, session) => session.PrintReceipt(session.Client.RetryBridge()));
     }
 
     private static Command Leave(Func<ParseResult, Session> open)

@@ -11,7 +11,8 @@ namespace Kcore.Daemon.Api;
 
 /// <summary>Serves the routes of nodes.</summary>
 internal sealed class NodeEndpoints(
-    NodeReports nodeReports, NodeRemovals removals, NodeDepartures departures, DrainTasks drains, MeshReports mesh, HostBridgeLoop bridges, TargetNode target)
+    NodeReports nodeReports, NodeRemovals removals, NodeDepartures departures, DrainTasks drains, MeshReports mesh, HostBridgeLoop bridges,
+    LanBridgeRecords lanBridges, TargetNode target)
     : IApiEndpoints
 {
     public void Map(IEndpointRouteBuilder routes)
@@ -26,6 +27,7 @@ internal sealed class NodeEndpoints(
             "this command", Serve(ApiJson.Default.LeaveRequest, ApiJson.Default.ChangeReceipt, (_, request, token) => departures.LeaveAsync(request, token))));
         routes.MapPost(Routes.Reset, Serve(ApiJson.Default.ResetRequest, ApiJson.Default.ChangeReceipt, (_, request, token) => departures.ResetAsync(request, token)));
         routes.MapPost(Routes.Confirm, Serve(ApiJson.Default.ChangeReceipt, (_, token) => bridges.ConfirmAsync(token)));
+        routes.MapPost(Routes.RetryBridge, context => Reply(context, lanBridges.Retry(), ApiJson.Default.ChangeReceipt));
         routes.MapPost(Routes.WireguardKey, context => Reply(context, mesh.Rotate(), ApiJson.Default.ChangeReceipt));
     }
 }

@@ -48,11 +48,11 @@ internal static class DataplaneRoom
         .AddSingleton(p => Dhcp(options.Node, p))
         .AddSingleton(p => ActivatorUtilities.CreateInstance<NameServerProber>(p, TextList(options.Node, "name-servers.json")))
         .AddSingleton(p => ActivatorUtilities.CreateInstance<CheckedSubnets>(p, TextList(options.Node, "checked-subnets.json")))
-        .AddSingleton(new JsonRecordFile<HostBridge>(Path.Combine(options.Node.DataDir, "host-bridge.json"), HostBridgeJson.Default.HostBridge))
         .AddSingleton(new JsonRecordFile<AddedPermit[]>(Path.Combine(options.Node.DataDir, "firewall.json"), AddedPermitJson.Default.AddedPermitArray))
         .AddSingleton(p => ActivatorUtilities.CreateInstance<UplinkCards>(p, new JsonRecordFile<Dictionary<string, CardMemory>>(
             Path.Combine(options.Node.DataDir, "uplink-cards.json"), CardMemoryJson.Default.DictionaryStringCardMemory)))
         .AddSingleton(new NetworkdPorts("/run/systemd"))
+        .AddHostBridges(options.Node)
         .AddLoop<DataplaneLoop>((kernel, token) => kernel.RunAsync(token))
         .AddLoop<HostProber>((hosts, token) => hosts.RunAsync(token))
         .AddLoop<Probers>((paths, token) => paths.Direct.RunAsync(token))
@@ -67,10 +67,21 @@ internal static class DataplaneRoom
         .AddUpkeep<DhcpLoop>()
         .AddUpkeep<NameServerProber>()
         .AddUpkeep<CheckedSubnets>()
-        .AddUpkeep<HostBridgeLoop>()
         .AddUpkeep<FirewallLoop>()
         .AddUpkeep<ReloadCheck>()
         .AddUpkeep<MeshLoop>();
+
+    private static IServiceCollection AddHostBridges(this IServiceCollection services, NodeOptions options) => services
+        .AddSingleton(new JsonRecordFile<HostBridge>(Path.Combine(options.DataDir, "host-bridge.json"), HostBridgeJson.Default.HostBridge))
+        .AddSingleton(new JsonRecordFile<LanBridge[]>(Path.Combine(options.DataDir, "lan-bridges.json"), LanBridgeJson.Default.LanBridgeArray))
+        .AddSingleton(p => new HostBridgeScript(
+            Path.Combine(Path.GetDirectoryName(Path.GetFullPath(options.Socket))!, "host-bridges"), p.GetRequiredService<UnitCommands>()))
+        .AddSingleton<HostBridgeMover>()
+        .AddSingleton<ReachProbe>()
+        .AddSingleton<LanBridgeTrial>()
+        .AddSingleton<LanBridgeRecords>()
+        .AddUpkeep<HostBridgeLoop>()
+        .AddUpkeep<LanBridgeLoop>();
 
     private static SupervisorKind KindOf(NodeOptions options) => options.Supervisor switch
     {

@@ -156,6 +156,7 @@ internal static class RouteTable
         Post<LeaveRequest, ChangeReceipt>(Admin, "/v1/node/leave?targetNode", "leaveCluster", "Makes a node leave its cluster. `force` detaches its NICs."),
         Post<ResetRequest, ChangeReceipt>(Admin, "/v1/node/reset", "resetNode", "Makes this node forget its cluster, and restarts its daemon."),
         Post<ChangeReceipt>(Admin, "/v1/node/confirm", "confirmNode", "Confirms that this node can still be reached after `moveHostIp`."),
+        Post<ChangeReceipt>(Admin, "/v1/node/retry-bridge", "retryBridge", "Makes this node try again to move its address to the bridge of a LAN."),
         Post<ChangeReceipt>(Admin, "/v1/node/wireguard-key", "rotateWireguardKey", "Replaces the WireGuard key of this node. `name` is the new public key."),
         Get<ClusterReport>(Viewer, "/v1/cluster", "getCluster", "Asks the leader for voters and learners, and how many may fail."),
         Post<ClusterSettingsRequest, ChangeReceipt>(Admin, "/v1/cluster/settings", "setCluster", "Changes a setting of the cluster."),

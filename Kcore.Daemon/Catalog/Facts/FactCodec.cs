@@ -29,6 +29,7 @@ internal static partial class FactCodec
         new FactType<FloatingFact>(FactKind.Floating, f => FactKeys.Floating(f.Slot), Floating),
         new FactType<ProcessorFact>(FactKind.Processor, _ => FactKeys.Processor, Processor),
         new FactType<ClusterAddressFact>(FactKind.ClusterAddress, _ => FactKeys.ClusterAddress, ClusterAddress),
+        new FactType<HostBridgeFact>(FactKind.HostBridge, _ => FactKeys.HostBridge, HostBridge),
         new FactType<PoolFact>(FactKind.Pool, f => FactKeys.Pool(f.Network), Pool),
         new FactType<LeaseFact>(FactKind.Lease, f => FactKeys.Lease(f.AttachmentId), Lease),
         new FactType<AdmissionFact>(FactKind.Admission, f => FactKeys.Admission(f.Node), Admission),
@@ -220,6 +221,8 @@ internal static partial class FactCodec
         CopyFailed = Time(ref f, 16, v?.CopyFailed),
         CopyFailure = f.OptionalText(17, v?.CopyFailure),
     };
+
+    private static HostBridgeFact HostBridge(ref MapFields f, HostBridgeFact? v) => new(f.Flag(1, v?.IsMoving));
 
     private static FindingFact Finding(ref MapFields f, FindingFact? v) => new(
         (int)f.Number(1, (ulong?)v?.Slot, FindingFact.Slots - 1),

@@ -11,6 +11,7 @@ internal static class FactKeys
     public const string Dissolved = "d";
     public const string LogLevel = "f";
     public const string ClusterAddress = "z";
+    public const string HostBridge = "hb";
 
     public static string Participation(NetworkUid network) => "p" + Hex(network.Value);
 

@@ -29,6 +29,7 @@ internal enum FactKind : ushort
     LogLevel = 29,
     Protection = 30,
     Floating = 40,
+    HostBridge = 43,
     ClusterAddress = 44,
 
     /// <summary>The cluster keys that a node holds: <see cref="Cluster.Trust.KeyHolding"/>. The catalog ignores this kind.</summary>

@@ -111,6 +111,12 @@ internal abstract record AdvertisedAddress
                 : $"{flag}: there is neither a device nor an IPv4 address of this name ({List(interfaces)})");
         }
 
+        // The address of a card moves to its bridge when guests share the card.
+        if (device is { Addresses.IsEmpty: true, Master: { } master })
+        {
+            device = interfaces.FirstOrDefault(i => i.Name == master && !i.IsOwn) ?? device;
+        }
+
         if (device.Kind == InterfaceKind.Loopback || device.IsOwn)
         {
             return new Refused($"{flag}: {device.Name} does not lead to other hosts");

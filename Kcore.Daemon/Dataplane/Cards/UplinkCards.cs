@@ -61,6 +61,9 @@ internal sealed partial class UplinkCards(
         return _choices;
     }
 
+    /// <summary>Returns the last result of <see cref="Of"/> for a network. Thread-safe.</summary>
+    public UplinkChoice? LastOf(NetworkUid network) => Volatile.Read(ref _choices).GetValueOrDefault(network);
+
     public void Dispose() => _news?.Dispose();
 
     private UplinkChoice Choose(Network network, Underlay underlay, ImmutableArray<HostInterface> devices, Dictionary<string, CardMemory> memory)

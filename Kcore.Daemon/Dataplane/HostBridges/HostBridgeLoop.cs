@@ -6,11 +6,9 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Facts;
-using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
-using Kcore.Netlink.Route;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
@@ -20,11 +18,15 @@ namespace Kcore.Daemon.Dataplane.HostBridges;
 /// an administrator who has lost the connection cannot undo the change. It also moves back when the network is deleted.
 /// </summary>
 internal sealed partial class HostBridgeLoop(
-    JsonRecordFile<HostBridge> file, LocalNode self, CatalogHub catalog, NetworkService networks, DeletionGate gate, DataplaneFeed feed, Published<Underlay> underlay, UnitCommands commands, NetworkdPorts ports, EventLog events, TimeProvider time, ILogger logger)
+    JsonRecordFile<HostBridge> file, LocalNode self, CatalogHub catalog, NetworkService networks, DeletionGate gate, DataplaneFeed feed,
+    Published<Underlay> underlay, HostBridgeMover mover, HostBridgeScript script, EventLog events, TimeProvider time, ILogger logger)
     : HostUpkeep("the address of this host", time, logger, Recheck), IDisposable
 {
     /// <summary>How long the host waits for a confirmation.</summary>
     public static readonly TimeSpan ConfirmWithin = TimeSpan.FromSeconds(60);
+
+    /// <summary>After this time without a confirmation, the address moves back also if the daemon is dead.</summary>
+    private static readonly TimeSpan TrialLimit = ConfirmWithin + TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(1);
 
@@ -55,26 +57,42 @@ internal sealed partial class HostBridgeLoop(
         // Check the rest of the request first. The card itself is checked below.
         string bridge = DerivedNames.Bridge(name);
         _ = await networks.TryAsync([request with { MoveHostIp = null, Uplink = "none" }], updates: false, token);
-        await WaitUntilFreeAsync(name, bridge, token);
+
+        // The address must not move to the bridge of a deleted network, because the host would lose it together with this bridge.
+        await feed.WhenRemovedAsync(name, RemovalWithin, token);
         string card = string.IsNullOrWhiteSpace(request.Uplink) ? await AdvertisedCardAsync(token) : request.Uplink.Trim();
-        LinkInfo? found = Find(card);
-        LinkInfo device = found is { Kind: not "bridge", Master: null, Mac: not null } ? found : throw new RefusedException(
-            ErrorCode.FailedPrecondition,
-            $"{card} is not a network card that could become a port of {bridge}",
-            ["without --move-host-ip, --uplink uses a bridge that exists"],
-            found is { Kind: "bridge" } ? KctlCommand.Of(request with { MoveHostIp = null, Uplink = card }) : "ip -brief link");
-        string addresses = await AskAsync(["-o", "address", "show", "dev", card, "scope", "global"], token);
-        if (!HostBridgeCommands.HasAddress(addresses) || HostBridgeCommands.IsDynamic(addresses))
+        HostCard found = await mover.ReadAsync(bridge, card, token);
+        if (!found.IsNameTaken && HostBridgeMover.Find(card) is { Kind: "bridge" })
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                HostBridgeCommands.HasAddress(addresses) ? $"the address of {card} comes from a DHCP server, whose client would lose the connection" : $"{card} has no address to move",
-                ["if the network configuration of the host has a bridge, --uplink uses it"],
-                "ip -brief address");
+                $"{card} is not a network card that could become a port of {bridge}",
+                ["without --move-host-ip, --uplink uses a bridge that exists"],
+                KctlCommand.Of(request with { MoveHostIp = null, Uplink = card }));
         }
 
-        Save(new HostBridge(name, card, bridge, HostBoot.Id, Environment.TickCount64, IsConfirmed: false));
-        await ToBridgeAsync(_present!, device, addresses, token);
+        if (found.Obstacle(bridge) is { } obstacle)
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, obstacle.Cause, [obstacle.WayOut], obstacle.Next);
+        }
+
+        if (found.Address is null)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"{card} has no address to move", ["without --move-host-ip, --uplink uses such a NIC"], "ip -brief address");
+        }
+
+        // The caller may lose its connection now, which must not stop the move.
+        var moved = new HostBridge(name, card, bridge, HostBoot.Id, Environment.TickCount64, IsConfirmed: false) { Iaid = HostBridgeMover.IaidOf(card) };
+        Save(moved);
+        if ((await mover.MoveAsync(bridge, card, moved.Iaid, TrialLimit, CancellationToken.None)
+            ?? await script.AwaitLeaseAsync(bridge, card, CancellationToken.None)) is { } failure)
+        {
+            await BackAsync(moved, CancellationToken.None);
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"the address moved back from {bridge} to {card}, because {failure}");
+        }
+
+        Save(moved with { MovedAt = Environment.TickCount64 });
         events.Add("HostAddressMoved", $"the address of {card} moved to {bridge}", self.Id.ToString(), name);
         return request with { MoveHostIp = null, Uplink = bridge };
     }
@@ -86,6 +104,11 @@ internal sealed partial class HostBridgeLoop(
         if (_present is not { IsConfirmed: false } waiting)
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, "nothing waits for a confirmation on this host");
+        }
+
+        if (script.IsOnTrial(waiting.Bridge) && await script.KeepAsync(waiting.Bridge, waiting.Card, token) is not null)
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"the address has moved back to {waiting.Card} already");
         }
 
         Save(waiting with { IsConfirmed = true });
@@ -110,10 +133,14 @@ internal sealed partial class HostBridgeLoop(
         if (present.Boot != HostBoot.Id)
         {
             // The reboot has moved the address back.
-            if (isWanted && present.IsConfirmed && Find(present.Card) is { Master: null, Mac: not null } card && underlay.Current.Obstacle is null)
+            if (isWanted && present.IsConfirmed && HostBridgeMover.Find(present.Card) is { Master: null, Mac: not null } && underlay.Current.Obstacle is null)
             {
                 Save(present with { Boot = HostBoot.Id, MovedAt = Environment.TickCount64 });
-                await ToBridgeAsync(_present!, card, await AskAsync(["-o", "address", "show", "dev", present.Card, "scope", "global"], token), token);
+                if (await mover.MoveAsync(present.Bridge, present.Card, present.Iaid, trial: null, token) is { } failure)
+                {
+                    await BackAsync(present, token);
+                    throw new DataplaneException(failure);
+                }
             }
             else if (!present.IsConfirmed)
             {
@@ -131,26 +158,15 @@ internal sealed partial class HostBridgeLoop(
         {
             await BackAsync(present, token);
         }
-    }
-
-    /// <summary>The address must not move to the bridge of a deleted network, because the host would lose it together with this bridge.</summary>
-    /// <exception cref="RefusedException">A device keeps the name.</exception>
-    private async Task WaitUntilFreeAsync(string network, string bridge, CancellationToken token)
-    {
-        await feed.WhenRemovedAsync(network, RemovalWithin, token);
-        if (Find(bridge) is not null)
+        else if (present.IsConfirmed)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"this host has a device {bridge} already",
-                ["the new bridge needs this name; a network with another name gets another bridge"],
-                $"ip -details link show {bridge}");
+            await mover.RepairAsync(present.Bridge, present.Card, present.Iaid, token);
         }
     }
 
     /// <summary>If the address has just moved back, <see cref="Underlay"/> still names the bridge that is gone.</summary>
     private async Task<string> AdvertisedCardAsync(CancellationToken token) =>
-        (await underlay.WhenAsync(u => Find(u.Advertised.Interface) is not null, RemovalWithin, Time, token)).Advertised.Interface;
+        (await underlay.WhenAsync(u => HostBridgeMover.Find(u.Advertised.Interface) is not null, RemovalWithin, Time, token)).Advertised.Interface;
 
     private async Task GiveUpAsync(HostBridge present, CancellationToken token)
     {
@@ -174,58 +190,10 @@ internal sealed partial class HostBridgeLoop(
         }
     }
 
-    private async Task ToBridgeAsync(HostBridge to, LinkInfo card, string addresses, CancellationToken token)
-    {
-        ports.Keep(card.Name, card.Index);
-        await RunAsync(HostBridgeCommands.ToBridge(card.Name, to.Bridge, DerivedNames.MacText(card.Mac!), card.Mtu, addresses, await RoutesAsync(card.Name, token)), token);
-        if (!HostBridgeCommands.HasAddress(await AskAsync(["-o", "address", "show", "dev", to.Bridge, "scope", "global"], token)))
-        {
-            await BackAsync(to, token);
-            throw new DataplaneException($"the address of {card.Name} could not be moved to {to.Bridge}");
-        }
-    }
-
     private async Task BackAsync(HostBridge from, CancellationToken token)
     {
-        if (Find(from.Bridge) is not null)
-        {
-            string addresses = await AskAsync(["-o", "address", "show", "dev", from.Bridge, "scope", "global"], token);
-            await RunAsync(HostBridgeCommands.ToCard(from.Card, from.Bridge, addresses, await RoutesAsync(from.Bridge, token)), token);
-        }
-
-        ports.Release(from.Card);
+        await mover.BackAsync(from.Bridge, from.Card, token);
         Save(null);
-    }
-
-    private async Task<string> RoutesAsync(string device, CancellationToken token) =>
-        await AskAsync(["route", "show", "dev", device], token) + await AskAsync(["-6", "route", "show", "dev", device], token);
-
-    /// <summary>Runs all commands in one process, which takes milliseconds. The host is not reachable meanwhile. A failed command does not stop the others.</summary>
-    private async Task RunAsync(IEnumerable<string> batch, CancellationToken token)
-    {
-        string path = Path.GetTempFileName();
-        try
-        {
-            await File.WriteAllLinesAsync(path, batch, token);
-            if (await commands.RunAsync("ip", ["-force", "-batch", path], CancellationToken.None) is { } failure)
-            {
-                Log.Failed(Logger, failure);
-            }
-        }
-        finally
-        {
-            File.Delete(path);
-        }
-    }
-
-    /// <exception cref="DataplaneException">The program failed.</exception>
-    private async Task<string> AskAsync(string[] arguments, CancellationToken token) =>
-        await commands.AskAsync("ip", arguments, token) is { Failure: null, Output: var output } ? output : throw new DataplaneException($"ip {string.Join(' ', arguments)} failed");
-
-    private static LinkInfo? Find(string device)
-    {
-        using RouteSocket socket = RouteSocket.Open();
-        return LinkName.IsValid(device) ? socket.FindLink(device) : null;
     }
 
     private void Save(HostBridge? bridge)
@@ -238,8 +206,5 @@ internal sealed partial class HostBridgeLoop(
     {
         [LoggerMessage(5301, LogLevel.Warning, "The address of {Card} moves back from {Bridge}, because nobody confirmed the change: kctl confirm")]
         public static partial void NotConfirmed(ILogger logger, string card, string bridge);
-
-        [LoggerMessage(5302, LogLevel.Error, "The address of the host could not be moved completely: {Cause}")]
-        public static partial void Failed(ILogger logger, string cause);
     }
 }

@@ -6,6 +6,7 @@ using System.Text.Json;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Firewalls;
+using Kcore.Daemon.Dataplane.HostBridges;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Fuzz.Mutators;
@@ -45,6 +46,7 @@ internal static class KernelTargets
             new ByteMutator(isBigEndian: true, lengthMax: 128),
             [ArpFrame.Gratuitous(new PhysicalAddress([0x52, 0x54, 0, 0, 0, 1]), new IPAddress([10, 88, 0, 200]))],
             bytes => ArpFrame.SenderOf(bytes)),
+        HostConfiguration,
     ];
 
     private delegate object? Decode(scoped in NetlinkMessage message);
@@ -57,6 +59,24 @@ internal static class KernelTargets
             IsRefusal = exception => exception is NetlinkException,
         };
     }
+
+    /// <summary>The texts that are read before the address of the host moves to a bridge.</summary>
+    private static FuzzTarget HostConfiguration() => new(
+        "host-configuration",
+        new ByteMutator(isBigEndian: false, lengthMax: 4096),
+        [
+            "[Match]\nName=eth0\n[Network]\nDHCP=yes\nDNS=192.0.2.1 \\\n 192.0.2.2\nCLIENTID=ff0000010200020000ab11\n"u8.ToArray(),
+            "table inet filter {\n\tiifname { \"eth*\", \"lo\" } accept\n}\n"u8.ToArray(),
+        ],
+        bytes =>
+        {
+            string text = Encoding.UTF8.GetString(bytes);
+            _ = new HostCard("eth0", CardClient.None, null, IsLeased: false).ObstacleWithoutConfirmation("kbr-lan", text);
+            return NetworkdConfiguration.ForBridge("kbr-lan", [text], NetworkdConfiguration.IaidOf(text.Split('\n')));
+        })
+    {
+        AllocationPerByte = 512,
+    };
 
     private static ElementCount[]? Counts(scoped in NetlinkMessage message)
     {

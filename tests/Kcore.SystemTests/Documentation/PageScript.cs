@@ -186,6 +186,11 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             ],
             After = "kctl delete network storage; kctl delete network office; ip link delete eth1; ip link delete br0",
         },
+        new("docs/lan-hosts.md")
+        {
+            Skipped = [("kctl create network lan", "LanHostTests runs it"), ("kctl node retry-bridge", "LanHostTests runs it")],
+            After = "kctl delete network office; while ip link show kbr-office; do sleep 0.5; done",
+        },
         new("docs/move.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192"),
         new("docs/networks.md")
         {

@@ -22,6 +22,11 @@ public sealed class AdvertisedAddressTests
     }
 
     [Fact]
+    public void A_card_that_the_flag_names_is_followed_to_its_bridge() => Assert.Equal(
+        "kbr-lan",
+        Interface(Choose([Eno1 with { Addresses = [], Master = "kbr-lan" }, Device("kbr-lan", "10.0.0.11", kind: InterfaceKind.Bridge)], "eno1")));
+
+    [Fact]
     public void A_default_route_into_a_tunnel_is_passed_over()
     {
         Assert.Equal("eno1", Interface(Choose([WireGuard, Eno1])));

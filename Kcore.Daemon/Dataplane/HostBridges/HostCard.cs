@@ -1,0 +1,75 @@
+using System.Net;
+
+namespace Kcore.Daemon.Dataplane.HostBridges;
+
+/// <summary>Why the address of a card cannot move to a bridge.</summary>
+internal sealed record CardObstacle(string Cause, string WayOut, string Next);
+
+/// <summary>A network card whose address is about to move to a bridge. Pure.</summary>
+/// <param name="Address">Its first IPv4 address.</param>
+/// <param name="IsLeased">This address has a limited lifetime.</param>
+internal sealed record HostCard(string Name, CardClient Client, IPAddress? Address, bool IsLeased)
+{
+    private const string OwnBridge = "create a bridge in the network configuration of the host, which Kcore then uses";
+
+    /// <summary>The device exists, has a MAC, and is neither a bridge nor a port of another device.</summary>
+    public bool CanBePort { get; init; } = true;
+
+    public bool IsWireless { get; init; }
+
+    /// <summary>A device has the name of the new bridge.</summary>
+    public bool IsNameTaken { get; init; }
+
+    public CardObstacle? Obstacle(string bridge) => this switch
+    {
+        { IsNameTaken: true } => new(
+            $"this host has a device {bridge} already",
+            "the new bridge needs this name; a network with another name gets another bridge",
+            $"ip -details link show {bridge}"),
+        { CanBePort: false } => new($"{Name} is not a network card that could become a port of {bridge}", "name another one with --uplink", "ip -brief link"),
+        { IsWireless: true } => new(
+            $"{Name} is a Wi-Fi NIC, and an access point accepts no frames with the MACs of guests",
+            "name a wired NIC with --uplink, or use a nat network with port forwarding",
+            "ip -brief link"),
+        { Client: CardClient.NetworkManager, IsLeased: true } => ByNetworkManager(),
+        { Client: CardClient.None, IsLeased: true } => new(
+            $"the address of {Name} comes from a DHCP client that neither ifupdown nor systemd-networkd has started", OwnBridge, "ip -brief address"),
+        _ => null,
+    };
+
+    /// <summary>Also refuses what can lock an administrator out although the host itself still reaches others.</summary>
+    /// <param name="ruleset">The output of <c>nft list ruleset</c>.</param>
+    public CardObstacle? ObstacleWithoutConfirmation(string bridge, string ruleset) =>
+        Obstacle(bridge)
+        ?? (Client == CardClient.NetworkManager ? ByNetworkManager()
+            : NamesDevice(ruleset, Name) && !NamesDevice(ruleset, bridge) ? new CardObstacle(
+                $"the firewall of this host has rules for {Name}, which would not apply to {bridge}",
+                $"add the same rules for {bridge}",
+                "nft list ruleset")
+            : null);
+
+    /// <summary>Ignores the rules of Kcore, and the families whose rules still see a port.</summary>
+    private static bool NamesDevice(string ruleset, string device)
+    {
+        bool counts = false;
+        foreach (string line in ruleset.Split('\n', StringSplitOptions.TrimEntries))
+        {
+            string[] words = line.Split([' ', ','], StringSplitOptions.RemoveEmptyEntries);
+            if (words is ["table", var family, var table, ..])
+            {
+                counts = family is "ip" or "ip6" or "inet" && !table.StartsWith("kcore", StringComparison.Ordinal);
+            }
+            else if (counts && !line.Contains("comment \"kcore: ", StringComparison.Ordinal) && Array.Exists(words, Matches))
+            {
+                return true;
+            }
+        }
+
+        return false;
+
+        bool Matches(string word) => word is ['"', .. var name, '"']
+            && (name is [_, .., '*'] ? device.StartsWith(name[..^1], StringComparison.Ordinal) : name == device);
+    }
+
+    private CardObstacle ByNetworkManager() => new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, "nmcli device");
+}

@@ -1,0 +1,225 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Dataplane.Cards;
+using Kcore.Daemon.Dataplane.Desired;
+using Kcore.Daemon.Dataplane.Facts;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Gossip;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Dataplane.HostBridges;
+
+/// <summary>
+/// Creates the bridge of a network on all nodes if its card has the address of the host. <see cref="LanBridgeRule"/> decides the steps, and
+/// <see cref="BridgeTurns"/> their time. The data plane only adds the ports of guests to such a bridge.
+/// </summary>
+internal sealed partial class LanBridgeLoop(
+    LanBridgeRecords records,
+    LocalNode self,
+    CatalogHub catalog,
+    IOwnFacts cluster,
+    DeletionGate gate,
+    UplinkCards cards,
+    HostBridgeMover mover,
+    HostBridgeScript script,
+    LanBridgeTrial trial,
+    EventLog events,
+    TimeProvider time,
+    ILogger logger) : HostUpkeep("the bridge to the LAN", time, logger, TimeSpan.FromSeconds(10))
+{
+    private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RecheckObstacle = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long a card may take to get its address after the start.</summary>
+    private static readonly TimeSpan AddressWithin = TimeSpan.FromSeconds(45);
+
+    private readonly BridgeTurns _turns = new(self.Id);
+    private ImmutableDictionary<string, (CardObstacle Obstacle, TimeSpan At)> _obstacles = ImmutableDictionary<string, (CardObstacle, TimeSpan)>.Empty;
+    private HostBridgeFact? _published;
+
+    public override IEnumerable<Finding> Findings =>
+    [
+        .. base.Findings,
+        .. records.All.Where(b => b.Failure is not null).Select(b => new Finding(
+            "networks",
+            Severity.Failure,
+            $"network {b.Network} is not connected: the address of the host moved back from {b.Bridge} to {b.Card}, because {b.Failure}",
+            "kctl node retry-bridge")),
+        .. Volatile.Read(ref _obstacles).Select(o => new Finding(
+            "networks", Severity.Failure, $"network {o.Key} is not connected: {o.Value.Obstacle.Cause}; {o.Value.Obstacle.WayOut}", o.Value.Obstacle.Next)),
+    ];
+
+    protected override async Task CheckAsync(Watch read, CancellationToken token)
+    {
+        read.Within(Recheck);
+        ClusterPhase phase = cluster.State.Current.Phase;
+        CatalogSnapshot now = catalog.Current.Current;
+
+        // A node that has left has no networks. A node that was removed keeps them, because its guests may be running.
+        Network[] networks = phase == ClusterPhase.Left ? [] : [.. now.View.LanNetworks.Where(n => n.Spec.VlanId == 0 && LocalIntents.IsHere(n, self))];
+        bool isCurrent = phase == ClusterPhase.Left || (phase == ClusterPhase.Member && gate.HeldBack(now.Gossip.Members) is null);
+        List<string> toMove = [];
+        Func<Task>? inTurn = null;
+        foreach (string name in networks.Select(n => n.Name).Union(records.All.Select(b => b.Network), StringComparer.Ordinal))
+        {
+            WantedLan? wanted = Array.Find(networks, n => n.Name == name) is { } network ? Wanted(network) : null;
+            LanBridge? record = records.Of(name);
+            LanBridge bridge = record ?? new LanBridge(name, wanted?.Uid ?? "", wanted?.Uplink, wanted?.Device?.Name ?? "", DerivedNames.Bridge(name));
+            switch (LanBridgeRule.Next(wanted, record, HostOf(bridge, isCurrent)))
+            {
+                case LanBridgeStep.Move:
+                    toMove.Add(name);
+                    inTurn ??= await IsPossibleAsync(bridge, token) ? () => MoveAsync(bridge, token) : null;
+                    break;
+                case LanBridgeStep.Return:
+                    inTurn ??= () => ReturnAsync(bridge, token);
+                    break;
+                case LanBridgeStep.Restore:
+                    await MoveAsync(bridge with { Uid = wanted!.Uid }, token);
+                    break;
+                case LanBridgeStep.Repair:
+                    await mover.RepairAsync(bridge.Bridge, bridge.Card, bridge.Iaid, token);
+                    break;
+                case LanBridgeStep.Abort when !bridge.IsProven:
+                    await FailAsync(bridge, "kcored or the host stopped during the check", token);
+                    break;
+                case LanBridgeStep.Abort:
+                    await mover.BackAsync(bridge.Bridge, bridge.Card, token);
+                    break;
+                case LanBridgeStep.Forget:
+                    records.Remove(name);
+                    break;
+            }
+        }
+
+        Volatile.Write(ref _obstacles, _obstacles.RemoveRange(_obstacles.Keys.Except(toMove, StringComparer.Ordinal)));
+        await TakeTurnAsync(inTurn, phase, token);
+    }
+
+    private async Task TakeTurnAsync(Func<Task>? step, ClusterPhase phase, CancellationToken token)
+    {
+        if (phase != ClusterPhase.Member)
+        {
+            await (step?.Invoke() ?? Task.CompletedTask);
+            return;
+        }
+
+        if (step is not null)
+        {
+            await PublishAsync(new HostBridgeFact(IsMoving: false), token);
+            if (!_turns.IsOwnTurn(Claims(catalog.Current.Current), Now))
+            {
+                return;
+            }
+
+            _turns.Withdraw();
+            await PublishAsync(new HostBridgeFact(IsMoving: true), token);
+            await step();
+        }
+
+        _turns.Withdraw();
+        await PublishAsync(null, token);
+    }
+
+    private BridgeClaim[] Claims(CatalogSnapshot now) =>
+    [
+        .. from member in now.Gossip.Members.Members
+           where member.Id != self.Id && member.Status != MemberStatus.Left
+           let fact = FactOf(now, member.Id)
+           where fact is not null
+           select new BridgeClaim(member.Id, fact.IsMoving, member.Status == MemberStatus.Alive),
+    ];
+
+    private static HostBridgeFact? FactOf(CatalogSnapshot now, NodeId node) =>
+        now.View.Origins.GetValueOrDefault(node)?.Others.OfType<HostBridgeFact>().FirstOrDefault();
+
+    /// <summary>The view can lag behind the last write, and can contain a fact from before the start.</summary>
+    private async Task PublishAsync(HostBridgeFact? fact, CancellationToken token)
+    {
+        HostBridgeFact? visible = FactOf(catalog.Current.Current, self.Id);
+        if (fact != _published || fact != visible)
+        {
+            await cluster.PutAsync([fact is null ? FactCodec.Withdraw((visible ?? _published)!) : FactCodec.Publish(fact)], token);
+            _published = fact;
+        }
+    }
+
+    private WantedLan Wanted(Network network) => new(network.Uid.ToString(), network.Spec.UplinkOf(self.Id), cards.LastOf(network.Uid)?.Device);
+
+    private LanHost HostOf(LanBridge bridge, bool isCurrent) => new()
+    {
+        IsMoved = script.IsMoved(bridge.Bridge),
+        IsOnTrial = script.IsOnTrial(bridge.Bridge),
+        IsCardFree = HostBridgeMover.Find(bridge.Card) is { Master: null } && HostBridgeMover.Find(bridge.Bridge) is null,
+        IsCardSettled = Now >= AddressWithin || HostBridgeMover.AddressesOf(bridge.Card).Length > 0,
+        IsCatalogCurrent = isCurrent,
+    };
+
+    private async Task<bool> IsPossibleAsync(LanBridge bridge, CancellationToken token)
+    {
+        if (_obstacles.TryGetValue(bridge.Network, out var known) && Now - known.At < RecheckObstacle)
+        {
+            return false;
+        }
+
+        CardObstacle? obstacle = await mover.ObstacleWithoutConfirmationAsync(bridge.Bridge, bridge.Card, token);
+        Volatile.Write(ref _obstacles, obstacle is null ? _obstacles.Remove(bridge.Network) : _obstacles.SetItem(bridge.Network, (obstacle, Now)));
+        return obstacle is null;
+    }
+
+    private async Task MoveAsync(LanBridge bridge, CancellationToken token)
+    {
+        // The record comes first. If it is found without a result, the daemon or the host has stopped in the middle.
+        bridge = bridge with { Iaid = HostBridgeMover.IaidOf(bridge.Card) ?? bridge.Iaid };
+        records.Put(bridge);
+        IEnumerable<Member> others = catalog.Current.Current.Gossip.Members.Members.Where(m => m.Id != self.Id && m.Status == MemberStatus.Alive);
+        string? failure;
+        try
+        {
+            failure = await trial.RunAsync(bridge, others.Select(m => m.Endpoint.Address), token);
+        }
+        catch (Exception e) when (e is DataplaneException or IOException or UnauthorizedAccessException)
+        {
+            failure = e.Message;
+        }
+
+        if (failure is not null)
+        {
+            await FailAsync(bridge, failure, token);
+            return;
+        }
+
+        records.Put(bridge with { IsProven = true });
+        events.Add("HostAddressMoved", $"the address of {bridge.Card} moved to {bridge.Bridge}", self.Id.ToString(), bridge.Network);
+    }
+
+    private async Task FailAsync(LanBridge bridge, string cause, CancellationToken token)
+    {
+        Log.MovesBack(Logger, bridge.Card, bridge.Bridge, cause);
+        await mover.BackAsync(bridge.Bridge, bridge.Card, token);
+        records.Put(bridge with { Failure = cause });
+        Report(bridge, cause);
+    }
+
+    private async Task ReturnAsync(LanBridge bridge, CancellationToken token)
+    {
+        await mover.BackAsync(bridge.Bridge, bridge.Card, token);
+        records.Remove(bridge.Network);
+        Report(bridge, "the network no longer uses this NIC");
+    }
+
+    private void Report(LanBridge bridge, string cause) => events.Add(
+        "HostAddressReturned", $"the address moved back from {bridge.Bridge} to {bridge.Card}, because {cause}", self.Id.ToString(), bridge.Network);
+
+    private static partial class Log
+    {
+        [LoggerMessage(5302, LogLevel.Warning, "The address of {Card} moves back from {Bridge}, because {Cause}")]
+        public static partial void MovesBack(ILogger logger, string card, string bridge, string cause);
+    }
+}

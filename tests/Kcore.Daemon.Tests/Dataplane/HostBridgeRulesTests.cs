@@ -1,0 +1,171 @@
+using System.Collections.Immutable;
+using System.Net;
+using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Dataplane.HostBridges;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Tests.Dataplane;
+
+public sealed class HostBridgeRulesTests
+{
+    private static readonly NodeId Low = new(1), Self = new(2), High = new(3);
+    private static readonly IPAddress Gateway = IPAddress.Parse("192.0.2.1"), NodeA = IPAddress.Parse("192.0.2.11"), NodeB = IPAddress.Parse("192.0.2.12");
+    private static readonly WantedLan Wanted = new("uid", null, new LanDevice("eth0", LanDeviceUse.HostCard));
+    private static readonly LanBridge Proven = new("lan", "uid", null, "eth0", "kbr-lan") { IsProven = true };
+    private static readonly LanHost Booted = new() { IsCardFree = true, IsCardSettled = true }, Ready = Booted with { IsCatalogCurrent = true };
+    private static readonly LanHost Moved = new() { IsMoved = true, IsCatalogCurrent = true };
+    private static readonly HostCard Card = new("eth0", CardClient.Dhclient, NodeA, IsLeased: true);
+
+    [Fact]
+    public void Only_the_first_move_waits_for_the_cluster()
+    {
+        Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(Wanted, null, Booted));
+        Assert.Equal(LanBridgeStep.Move, LanBridgeRule.Next(Wanted, null, Ready));
+        Assert.Equal(LanBridgeStep.Restore, LanBridgeRule.Next(Wanted, Proven, Booted));
+        Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(Wanted, Proven, Booted with { IsCardSettled = false }));
+        Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(Wanted with { Device = new LanDevice("eth1", LanDeviceUse.SpareCard) }, null, Ready));
+    }
+
+    [Fact]
+    public void A_move_without_a_result_is_undone()
+    {
+        Assert.Equal(LanBridgeStep.Abort, LanBridgeRule.Next(Wanted, Proven with { IsProven = false }, Booted));
+        Assert.Equal(LanBridgeStep.Abort, LanBridgeRule.Next(Wanted, Proven, Moved with { IsOnTrial = true }));
+    }
+
+    [Fact]
+    public void A_failure_stays_until_the_network_changes()
+    {
+        LanBridge failed = Proven with { Failure = "no other node answered" };
+        Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(Wanted, failed, Ready));
+        Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(null, failed, Booted));
+        Assert.Equal(LanBridgeStep.Forget, LanBridgeRule.Next(null, failed, Ready));
+        Assert.Equal(LanBridgeStep.Forget, LanBridgeRule.Next(Wanted with { Uid = "new" }, failed, Ready));
+        Assert.Equal(LanBridgeStep.Forget, LanBridgeRule.Next(Wanted with { Uplink = "eth1" }, failed, Ready));
+    }
+
+    [Fact]
+    public void The_address_returns_only_if_the_network_is_gone_or_names_another_card()
+    {
+        WantedLan other = Wanted with { Device = new LanDevice("eth1", LanDeviceUse.HostCard) };
+        Assert.Equal(LanBridgeStep.Repair, LanBridgeRule.Next(other, Proven, Moved));
+        Assert.Equal(LanBridgeStep.Repair, LanBridgeRule.Next(new WantedLan("uid", "eth0", new LanDevice("kbr-lan", LanDeviceUse.HostBridge)), Proven, Moved));
+        Assert.Equal(LanBridgeStep.Return, LanBridgeRule.Next(other with { Uplink = "eth1" }, Proven, Moved));
+        Assert.Equal(LanBridgeStep.Return, LanBridgeRule.Next(null, Proven, Moved));
+        Assert.Equal(LanBridgeStep.None, LanBridgeRule.Next(null, Proven, Moved with { IsCatalogCurrent = false }));
+        Assert.Equal(LanBridgeStep.Forget, LanBridgeRule.Next(Wanted, Proven, Ready with { IsCardFree = false }));
+    }
+
+    [Fact]
+    public void A_node_waits_for_live_nodes_with_lower_ids_and_for_every_moving_node()
+    {
+        Assert.Equal(BridgeTurns.Announcing, TurnAfter(new BridgeClaim(High, false, true), new BridgeClaim(Low, false, IsAlive: false)));
+        Assert.InRange(TurnAfter(new BridgeClaim(Low, false, true)), BridgeTurns.Timeout, BridgeTurns.Timeout * 1.1);
+        Assert.InRange(TurnAfter(new BridgeClaim(High, IsMoving: true, IsAlive: false)), BridgeTurns.Timeout, BridgeTurns.Timeout * 1.1);
+        Assert.InRange(TurnAfter(new BridgeClaim(High, true, false), new BridgeClaim(Low, false, true)), BridgeTurns.Timeout * 2, BridgeTurns.Timeout * 2.1);
+        Assert.True(BridgeTurns.Timeout > LanBridgeTrial.Limit);
+    }
+
+    [Fact]
+    public void Nodes_move_one_at_a_time_whenever_they_start()
+    {
+        for (int seed = 0; seed < 200; seed++)
+        {
+            var random = new Random(seed);
+            (BridgeTurns Turns, int Start, int Duration)[] nodes =
+                [.. Enumerable.Range(0, 5).Select(n => (new BridgeTurns(new NodeId((ulong)n + 1)), random.Next(40), random.Next(1, 100)))];
+            int?[] began = new int?[nodes.Length];
+            List<BridgeClaim[]> history = [[], []];
+
+            // A tick is 250 ms, and a fact needs two of them to arrive.
+            for (int tick = 0; tick < 1000; tick++)
+            {
+                List<BridgeClaim> claims = [];
+                for (int n = 0; n < nodes.Length; n++)
+                {
+                    var id = new NodeId((ulong)n + 1);
+                    if (tick >= nodes[n].Start && !(tick >= began[n] + nodes[n].Duration))
+                    {
+                        began[n] ??= nodes[n].Turns.IsOwnTurn([.. history[^2].Where(c => c.Node != id)], TimeSpan.FromSeconds(tick / 4.0)) ? tick : null;
+                        claims.Add(new BridgeClaim(id, began[n] is not null, IsAlive: true));
+                    }
+                }
+
+                Assert.True(claims.Count(c => c.IsMoving) <= 1, $"seed {seed}");
+                history.Add([.. claims]);
+            }
+
+            Assert.DoesNotContain(null, began);
+        }
+    }
+
+    [Fact]
+    public void A_host_must_keep_its_gateway_and_one_node()
+    {
+        Reach before = Of(Answer.Arp, Answer.Echo, Answer.Echo);
+        Assert.Null(Of(Answer.Arp, Answer.None, Answer.Echo).LossSince(before));
+        Assert.Equal("the gateway 192.0.2.1 did not answer", Of(Answer.None, Answer.Echo, Answer.Echo).LossSince(before));
+        Assert.Equal("no other node answered", Of(Answer.Arp, Answer.Arp, Answer.None).LossSince(before));
+        Assert.Equal("the default route via 192.0.2.1 was missing", (before with { Gateway = null }).LossSince(before));
+        Assert.Null(Of(Answer.None, Answer.None, Answer.None).LossSince(Of(Answer.None, Answer.None, Answer.None)));
+
+        static Reach Of(Answer gateway, Answer a, Answer b) =>
+            new(Gateway, ImmutableDictionary<IPAddress, Answer>.Empty.Add(Gateway, gateway).Add(NodeA, a).Add(NodeB, b));
+    }
+
+    [Fact]
+    public void A_card_that_cannot_move_is_refused_with_the_cause()
+    {
+        Assert.Null(Card.ObstacleWithoutConfirmation("kbr-lan", ""));
+        Assert.Contains("Wi-Fi", (Card with { IsWireless = true }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
+        Assert.Contains("DHCP client", (Card with { Client = CardClient.None }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
+        Assert.Contains("NetworkManager", (Card with { Client = CardClient.NetworkManager }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
+        HostCard fixedByManager = Card with { Client = CardClient.NetworkManager, IsLeased = false };
+        Assert.Null(fixedByManager.Obstacle("kbr-lan"));
+        Assert.NotNull(fixedByManager.ObstacleWithoutConfirmation("kbr-lan", ""));
+    }
+
+    [Theory]
+    [InlineData(true, "inet filter", "iifname \"eth0\" tcp dport 22 accept")]
+    [InlineData(true, "ip filter", "iifname \"eth*\" drop")]
+    [InlineData(false, "inet filter", "iifname { \"eth0\", \"kbr-lan\" } accept")]
+    [InlineData(false, "inet filter", "iifname \"eth01\" accept")]
+    [InlineData(false, "inet filter", "oifname \"eth0\" accept comment \"kcore: guests\"")]
+    [InlineData(false, "inet kcore", "oifname \"eth0\" masquerade")]
+    [InlineData(false, "netdev early", "type filter hook ingress device \"eth0\" priority 0;")]
+    public void A_firewall_that_names_only_the_card_prevents_the_move(bool isRefused, string table, string rule) =>
+        Assert.Equal(isRefused, Card.ObstacleWithoutConfirmation("kbr-lan", $"table {table} {{\n\tchain input {{\n\t\t{rule}\n\t}}\n}}\n") is not null);
+
+    [Fact]
+    public void The_bridge_gets_the_configuration_and_the_IAID_of_its_card()
+    {
+        string[] files = ["[Match]\nName=en* \\\n eth0\n\n[Network]\n# DHCP=no\nDHCP=yes\nVLAN = eth0.20\n", "Ignored=yes\n[Route]\nGateway=192.0.2.1"];
+        uint? iaid = NetworkdConfiguration.IaidOf(["ADDRESS=192.0.2.11", "CLIENTID=ff0000010200020000ab11"]);
+        Assert.EndsWith(
+            "\n[Match]\nName=kbr-lan\n[DHCPv4]\nIAID=258\n[Network]\nDHCP=yes\n[Route]\nGateway=192.0.2.1\n",
+            NetworkdConfiguration.ForBridge("kbr-lan", files, iaid),
+            StringComparison.Ordinal);
+        Assert.Null(NetworkdConfiguration.IaidOf(["CLIENTID=01020000770001"]));
+        Assert.Equal(0xabcu, NetworkdConfiguration.IaidOf(["CLIENTID=01020000770001", "DHCP6_CLIENT_IAID=0xabc"]));
+    }
+
+    [Fact]
+    public void No_file_of_a_card_makes_the_bridge_match_another_device()
+    {
+        string[] lines = ["[Match]", " [Match] ", "[Network]", "Name=eth0", "DHCP=yes", "DNS=192.0.2.1 \\", "\\", "# comment \\", "", "[", "VLAN=v"];
+        for (int seed = 0; seed < 2000; seed++)
+        {
+            var random = new Random(seed);
+            string[] files = [string.Join('\n', random.GetItems(lines, 8)), string.Join('\n', random.GetItems(lines, 4))];
+            string[] result = NetworkdConfiguration.ForBridge("kbr-lan", files, null).Split('\n');
+            Assert.True(result.Count(l => l == "[Match]") == 1 && result[3] is "" or ['[', .., ']'], $"seed {seed}");
+            Assert.DoesNotContain(result, l => l.EndsWith('\\'));
+        }
+    }
+
+    private static TimeSpan TurnAfter(params BridgeClaim[] others)
+    {
+        var turns = new BridgeTurns(Self);
+        return Enumerable.Range(0, 1000).Select(second => TimeSpan.FromSeconds(second)).First(now => turns.IsOwnTurn(others, now));
+    }
+}

@@ -1,0 +1,135 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using Kcore.TestKit;
+using Kcore.TestKit.Processes;
+
+namespace Kcore.SystemTests.Systemd;
+
+/// <summary>How a host configures its only card.</summary>
+internal enum CardSetup
+{
+    IfupdownDhcp,
+    IfupdownStatic,
+    NetworkdDhcp,
+    NetworkdStatic,
+}
+
+/// <summary>A cluster in a LAN whose router is a DHCP server and sends router advertisements. The server knows a client only by its client id.</summary>
+internal sealed class DhcpLan : IAsyncDisposable
+{
+    public const string Bridge = "kbr-lan", Card = "eth0", Router6 = "fd77::1";
+
+    /// <summary>The test kit gives each host a static address before it boots. This unit removes it.</summary>
+    private const string Unconfigure = """
+        [Unit]
+        DefaultDependencies=no
+        Wants=network-pre.target
+        Before=network-pre.target
+        [Service]
+        Type=oneshot
+        RemainAfterExit=yes
+        ExecStart=/bin/sh -c 'ip link set eth0 down; ip address flush dev eth0'
+        [Install]
+        WantedBy=sysinit.target
+        """;
+
+    private readonly SystemdLan _lan;
+    private readonly string _directory = Directory.CreateTempSubdirectory("kcore-dhcp-lan").FullName;
+    private BackgroundProcess? _server;
+
+    private DhcpLan(SystemdLan lan) => _lan = lan;
+
+    public IReadOnlyList<SystemdHost> Hosts => _lan.Hosts;
+
+    /// <summary>The log of the DHCP server.</summary>
+    public string Log => File.ReadAllText(Path.Combine(_directory, "log"));
+
+    public static async Task<DhcpLan> BootAsync(params (DebianRelease Release, CardSetup Setup)[] hosts)
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        var lan = new DhcpLan(await SystemdLan.BootAsync([.. hosts.Select(h => h.Release)]));
+        try
+        {
+            // Hosts drop their default route if the router does not forward (RFC 4861, 7.2.5).
+            await lan.RouterAsync($"echo 1 > /proc/sys/net/ipv6/conf/all/forwarding; ip address add {Router6}/64 dev lan nodad");
+            lan.StartServer();
+            string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
+            await Task.WhenAll(lan.Hosts.Select(async (host, i) =>
+            {
+                await ConfigureAsync(host, hosts[i].Setup);
+                await InstalledCluster.InstallAsync(host, PackageFile.Find(), key);
+            }));
+            await Until.SeenAsync("the hosts are one cluster", async () =>
+                (await lan.Hosts[0].TryAsync("kctl", "get", "nodes")).Stdout is var nodes && nodes.Split(" alive ").Length == hosts.Length + 1 ? null : nodes);
+            return lan;
+        }
+        catch
+        {
+            await lan.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <summary>Returns the IPv4 addresses and routes of a device, without its name. networkd 252 resets the metric of the subnet's route.</summary>
+    public static async Task<string> ConfigurationAsync(SystemdHost host, string device) => (await host.TryAsync(
+        "sh",
+        "-c",
+        $"ip -o -4 address show dev {device} | awk '{{ print $4 }}'; ip -4 route show dev {device} | sed '/proto kernel/s/ metric [0-9]*//' | sort")).Stdout;
+
+    /// <summary>Drops all requests to the DHCP server, until <see cref="ResumeServerAsync"/> is called.</summary>
+    public Task SilenceServerAsync() =>
+        RouterAsync("nft 'add table ip silent; add chain ip silent input { type filter hook input priority 0; udp dport 67 drop; }'");
+
+    public Task ResumeServerAsync() => RouterAsync("nft delete table ip silent");
+
+    /// <summary>Waits until the server has renewed the lease of each host once more.</summary>
+    public async Task RenewedAsync(IEnumerable<SystemdHost> hosts)
+    {
+        int known = Log.Length;
+        foreach (SystemdHost host in hosts)
+        {
+            string mac = (await host.RunAsync("cat", $"/sys/class/net/{Card}/address")).Trim();
+            await Until.SeenAsync($"{host.Name} renews its lease", () => Task.FromResult(
+                Log[known..].Split('\n').Any(l => l.Contains("DHCPACK", StringComparison.Ordinal) && l.Contains(mac, StringComparison.Ordinal)) ? null : Log));
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await (_server?.DisposeAsync() ?? ValueTask.CompletedTask);
+        await _lan.DisposeAsync();
+        Directory.Delete(_directory, recursive: true);
+    }
+
+    private static async Task ConfigureAsync(SystemdHost host, CardSetup setup)
+    {
+        string address = $"{host.Address}/{SystemdLan.PrefixLength}", networkd = $"[Match]\nName={Card}\n[Network]\n";
+        (string file, string text) = setup switch
+        {
+            CardSetup.IfupdownDhcp => ("/etc/network/interfaces.d/lan", $"auto {Card}\niface {Card} inet dhcp\n"),
+            CardSetup.IfupdownStatic =>
+                ("/etc/network/interfaces.d/lan", $"auto {Card}\niface {Card} inet static\n address {address}\n gateway {SystemdLan.Router}\n"),
+            CardSetup.NetworkdDhcp => ("/etc/systemd/network/10-lan.network", $"{networkd}DHCP=ipv4\nIPv6AcceptRA=yes\n"),
+            _ => ("/etc/systemd/network/10-lan.network", $"{networkd}Address={address}\nGateway={SystemdLan.Router}\nIPv6AcceptRA=yes\n"),
+        };
+        string service = setup is CardSetup.IfupdownDhcp or CardSetup.IfupdownStatic ? "networking" : "systemd-networkd";
+        await File.WriteAllTextAsync(host.PathOf(file), text);
+        await File.WriteAllTextAsync(host.PathOf("/etc/systemd/system/unconfigure.service"), Unconfigure);
+        await host.RunAsync("sh", "-ec", $"systemctl enable --now unconfigure; systemctl enable {service}; systemctl restart {service}");
+        await Until.SeenAsync($"{host.Name} has an address", async () =>
+            await ConfigurationAsync(host, Card) is var now && now.Contains("default via", StringComparison.Ordinal) ? null : now);
+    }
+
+    /// <summary>Clients renew their leases every 8 s.</summary>
+    private void StartServer() => _server = BackgroundProcess.Start(
+        "nsenter",
+        InSwitch(
+            "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--interface=lan", "--no-ping", "--dhcp-authoritative",
+            $"--dhcp-leasefile={_directory}/leases", $"--dhcp-range={SystemdLan.AddressOf(100)},{SystemdLan.AddressOf(200)},10m", "--dhcp-sequential-ip",
+            "--dhcp-option=option:T1,8", $"--dhcp-option=option:dns-server,{SystemdLan.Router}", "--dhcp-range=fd77::,ra-only"),
+        Path.Combine(_directory, "log"));
+
+    private async Task RouterAsync(string script) => (await Command.RunAsync("nsenter", InSwitch("sh", "-ec", script))).OrThrow();
+
+    private string[] InSwitch(params string[] command) => ["--target", _lan.SwitchPid.ToString(CultureInfo.InvariantCulture), "--net", .. command];
+}
