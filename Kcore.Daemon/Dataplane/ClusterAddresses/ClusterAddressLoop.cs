@@ -116,7 +116,7 @@ internal sealed class ClusterAddressLoop(
         // A host whose daemon has stopped answers until the lifetime of its address ends.
         if (_keeper.Rival is { } rival && Time.GetElapsedTime(rival.Since) > AddressKeeper.StopLifetime + _pace)
         {
-            string text = $"the machine {DerivedNames.MacText(rival.Mac)} uses the address {election.Address} of the cluster: give one of them another address";
+            string text = $"the machine {DerivedNames.MacText(rival.Mac)} uses the address {election.Address} of the cluster: change one of the two";
             yield return new Finding(Check, Severity.Failure, text, "kctl set cluster --help");
         }
     }

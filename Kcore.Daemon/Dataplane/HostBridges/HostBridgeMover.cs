@@ -23,6 +23,7 @@ internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts por
         [
             .. socket.DumpAddresses()
                 .Where(a => a.LinkIndex == index && a is { Address.AddressFamily: AddressFamily.InterNetwork, Scope: 0, Protocol: not KcoreMark.Protocol })
+                .Where(a => !a.IsOfCluster)
                 .OrderBy(a => a.Flags.HasFlag(AddressFlags.Secondary) || a.PrefixLength == 32),
         ];
     }
