@@ -114,7 +114,7 @@ public sealed class CorrectionTests
     [InlineData("get", "  networks   List networks.\n", "Next: kctl get vms\n")]
     [InlineData("cluster", "  token", "Next: kctl cluster status\n")]
     [InlineData("delete", "  vm        Delete VMs", "Next: kctl help delete\n")]
-    [InlineData("create", "  network   Create a network for guests, on all nodes (--type vxlan) or on one (nat, bridge).\n", "Next: kctl create vm")]
+    [InlineData("create", "  network   Create a network for guests, on all nodes (vxlan, or bridge with --all-nodes) or", "Next: kctl create vm")]
     [InlineData("cluster set", "  encryption", "Next: kctl cluster set encryption wireguard\n")]
     [InlineData("frobnicate", "  get         List VMs, ", "Next: kctl create vm")]
     [InlineData("get frobnications", "  networks   List networks.\n", "Next: kctl get vms\n")]

@@ -68,7 +68,7 @@ internal sealed partial class DesiredStateBuilder
         _sysctls.Add(new(new Sysctl($"net/ipv6/conf/{device}/disable_ipv6", "0", device), origin));
     }
 
-    private IEnumerable<(string Set, string Element)> Elements6(OverlayIntent overlay)
+    private static IEnumerable<(string Set, string Element)> Elements6(OverlayIntent overlay)
     {
         if (overlay.Prefix6 is not { } prefix)
         {

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Apply;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;

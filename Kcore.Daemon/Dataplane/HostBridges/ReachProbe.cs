@@ -16,12 +16,12 @@ internal sealed class ReachProbe(TimeProvider time)
     private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Returns what the host reaches through a card.</summary>
-    public Task<Reach> BeforeAsync(string card, IEnumerable<IPAddress> nodes, CancellationToken token)
+    public async Task<Reach> BeforeAsync(string card, IEnumerable<IPAddress> nodes, CancellationToken token)
     {
         using RouteSocket socket = RouteSocket.Open();
         int? index = socket.FindLink(card)?.Index;
         IPAddress[] behind = [.. nodes.Where(node => socket.FindRoute(node)?.LinkIndex == index).Take(NodesMax)];
-        return AskAsync(card, behind, RoundsBefore, now => now.Answers.Values.All(a => a == Answer.Echo), token);
+        return await AskAsync(card, behind, RoundsBefore, now => now.Answers.Values.All(a => a == Answer.Echo), token);
     }
 
     /// <summary>Returns what the host has lost on the bridge, or null.</summary>

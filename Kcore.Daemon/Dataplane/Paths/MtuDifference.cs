@@ -17,13 +17,13 @@ internal static class MtuDifference
     {
         (int mtu, int count) = others.Where(m => m > 0).CountBy(m => m).OrderByDescending(m => m.Value).ThenBy(m => m.Key).FirstOrDefault();
         string card = local.Advertised.Interface;
-        string? command = MtuAdvice.CommandFor(narrowest);
+        string? next = MtuAdvice.CommandFor(narrowest);
         string difference = string.Create(
             CultureInfo.InvariantCulture, $"{card} has MTU {local.Mtu}, {count} other node{(count == 1 ? " has" : "s have")} {mtu}");
         string raise = string.Create(CultureInfo.InvariantCulture, $"if the LAN carries it, raise the MTU of {card} to {mtu}");
         return local.Mtu >= mtu
             ? null
             : new Finding(
-                "address", Severity.Failure, $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(command)}", command);
+                "address", Severity.Failure, $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}", next);
     }
 }

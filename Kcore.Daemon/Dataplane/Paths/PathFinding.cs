@@ -53,14 +53,14 @@ internal sealed record PathFinding(string What, string Remedy, string Next)
 
     private static PathFinding TooSmall(string peer, PathObservation sight, Underlay local, int narrowest)
     {
-        string? command = MtuAdvice.CommandFor(narrowest);
+        string? next = MtuAdvice.CommandFor(narrowest);
         string path = sight.IsEncrypted ? $"the encrypted path to node {peer} ({sight.Address} in the mesh)" : $"the path to node {peer} ({sight.Address})";
         string sizes = string.Create(CultureInfo.InvariantCulture, $"carries packets of at most {sight.Passes} bytes, overlays send up to {sight.Full}");
         return new PathFinding(
             $"{path} {sizes}: large frames of guests are lost{(sight.IsEncrypted ? "" : " or cut up")}",
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"raise the MTU on the way to node {peer} to {MtuAdvice.OnUnderlay(sight.Full, sight, local)}{MtuAdvice.Alternative(command)}"),
-            Next: command ?? $"kctl describe node {peer}");
+                $"raise the MTU on the way to node {peer} to {MtuAdvice.OnUnderlay(sight.Full, sight, local)}{MtuAdvice.Alternative(next)}"),
+            Next: next ?? $"kctl describe node {peer}");
     }
 }

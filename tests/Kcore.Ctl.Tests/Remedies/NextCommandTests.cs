@@ -21,8 +21,8 @@ public sealed partial class NextCommandTests
     /// <summary>Other programs whose commands errors may suggest.</summary>
     private static readonly ImmutableHashSet<string> Programs =
     [
-        "7z", "apt-get", "bunzip2", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls", "mkdir",
-        "mount", "mv", "nft", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar", "timedatectl", "ufw", "unzip",
+        "7z", "apt-get", "bunzip2", "cat", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls",
+        "mkdir", "mount", "mv", "nft", "nmcli", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar", "timedatectl", "ufw", "unzip",
     ];
 
     /// <summary>Values for interpolations whose place in the command does not accept every word.</summary>

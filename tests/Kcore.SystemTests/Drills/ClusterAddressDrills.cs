@@ -1,5 +1,4 @@
 using Kcore.SystemTests.Lab;
-using Kcore.TestKit.Lan;
 using Xunit.Abstractions;
 using static Kcore.SystemTests.Lab.LanClient;
 
