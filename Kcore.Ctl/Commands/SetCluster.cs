@@ -26,9 +26,9 @@ internal static class SetCluster
         {
             // The address comes first, because it is refused more often. Nothing has changed then.
             List<(string Name, Reply<ChangeReceipt> Reply)> changes = [];
-            if (parsed.GetValue(address) is not null)
+            if (parsed.GetValue(address) is { } given)
             {
-                changes.Add(("address", session.Client.SetCluster(new ClusterSettingsRequest { Address = parsed.Required(address) })));
+                changes.Add(("address", session.Client.SetCluster(new ClusterSettingsRequest { Address = given })));
             }
 
             if (parsed.GetValue(https) is not null)

@@ -34,7 +34,15 @@ internal sealed class ClusterAddressSetting(
     /// <exception cref="RefusedException">The address is invalid, in use or in no LAN of the servers, a node is too old, or there is no quorum.</exception>
     public async Task<ChangeReceipt> SetAsync(string text, ApiCaller? caller, CancellationToken token)
     {
-        IPAddress? address = ClusterAddress.Parse(text), before = ClusterAddress.Of(catalog.Current.Current.View);
+        (IPAddress? address, int? prefixLength) = ClusterAddress.Parse(text);
+        if (address is not null && kernel.Cards().FirstOrDefault(c => c.Subnet.Contains(address)) is { Subnet: var lan }
+            && prefixLength is not (null or 32) && prefixLength != lan.PrefixLength)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"the LAN of {address} is {lan}, not a /{prefixLength}", next: $"kctl set cluster --address {address}");
+        }
+
+        IPAddress? before = ClusterAddress.Of(catalog.Current.Current.View);
         ChangeReceipt receipt = Equals(address, before) ? new ChangeReceipt("unchanged", Kind, TextOf(address), self.Name)
             : address is null ? await WriteAsync(address, before, token)
             : await CheckAndWriteAsync(address, before, caller, token);
@@ -65,11 +73,11 @@ internal sealed class ClusterAddressSetting(
                 next: "kctl get nodes -o wide");
         }
 
-        // A host does not answer its own probes, and one that is off answers none.
+        // A host does not answer its own probes, and a host or VM that is off answers none.
         LanCard[] cards = kernel.Cards();
-        if ((cards.Any(c => c.Own.Equals(address)) ? self.Name : now.View.Nodes.Values.FirstOrDefault(n => n.Vtep.Equals(address))?.Name) is { } node)
+        if ((cards.Any(c => c.Own.Equals(address)) ? $"node {self.Name}" : LanAddresses.UserOf(address, now.View)) is { } user)
         {
-            throw InUse(address, $"node {node}");
+            throw InUse(address, user);
         }
 
         if (self.IsWitness || cards.FirstOrDefault(c => c.HasCarrier && c.Subnet.Contains(address)) is not { } card)

@@ -200,13 +200,13 @@ internal sealed partial class NicService(
             throw MoveCheck.Precondition($"network '{network.Name}' is not on node {self.Name}", KctlCommand.Of(network.Name, network.Spec, self.Name));
         }
 
-        CheckAddress(request.Address, network);
+        CheckAddress(request.Address, network, now.View);
         return network;
     }
 
     /// <param name="address">The address that a guest requests, or null.</param>
-    /// <exception cref="RefusedException">InvalidArgument: no guest of the network can have it.</exception>
-    public static void CheckAddress(IPAddress? address, Network network)
+    /// <exception cref="RefusedException">No guest of the network can have it.</exception>
+    public static void CheckAddress(IPAddress? address, Network network, CatalogView view)
     {
         if (address is not null && !network.Spec.HasGateway)
         {
@@ -224,6 +224,11 @@ internal sealed partial class NicService(
                 $"ip {wanted} is not an address guests of network '{network.Name}' can have",
                 [$"subnet: {network.Spec.Subnet}", $"gateway: {network.Spec.Gateway}"],
                 $"kctl describe network {network.Name}");
+        }
+
+        if (address is not null)
+        {
+            LanAddresses.CheckGuest(address, network, view);
         }
 
         if (network.Spec.IsTranslated && address is { } inRange && GuestRange.Of(network.Spec) is var range && !range.Contains(inRange))

@@ -83,7 +83,7 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
     {
         CatalogView view = catalog.Current.Current.View;
         Network network = view.Find(nic.Network, self.Id);
-        NicService.CheckAddress(nic.Address, network);
+        NicService.CheckAddress(nic.Address, network, view);
         if (view.NicsOf(network.Uid).Select(n => n.Fact).FirstOrDefault(n => n.Name != vm && (n.Mac.Equals(nic.Mac) || nic.Address?.Equals(n.Address) == true)) is { } holder)
         {
             throw new RefusedException(

@@ -5,8 +5,8 @@ using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
-using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Dataplane.ClusterAddresses;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
@@ -137,7 +137,7 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         CatalogSnapshot now = catalog.Current.Current;
         return HttpsSetting.PortOf(now) is { } port
             && now.Gossip.Members.Find(self.Id) is { } member
-                ? $"https://{new IPEndPoint(ClusterAddress.Of(now.View) ?? member.Endpoint.Address, port)}/login"
+                ? $"https://{new IPEndPoint(AddressElection.Answering(now) ?? member.Endpoint.Address, port)}/login"
                 : throw new RefusedException(
                     ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl set cluster --https 8443");
     }

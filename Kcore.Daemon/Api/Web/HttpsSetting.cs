@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Dataplane.ClusterAddresses;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
 
@@ -21,7 +22,7 @@ internal sealed class HttpsSetting(
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);
 
     /// <summary>The address for links and bookmarks.</summary>
-    private IPAddress Address => ClusterAddress.Of(catalog.Current.Current.View) ?? underlay.Current.Advertised.Address;
+    private IPAddress Address => AddressElection.Answering(catalog.Current.Current) ?? underlay.Current.Advertised.Address;
 
     /// <returns>Null if HTTPS is off.</returns>
     public static int? PortOf(CatalogSnapshot now) => Number(now.View.Settings.GetValueOrDefault(Name)?.Value);
@@ -37,7 +38,7 @@ internal sealed class HttpsSetting(
         : null;
 
     /// <summary>Changes the setting, and waits until this node has applied it.</summary>
-    /// <exception cref="RefusedException">The value is invalid, the port is in use on this node, or a node is too old.</exception>
+    /// <exception cref="RefusedException">The value is invalid, the port is in use on this node or published, or a node is too old.</exception>
     public async Task<ChangeReceipt> SetAsync(string text, CancellationToken token)
     {
         int? port = Parse(text), before = PortOf(catalog.Current.Current);
@@ -70,6 +71,7 @@ internal sealed class HttpsSetting(
                 ErrorCode.FailedPrecondition, $"node {older.Name} runs version {older.Version}, which has no HTTPS", next: "kctl get nodes -o wide");
         }
 
+        PortChecks.CheckUnpublished(port, catalog.Current.Current);
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, $"port {port} of node {self.Name} is in use by {holder}", next: "ss -ltnp");

@@ -18,18 +18,17 @@ internal static class ClusterAddress
         view.Settings.GetValueOrDefault(Setting) is { } setting && Ipv4Text.TryParse(setting.Value, out IPAddress? address) ? address : null;
 
     /// <summary>Reads what a user has typed. A prefix length is allowed and not needed, because the hosts know their LAN.</summary>
-    /// <returns>Null for <c>off</c> and <c>none</c>.</returns>
+    /// <returns>No address for <c>off</c> and <c>none</c>.</returns>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
-    public static IPAddress? Parse(string text) => text.Trim().ToLowerInvariant().Split('/') switch
+    public static (IPAddress? Address, int? PrefixLength) Parse(string text) => text.Trim().ToLowerInvariant().Split('/') switch
     {
-        [Off or "none"] => null,
-        [var given, .. var prefix] when Ipv4Text.TryParse(given, out IPAddress? address) && IsPrefixLength(prefix) => address,
+        [Off or "none"] => (null, null),
+        [var given] when Ipv4Text.TryParse(given, out IPAddress? address) => (address, null),
+        [var given, var length] when Ipv4Text.TryParse(given, out IPAddress? address) && byte.TryParse(length, out byte bits) && bits <= 32 => (address, bits),
         _ => throw new RefusedException(
             ErrorCode.InvalidArgument,
             "address must be a free IPv4 address in the LAN of the hosts, or off",
             [$"address: {(text.Length <= 64 ? text : text[..64] + "…")}"],
             "kctl get nodes"),
     };
-
-    private static bool IsPrefixLength(string[] parts) => parts is [] || (parts is [var length] && byte.TryParse(length, out byte bits) && bits <= 32);
 }

@@ -1,18 +1,11 @@
 using System.Globalization;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Gossip;
 
 namespace Kcore.Daemon.Catalog.Networks;
 
 /// <summary>A port at the address of the cluster, and the rule that it follows.</summary>
-internal sealed record ClusterPort(Network Network, PublishRule Rule)
-{
-    /// <summary>Whether a node forwards the port at its own addresses.</summary>
-    public bool IsOn(NodeId node, CatalogSnapshot now) =>
-        (Network.Home is { } home ? node == home : Network.Spec.Nodes.Contains(node) && now.View.Nodes.GetValueOrDefault(node) is { VxlanDisabled: false })
-        && PortChecks.IsFor(Rule, node, now);
-}
+internal sealed record ClusterPort(Network Network, PublishRule Rule);
 
 /// <summary>Decides which published ports are open at the address of the cluster. The result does not depend on the node that has this address.</summary>
 internal static class ClusterPorts

@@ -81,6 +81,23 @@ internal static class PortChecks
         }
     }
 
+    /// <summary>Checks a TCP port at which all nodes are about to listen, at all their addresses.</summary>
+    /// <exception cref="RefusedException">AlreadyExists: a guest would lose the port.</exception>
+    public static void CheckUnpublished(int port, CatalogSnapshot now)
+    {
+        foreach (Network network in now.View.AllNetworks)
+        {
+            if (network.Spec.Ports.Rules.FirstOrDefault(r => r.Protocol == TransportProtocol.Tcp && r.Port == port) is { } rule)
+            {
+                throw new RefusedException(
+                    ErrorCode.AlreadyExists,
+                    $"port {port}/tcp is published by network '{network.Name}'",
+                    [rule.ToString(), "another port is possible"],
+                    $"kctl describe network {network.Name}");
+            }
+        }
+    }
+
     /// <summary>Returns a network with the present names of the hosts in its port rules. A host that has left the cluster keeps its last name.</summary>
     public static NetworkSpec Named(NetworkSpec spec, CatalogSnapshot now) => spec.Ports.HostIds is null ? spec : spec with
     {
@@ -125,6 +142,10 @@ internal static class PortChecks
         $"kctl publish {string.Join(' ', Added(NetworkRequest.Check(request).Spec.Ports.Rules, present))} --network {request.Name.Trim()}";
 
     private static IEnumerable<PublishRule> Added(IEnumerable<PublishRule> rules, PortRules present) => rules.ExceptBy(present.Rules.Select(r => r.ToString()), r => r.ToString());
+
+    /// <summary>Whether a node forwards a port at its own addresses.</summary>
+    public static bool IsOpenOn(PublishRule rule, Network network, NodeId host, CatalogSnapshot now) =>
+        IsOn(network, host) && (network.Home is not null || now.View.Nodes.GetValueOrDefault(host) is { VxlanDisabled: false }) && IsFor(rule, host, now);
 
     private static bool IsOn(Network network, NodeId host) => network.Home is { } home ? home == host : network.Spec.Nodes.Contains(host);
 

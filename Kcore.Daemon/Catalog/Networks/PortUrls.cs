@@ -14,13 +14,14 @@ internal static class PortUrls
     /// <param name="rule">A rule of the network after <see cref="PortChecks.Named"/>.</param>
     public static ImmutableArray<string> Of(PublishRule rule, Network network, CatalogSnapshot now)
     {
-        IEnumerable<IPAddress> addresses =
-            from host in now.View.Nodes.Keys.OrderBy(now.NameOf, StringComparer.Ordinal)
-            where network.Home is { } home ? host == home : network.Spec.Nodes.Contains(host) && !now.View.Nodes[host].VxlanDisabled
-            where PortChecks.IsFor(rule, host, now) && now.Gossip.Members.Find(host) is { Status: MemberStatus.Alive or MemberStatus.Suspect }
-            from address in PortAddresses.Of(rule, network.Spec, host, now.View)
-            select address;
-        return Of(rule, ClusterPorts.Contains(rule, network, now) ? addresses.Prepend(ClusterAddress.Of(now.View)!) : addresses);
+        IPAddress[] addresses =
+        [
+            .. from host in now.View.Nodes.Keys.OrderBy(now.NameOf, StringComparer.Ordinal)
+               where PortChecks.IsOpenOn(rule, network, host, now) && now.Gossip.Members.Find(host) is { Status: MemberStatus.Alive or MemberStatus.Suspect }
+               from address in PortAddresses.Of(rule, network.Spec, host, now.View)
+               select address,
+        ];
+        return Of(rule, addresses.Length > 0 && ClusterPorts.Contains(rule, network, now) ? [ClusterAddress.Of(now.View)!, .. addresses] : addresses);
     }
 
     /// <summary>The scheme follows from the port of the guest. It is <c>tcp</c> or <c>udp</c> unless this port is well known.</summary>

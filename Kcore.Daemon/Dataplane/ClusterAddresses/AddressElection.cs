@@ -61,6 +61,9 @@ internal sealed record AddressElection(IPAddress Address, ImmutableArray<Address
                },
         ]);
 
+    /// <summary>Returns the address of the cluster if a live node has it, for links that must work now.</summary>
+    public static IPAddress? Answering(CatalogSnapshot now) => Of(now) is { Holder: not null } election ? election.Address : null;
+
     public static ClusterAddressFact? FactOf(NodeId node, CatalogSnapshot now) =>
         now.View.Origins.GetValueOrDefault(node)?.Others.OfType<ClusterAddressFact>().FirstOrDefault();
 

@@ -36,7 +36,7 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
 
         ClusterPortIntent? Forward(ClusterPort port)
         {
-            if (port.IsOn(intent.Self.Uid, now))
+            if (PortChecks.IsOpenOn(port.Rule, port.Network, intent.Self.Uid, now))
             {
                 return Array.Find(own, p => p.Key.Equals((intent.Self.Vtep, port.Rule.Protocol, port.Rule.Port))) is { } here
                     ? new ClusterPortIntent(here with { External = address }, IsRelayed: false)
@@ -45,7 +45,7 @@ internal sealed record ClusterPortIntent(PublishedPort Port, bool IsRelayed)
 
             IEnumerable<IPAddress> nodes =
                 from node in now.View.Nodes
-                where port.IsOn(node.Key, now)
+                where PortChecks.IsOpenOn(port.Rule, port.Network, node.Key, now)
                 orderby now.Gossip.Members.Find(node.Key) is not { Status: MemberStatus.Alive or MemberStatus.Suspect }, node.Key
                 select node.Value.Vtep;
             return nodes.FirstOrDefault() is { } other

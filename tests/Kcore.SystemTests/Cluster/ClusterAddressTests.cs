@@ -24,6 +24,7 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
         await RefusedAsync(a, "10.77.0.100", "10.77.0.100 is in use by the machine ");
         await RefusedAsync(a, c.Address, $"is in use by node {c.Name}");
         await RefusedAsync(a, "10.77.0.255", "is the broadcast address of 10.77.0.0/24");
+        await RefusedAsync(a, "10.77.0.50/16", "the LAN of 10.77.0.50 is 10.77.0.0/24, not a /16");
         await RefusedAsync(a, "10.78.0.50", $"{c.Name}: 10.77.0.0/24 on eth0");
 
         (await a.KctlAsync("create", "network", "shop", "--type", "vxlan", "--gateway-ip", "10.90.0.1", "--wait")).OrThrow();

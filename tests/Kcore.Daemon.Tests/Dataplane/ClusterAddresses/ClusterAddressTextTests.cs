@@ -12,7 +12,7 @@ public sealed class ClusterAddressTextTests
     [InlineData(" 192.168.40.50/24\r\n", "192.168.40.50")]
     [InlineData("OFF", null)]
     [InlineData("none", null)]
-    public void An_address_is_read_as_people_type_it(string text, string? address) => Assert.Equal(address, ClusterAddress.Parse(text)?.ToString());
+    public void An_address_is_read_as_people_type_it(string text, string? address) => Assert.Equal(address, ClusterAddress.Parse(text).Address?.ToString());
 
     [Theory]
     [InlineData("")]
@@ -32,7 +32,8 @@ public sealed class ClusterAddressTextTests
         for (int i = 0; i < 1000; i++)
         {
             var address = new IPAddress(random.NextInt64(1L << 32));
-            Assert.Equal(address, ClusterAddress.Parse($"{address}/{random.Next(33)}"));
+            int length = random.Next(33);
+            Assert.Equal((address, length), ClusterAddress.Parse($"{address}/{length}"));
         }
     }
 }
