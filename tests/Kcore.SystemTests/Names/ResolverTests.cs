@@ -50,7 +50,8 @@ public sealed class ResolverTests(ITestOutputHelper output)
             (await ResolversAsync(a)).Any(now => now != pid) ? null : "it does not");
         await AnswersAsync(onA, overlay.Gateway, "192.0.2.1");
 
-        // The resolver also answers on a bridge that was created again.
+        // The resolver also answers on a bridge that was created again. Its child for the last TCP query must have ended, because it holds the old port.
+        await OnlyAsync(a);
         await Command.OutputAsync("ip", "-n", a.Namespace, "link", "delete", nat.Bridge);
         await AnswersAsync(behind, nat.Gateway, "192.0.2.1");
 
