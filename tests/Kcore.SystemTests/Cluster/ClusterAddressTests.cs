@@ -47,6 +47,10 @@ public sealed class ClusterAddressTests(ITestOutputHelper output)
         await EchoesAsync(open);
         Assert.Equal([holder], await OwnersAsync(lan.Nodes));
 
+        // After the move, the end of the connection would not reach the server.
+        open.Shutdown(SocketShutdown.Send);
+        Assert.Equal(0, await open.ReceiveAsync(new byte[1]).WaitAsync(_patience));
+
         (await holder.KctlAsync("node", "drain", holder.Name)).OrThrow();
         await MovesAsync(lan, from: holder);
         await PortsAnswerAsync(client.Namespace);
