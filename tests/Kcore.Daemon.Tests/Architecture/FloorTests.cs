@@ -25,7 +25,7 @@ public sealed class FloorTests
             "File Directory FileInfo DirectoryInfo DriveInfo FileStream RandomAccess FileSync FileStatus DirectorySync DurableFile DirectIo Socket Process "
                 + "ImageProgram QemuImg UnitCommands ServiceWatchdog SystemUser.Find RunningProcess.Find HomeNamespace.HasDevice HostMemory "
                 + "BootTime HostBoot Stopwatch TimeProvider.get_System RandomNumberGenerator Guid.NewGuid",
-            "Images Drivers UnitPrograms"
+            "Images Drivers UnitPrograms DeviceFiles"
         },
         { "QmpMonitor.ExecuteAsync QmpMonitor.TryAsync QmpMonitor.UntilAsync QmpMonitor.ExportAsync", "Monitors" },
 
