@@ -1,4 +1,5 @@
 using Kcore.SystemTests.Lab;
+using Kcore.TestKit;
 using Xunit.Abstractions;
 using static Kcore.SystemTests.Lab.LanClient;
 
@@ -15,9 +16,15 @@ public sealed class ClusterAddressDrills(ITestOutputHelper output)
     public Task The_host_with_the_address_and_the_VM_loses_its_power() => Drill.RunAsync(3, output, async drill =>
     {
         const string Guest = $"http://{ClusterAddress}:8080/";
+        (await drill.A.KctlAsync(["set", "cluster", "--address", ClusterAddress, "--https", HttpsPort], _patience)).OrThrow();
+
+        // Any node can be the first to take the address. In maintenance mode, the two others leave it to the first one.
+        await Task.WhenAll(drill.Lan.Nodes.Skip(1).Select(async node => (await node.KctlAsync("node", "drain", node.Name)).OrThrow()));
+        await Until.SeenAsync(_patience, "the first node has the address", async () =>
+            (await drill.A.ClusterAsync()).Address is var address && address?.Node == drill.A.Name ? null : $"{address}");
+        await Task.WhenAll(drill.Lan.Nodes.Skip(1).Select(async node => (await node.KctlAsync("node", "drain", node.Name, "--undo")).OrThrow()));
         await drill.CreateGuestAsync(drill.A, replica: drill.B);
         (await drill.A.KctlAsync("publish", $"8080:{Drill.Vm}:80")).OrThrow();
-        (await drill.A.KctlAsync(["set", "cluster", "--address", ClusterAddress, "--https", HttpsPort], _patience)).OrThrow();
         LanClient client = await AddAsync(drill.Lan);
         await client.GetsWebUiAsync();
         await client.GetsAsync(Guest, _patience);
