@@ -1,4 +1,3 @@
-using System.Globalization;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
@@ -21,7 +20,7 @@ internal static class MtuAdvice
 
     /// <summary>Returns the command that limits all overlays to a size. Null if the size is too small for the setting.</summary>
     public static string? CommandFor(int bytes) =>
-        bytes < PathMtu.Min ? null : string.Create(CultureInfo.InvariantCulture, $"kctl cluster set path-mtu {bytes}");
+        bytes < PathMtu.Min ? null : $"kctl cluster set path-mtu {bytes}";
 
     /// <summary>Returns the end of a sentence that names the command as an alternative. Empty without a command.</summary>
     public static string Alternative(string? command) => command is null ? "" : $", or let all hosts send smaller packets: {command}";
