@@ -26,6 +26,9 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     /// <summary>The number of written bytes between two calls of <see cref="CheckSpace"/>.</summary>
     private const int UncheckedBytesMax = 512 * 1024;
 
+    /// <summary>A guest that flushes after at most this many requests is expected to do so again, as a database does.</summary>
+    private const int FewRequests = 4;
+
     /// <summary>NBD_CMD_FLAG_NO_HOLE.</summary>
     private const ushort KeepsSpace = 2;
 
@@ -50,6 +53,8 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
     private long? _unflushed;
 
     private long _unchecked;
+    private long _requestsSinceFlush;
+    private bool _isFlushExpected;
 
     /// <summary>For one block at a time. Null until the first comparison.</summary>
     private byte[]? _block;
@@ -124,6 +129,7 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             {
                 // Writes that come later do not wait for a slow flush.
                 _unflushed = null;
+                (_isFlushExpected, _requestsSinceFlush) = (_requestsSinceFlush <= FewRequests, 0);
                 await SendRepliesAsync(client, end.Token);
                 await _flushing;
                 _flushing = FlushAsync(client, piece.Request, Encoding.UTF8.GetString(piece.Data.Span), end);
@@ -131,10 +137,17 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
             else
             {
                 Use(() => Perform(piece));
+                _requestsSinceFlush++;
             }
         }
 
         await SendRepliesAsync(client, end.Token);
+        if (_isFlushExpected && _requestsSinceFlush is > 0 and <= FewRequests)
+        {
+            // QEMU flushes the disk first and the replica afterwards. The data can reach the drive meanwhile.
+            disk.BeginSync();
+        }
+
         return received.Length - rest.Length;
     }
 
