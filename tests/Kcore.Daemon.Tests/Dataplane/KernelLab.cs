@@ -15,7 +15,9 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>Network namespaces for one test: nodes with a common underlay, and guests. They are deleted after the test.</summary>
 internal sealed class KernelLab : IAsyncDisposable
 {
-    private readonly string _prefix = $"kdt{Environment.ProcessId:x}{Random.Shared.Next(0x1000):x}";
+    private static int _labs;
+
+    private readonly string _prefix = $"kdt{Environment.ProcessId:x}-{Interlocked.Increment(ref _labs):x}";
     private readonly List<string> _namespaces = [];
     private readonly List<LabNode> _nodes = [];
 
