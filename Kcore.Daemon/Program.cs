@@ -61,9 +61,15 @@ static WebApplication Build(DaemonOptions options, NodeData data, DaemonLog log)
         .AddDataplane(options)
         .AddVms(options)
         .AddApi(options);
-    WebApplication daemon = builder.Build();
-    daemon.MapApi();
-    return daemon;
+
+    // The routes need every service, which takes a third of the start. As the last step before the web server, this lets gossip begin earlier.
+    WebApplication? daemon = null;
+    builder.Services.AddLoop((_, _) =>
+    {
+        daemon!.MapApi();
+        return Task.CompletedTask;
+    });
+    return daemon = builder.Build();
 }
 
 static async Task<int> RunAsync(string? file, Dictionary<string, string?> flags)
@@ -81,7 +87,6 @@ static async Task<int> RunAsync(string? file, Dictionary<string, string?> flags)
 
         // The configuration is read at the start only; a terminal that closes or a habitual "reload" must not end the networks' keeper.
         using PosixSignalRegistration hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, static context => context.Cancel = true);
-        ResidentMemory.Keep(logger);
         try
         {
             while (await RunOnceAsync(options, log, stop.Token) is StartAgainException reason)
@@ -127,6 +132,7 @@ static async Task<StartAgainException?> RunOnceAsync(DaemonOptions options, Daem
     try
     {
         await daemon.StartAsync(stoppingToken);
+        ResidentMemory.Keep(log.Factory.CreateLogger("Kcore.Daemon"));
     }
     catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested || daemon.Lifetime.ApplicationStopping.IsCancellationRequested)
     {

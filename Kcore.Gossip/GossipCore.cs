@@ -17,6 +17,7 @@ public sealed class GossipCore : IMemberListener
     private readonly Turn _turn;
     private readonly MemberTable _members;
     private readonly LocalHealth _health;
+    private readonly Strain _strain;
     private readonly Outbox _outbox;
     private readonly OutboundStreams _streams;
     private readonly Disseminator _rumors;
@@ -50,19 +51,20 @@ public sealed class GossipCore : IMemberListener
             Name = self.Name,
         });
         _health = new LocalHealth(options);
+        _strain = new Strain(_turn);
         _outbox = new Outbox(_turn, _members, restored);
-        _streams = new OutboundStreams(_turn, _members);
-        _rumors = new Disseminator(_turn, _outbox, _members, restored);
+        _streams = new OutboundStreams(_turn, _members, _strain);
+        _rumors = new Disseminator(_turn, _outbox, _members, restored, _health, _strain);
         _roster = new Roster(_turn, _members, _rumors, _health, this);
         _contacts = new Contacts(_turn, _members, _outbox);
-        _detector = new FailureDetector(_turn, _members, _roster, _rumors, _outbox, _streams, _health);
+        _detector = new FailureDetector(_turn, _members, _roster, _rumors, _outbox, _streams, _health, _strain);
         _replica = new Replica(_turn, restored, _rumors, new PendingRows(_turn, restored));
         _tombstones = new TombstoneDisposal(_turn, _members, restored, _replica);
         _own = new OwnOrigin(_turn, _members, restored, _replica, _rumors, _tombstones);
         _cluster = new ClusterOrigin(self.Id, restored, _replica);
         _facts = new PeerFacts(_turn, _members, _roster, restored, _replica, _own);
         var summaries = new Summaries(_members, restored);
-        _repair = new AntiEntropy(_turn, _members, restored, _outbox, _streams, summaries, _own);
+        _repair = new AntiEntropy(_turn, _members, restored, _outbox, _streams, summaries, _own, _strain);
         _answers = new StreamAnswers(_turn, _members, restored);
         var comparison = new Comparison(_members, _roster, restored, summaries, _own, _facts);
         _frames = new FrameReader(_roster, _detector, _facts, comparison, _repair);
@@ -74,6 +76,9 @@ public sealed class GossipCore : IMemberListener
     public TimeSpan NextDeadline { get; private set; }
 
     public MembershipView Members => _members.View;
+
+    /// <summary>The length of <see cref="Members"/>, which need not be built for it.</summary>
+    public int MemberCount => _members.Total;
 
     public CatalogState Catalog { get; }
 
@@ -108,6 +113,11 @@ public sealed class GossipCore : IMemberListener
     {
         TimeSpan late = now - NextDeadline;
         _turn.Begin(now, effects);
+        if (late >= Strain.Late)
+        {
+            _strain.OnOwnDelay(_members.Self.Id);
+        }
+
         if (late >= _turn.Options.StallThreshold)
         {
             _detector.OnStall(late);
@@ -170,7 +180,7 @@ public sealed class GossipCore : IMemberListener
                 OnDatagram(datagram);
                 break;
             case GossipInput.Contact contact:
-                _contacts.Hint(contact.Endpoint);
+                _contacts.Hint(contact.Endpoint, contact.IsSpare);
                 break;
             case GossipInput.Put put:
                 _own.Put(put.Writes);

@@ -19,7 +19,9 @@ public abstract record GossipInput
     /// <summary>
     /// Another node may be reachable at this address, which comes from a seed, an mDNS answer or the last run. The core tries it until a node answers.
     /// </summary>
-    public sealed record Contact(IPEndPoint Endpoint) : GossipInput;
+    /// <param name="Endpoint">The address.</param>
+    /// <param name="IsSpare">The first attempt waits, because the core will probably learn of this node from another one.</param>
+    public sealed record Contact(IPEndPoint Endpoint, bool IsSpare = false) : GossipInput;
 
     /// <summary>Changes of this node's own origin, in order. A write that does not change the entry is ignored.</summary>
     public sealed record Put(ImmutableArray<LocalWrite> Writes) : GossipInput;

@@ -73,6 +73,7 @@ internal sealed class StatusEndpoints(
         // A client that follows events must not delay the shutdown of the daemon.
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
         CancellationToken gone = ended.Token;
+        using IDisposable? following = follow ? events.Follow() : null;
         try
         {
             while (true)

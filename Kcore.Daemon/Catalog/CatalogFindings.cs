@@ -12,6 +12,8 @@ namespace Kcore.Daemon.Catalog;
 /// <summary>Finds problems in the catalog, and differences between this node's copy and those of the others.</summary>
 internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, CatalogHub catalog, GossipReports gossip, TimeProvider time) : IFindingSource
 {
+    private readonly Derived<CatalogSnapshot, IEnumerable<Finding>> _ofFacts = new(now => Of(now, self.Id, self.Name));
+
     /// <summary>The members whose catalog differs from this node's, and for how long.</summary>
     public ImmutableArray<string> Differing =>
     [
@@ -33,7 +35,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
                     "kctl get nics"),
             ]
             : Array.Empty<Finding>(),
-        .. Of(catalog.Current.Current, self.Id, self.Name),
+        .. _ofFacts.Of(catalog.Current.Current),
     ];
 
     /// <summary>Problems that the facts show.</summary>

@@ -9,6 +9,8 @@ namespace Kcore.Daemon.Cluster;
 /// <summary>Finds problems of this node's membership and of the other members.</summary>
 internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip, Published<Underlay> underlay) : IFindingSource
 {
+    private readonly Derived<MembershipView, string[]> _sharedAddresses = new(members => [.. SharedAddresses.Of(members)]);
+
     public IEnumerable<Finding> Findings
     {
         get
@@ -17,7 +19,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
             MembershipView members = cluster.View.Current.Members;
             return Finding.ClusterWide(
             [
-                .. SharedAddresses.Of(members).Select(text => new Finding("address", Severity.Failure, text)),
+                .. _sharedAddresses.Of(members).Select(text => new Finding("address", Severity.Failure, text)),
                 .. Membership(state),
                 .. state.Phase == ClusterPhase.Member ? Others(members) : [],
             ]);

@@ -41,6 +41,9 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     /// <summary>The MACs of the NICs of other nodes that Kcore changed last, each with the address of its node. Null if it is no longer in use.</summary>
     private Dictionary<PhysicalAddress, IPAddress?> ChangedMacs { get; init; } = [];
 
+    /// <summary>The flood entries that Kcore changed last, by interface index and node. False if it has removed the entry.</summary>
+    private Dictionary<(int Link, IPAddress? Node), bool> ChangedFloods { get; init; } = [];
+
     public static ChangeFilter Everything { get; } = new([], [], HasRefusals: true);
 
     /// <summary>Returns the filter during and after a change of NICs.</summary>
@@ -49,9 +52,17 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     {
         Dictionary<IPAddress, PhysicalAddress?> neighbours = [];
         Dictionary<PhysicalAddress, IPAddress?> macs = [];
+        Dictionary<(int, IPAddress?), bool> floods = [];
         Note(change.Remote.Gone.Concat(NicChange.Neighbours(change.Removed)), isUsed: false);
         Note(change.Remote.New.Select(n => n.Value).Concat(NicChange.Neighbours(change.Added)), isUsed: true);
-        return this with { Nics = Nics.SetItems(IndexesOf(change.Devices, seen)), Changed = [.. change.Devices], ChangedNeighbours = neighbours, ChangedMacs = macs };
+        return this with
+        {
+            Nics = Nics.SetItems(IndexesOf(change.Devices, seen)),
+            Changed = [.. change.Devices],
+            ChangedNeighbours = neighbours,
+            ChangedMacs = macs,
+            ChangedFloods = floods,
+        };
 
         void Note(IEnumerable<KernelEntry> entries, bool isUsed)
         {
@@ -60,6 +71,10 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
                 if (entry is Neighbour neighbour)
                 {
                     neighbours[neighbour.Address] = isUsed ? neighbour.Mac : null;
+                }
+                else if (entry is TunnelEntry { IsFlood: true } flood)
+                {
+                    floods[(seen.Indexes.GetValueOrDefault(flood.Device), flood.Destination)] = isUsed;
                 }
                 else if (entry is TunnelEntry tunnel)
                 {
@@ -116,6 +131,8 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
     /// <summary>True if the notification reports what the last change of NICs has done. The kernel reports a deleted neighbour first as failed.</summary>
     private bool IsEcho(KernelChange change) => change switch
     {
+        KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } entry } echo when TunnelEntry.FloodMac.Equals(entry.Mac) =>
+            ChangedFloods.TryGetValue((entry.LinkIndex, entry.Destination), out bool isUsed) && isUsed != echo.Removed,
         KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb, Mac: { } mac } entry } echo => ChangedMacs.TryGetValue(mac, out IPAddress? node)
             && (echo.Removed ? node is null : node?.Equals(entry.Destination ?? node) == true && entry.State.HasFlag(NeighbourState.NoArp)),
         KernelChange.Neighbour { Info: { Table: not NeighbourTable.Fdb, Destination: { } address } entry } echo => ChangedNeighbours.TryGetValue(address, out PhysicalAddress? used)

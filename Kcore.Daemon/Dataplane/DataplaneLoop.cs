@@ -74,6 +74,7 @@ internal sealed partial class DataplaneLoop(
     // The failures and refusals of the last pass, and the time of the next retry.
     private string _undone = "";
     private TimeSpan _retryAt;
+    private long _completePasses;
 
     // Networks and NICs for which the last pass could not do something. If a later pass succeeds, that is not a repair of drift.
     private FrozenSet<(string Overlay, string? Nic)> _unsettled = [];
@@ -86,6 +87,9 @@ internal sealed partial class DataplaneLoop(
 
     /// <summary>The result of the last pass. The object is immutable and is replaced as a whole.</summary>
     public ReconcileStatus Status => _status;
+
+    /// <summary>How often the loop has compared all objects in the kernel.</summary>
+    public long CompletePasses => Volatile.Read(ref _completePasses);
 
     /// <inheritdoc cref="Apply.Locking"/>
     public Locking Locking => _nft.Locking;
@@ -284,6 +288,7 @@ internal sealed partial class DataplaneLoop(
                 return RetryIn([], isNew: true);
             }
 
+            _completePasses++;
             PassResult result = await pass.RunAsync(
                 desired,
                 readNft: full || inputs.NftChanged,

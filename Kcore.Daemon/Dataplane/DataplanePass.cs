@@ -31,9 +31,11 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
     private DesiredState? _reached;
 
     /// <summary>
-    /// If only NICs have changed since the kernel matched the wanted state, returns them, so that <see cref="ChangeNicsAsync"/> can be used. Otherwise null.
+    /// If only NICs and nodes have changed since the kernel matched the wanted state, returns them, so that <see cref="ChangeNicsAsync"/> can be used.
+    /// Otherwise null. A firewall of another program may block a new node, and only a complete pass checks that.
     /// </summary>
-    public NicChange? NicsUntil(DesiredState desired) => _reached is { } reached ? NicChange.Between(reached, desired) : null;
+    public NicChange? NicsUntil(DesiredState desired) =>
+        _reached is { } reached && NicChange.Between(reached, desired) is { } change && (!change.HasOtherNodes || _foreign.BaseChains.IsEmpty) ? change : null;
 
     /// <summary>
     /// Applies a change of NICs. Reads and compares nothing else, so the effort does not depend on the number of NICs on the host. The caller must make sure that

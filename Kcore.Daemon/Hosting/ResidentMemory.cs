@@ -20,7 +20,7 @@ internal static partial class ResidentMemory
     /// <summary>Locks the memory until the process ends. This needs CAP_IPC_LOCK; without it the node works with unlocked memory.</summary>
     public static void Keep(ILogger logger)
     {
-        // The runtime has read megabytes of the program only to unpack its tables of types. Pages that are needed again return from the file.
+        // The runtime has read megabytes of the program only to unpack its tables of types and to create the services. Pages that are needed again return from the file.
         foreach ((nuint start, nuint end) in UnchangedData(File.ReadLines("/proc/self/smaps"), Environment.ProcessPath))
         {
             _ = Advise(start, end - start, NotNeeded);

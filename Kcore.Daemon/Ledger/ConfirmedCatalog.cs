@@ -88,6 +88,7 @@ internal sealed class ConfirmedCatalog(ClusterLedger ledger, ClusterLoop cluster
         }
 
         ledger.Open?.Mirror.Hurry(mark.Index);
+        cluster.HurryViews();
         return await catalog.Current.WhenAsync(s => s.Gossip.Log.Reaches(mark), token);
     }
 

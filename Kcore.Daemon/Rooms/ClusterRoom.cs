@@ -111,6 +111,7 @@ internal static class ClusterRoom
             Catalog = p.GetRequiredService<CatalogStore>(),
             Ledger = p.GetRequiredService<IClusterLedger>(),
             Observer = p.GetRequiredService<GossipReports>(),
+            CanWait = FactUrgency.CanWait,
             Twins = p.GetRequiredService<DuplicateNodeDetector>(),
             Time = p.GetRequiredService<TimeProvider>(),
             Logger = p.GetRequiredService<ILogger>(),

@@ -118,8 +118,14 @@ internal static class VmRoom
             .AddSingleton(ComparisonRules.Usual)
             .AddUpkeep<ComparisonLoop>()
             .AddSingleton<ProtectionEnd>()
-            .AddHostedService(p => p.GetRequiredService<ProtectionEnd>())
+            .AddHostedService(p => new ProtectionStop(p.GetRequiredService<ProtectionEnd>))
             .AddUpkeep<ProcessorFacts>()
             .AddUpkeep<VmFacts>();
+    }
+
+    /// <summary>The host creates its steps before it starts the first loop. This one needs most services of the room, so it gets them later.</summary>
+    private sealed class ProtectionStop(Func<ProtectionEnd> end) : HostStep
+    {
+        public override Task StoppingAsync(CancellationToken cancellationToken) => end().StoppingAsync();
     }
 }

@@ -31,8 +31,15 @@ internal sealed class CatalogStore(StateDatabase database)
         SqlStatement.Query(connection, "SELECT raw FROM entry WHERE origin=$0 AND key=$1", r => (byte[])r.GetValue(0), Bytes(origin), key) is [{ } raw]
             && CatalogEntry.TryParse(origin, raw, out CatalogEntry? entry) ? entry : null);
 
-    public void Save(GossipEffect.Persist changes) => database.Write(connection =>
+    /// <param name="changes">The rows.</param>
+    /// <param name="contacts">New addresses of the members, which share the transaction and its flush. Null if they have not changed.</param>
+    public void Save(GossipEffect.Persist changes, IReadOnlyCollection<string>? contacts = null) => database.Write(connection =>
     {
+        if (contacts is not null)
+        {
+            MetaStore.SetContacts(connection, contacts);
+        }
+
         foreach (NodeId origin in changes.RemovedOrigins)
         {
             RemoveOrigin(connection, origin);

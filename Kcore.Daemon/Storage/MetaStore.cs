@@ -40,16 +40,22 @@ internal sealed class MetaStore(StateDatabase database)
     }
 
     /// <summary>Returns the addresses (<c>IP:PORT</c>) at which members were last seen.</summary>
-    public List<string> Contacts() => database.Read(c => SqlStatement.Query(c, "SELECT address FROM contact ORDER BY address", r => r.GetString(0)));
+    public List<string> Contacts() => database.Read(Contacts);
 
-    public void SetContacts(IReadOnlyCollection<string> addresses) => database.Write(connection =>
+    public void SetContacts(IReadOnlyCollection<string> addresses) => database.Write(connection => SetContacts(connection, addresses));
+
+    /// <summary>Writes only the difference, within the transaction of the caller.</summary>
+    public static void SetContacts(SqliteConnection connection, IReadOnlyCollection<string> addresses)
     {
-        SqlStatement.Run(connection, "DELETE FROM contact");
-        foreach (string address in addresses)
-        {
-            SqlStatement.Run(connection, "INSERT OR IGNORE INTO contact (address) VALUES ($0)", address);
-        }
-    });
+        List<string> stored = Contacts(connection);
+        SqlStatement.RunEach(connection, "DELETE FROM contact WHERE address=$0", stored.Except(addresses, StringComparer.Ordinal).Select(Row));
+        SqlStatement.RunEach(connection, "INSERT INTO contact (address) VALUES ($0)", addresses.Except(stored, StringComparer.Ordinal).Select(Row));
+
+        static object[] Row(string address) => [address];
+    }
+
+    private static List<string> Contacts(SqliteConnection connection) =>
+        SqlStatement.Query(connection, "SELECT address FROM contact ORDER BY address", r => r.GetString(0));
 
     private static List<(string Key, byte[]? Value)> Rows(ReadOnlySpan<(string Key, object? Value)> values)
     {

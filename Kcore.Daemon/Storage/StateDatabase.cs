@@ -13,8 +13,12 @@ internal sealed class StateDatabase : IDisposable
 
     private readonly Lock _turn = new();
     private readonly SqliteConnection _connection;
+    private long _commits;
 
     private StateDatabase(SqliteConnection connection) => _connection = connection;
+
+    /// <summary>The transactions that were committed, each with a flush.</summary>
+    public long Commits => Volatile.Read(ref _commits);
 
     /// <exception cref="StorageException">The file cannot be opened, is not a database, or was written by a newer version.</exception>
     public static StateDatabase Open(string path)
@@ -53,6 +57,7 @@ internal sealed class StateDatabase : IDisposable
                 {
                     statements(_connection);
                     Execute("COMMIT");
+                    _commits++;
                 }
                 catch
                 {

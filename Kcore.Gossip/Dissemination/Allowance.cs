@@ -17,6 +17,9 @@ internal sealed class Allowance
         (_left, _at) = (burst, now);
     }
 
+    /// <summary>The time from which something is left. It is in the future only after an overdraft.</summary>
+    public TimeSpan RefilledAt => _left > 0 ? _at : _at + TimeSpan.FromSeconds(-_left / _perSecond) + TimeSpan.FromMilliseconds(1);
+
     /// <summary>Returns the remaining amount as a fraction of the burst. The result is zero or negative if nothing is left.</summary>
     public double Level(TimeSpan now)
     {

@@ -6,7 +6,8 @@ namespace Kcore.Gossip;
 /// Finds and repairs differences between the state of two nodes. Digests in pings and acknowledgements reveal a difference, summaries locate it,
 /// and deltas remove it. The first attempt uses datagrams and the next one a stream, because a network that drops datagrams may do so permanently.
 /// </summary>
-internal sealed class AntiEntropy(Turn turn, MemberTable members, CatalogState catalog, Outbox outbox, OutboundStreams streams, Summaries summaries, OwnOrigin own)
+internal sealed class AntiEntropy(
+    Turn turn, MemberTable members, CatalogState catalog, Outbox outbox, OutboundStreams streams, Summaries summaries, OwnOrigin own, Strain strain)
 {
     /// <summary>Number of peers whose differences are handled at the same time. Other peers wait until these agree.</summary>
     private const int MaxDiffering = 32;
@@ -29,6 +30,9 @@ internal sealed class AntiEntropy(Turn turn, MemberTable members, CatalogState c
     private static readonly TimeSpan DivergedAfter = TimeSpan.FromSeconds(2);
     private readonly SortedDictionary<NodeId, PeerDifference> _differing = [];
     private readonly Allowance _repairs = new(RepairsPerSecond, RepairsPerSecond, turn.Now);
+
+    /// <summary>Limits the pings that check whether a peer still differs. While changes keep arriving, all peers do.</summary>
+    private readonly Allowance _checks = new(2 * RepairsPerSecond, 2 * RepairsPerSecond, turn.Now);
 
     /// <summary>
     /// The stream over which a new node fetches the member list, to choose the sources of the catalog from it. Null before that, 0 when the list has arrived.
@@ -112,7 +116,7 @@ internal sealed class AntiEntropy(Turn turn, MemberTable members, CatalogState c
     /// </summary>
     public bool RequestByStream(NodeId peer, IReadOnlyList<byte[]> requests)
     {
-        if (!streams.MaySync(peer) || !_repairs.TrySpend(1, turn.Now))
+        if (!streams.MaySync(peer) || !_repairs.TrySpend(strain.Price, turn.Now))
         {
             return false;
         }
@@ -200,7 +204,7 @@ internal sealed class AntiEntropy(Turn turn, MemberTable members, CatalogState c
             return;
         }
 
-        if (!_repairs.TrySpend(1, turn.Now))
+        if (!_repairs.TrySpend(strain.Price, turn.Now))
         {
             difference.IsByStream = exchange.IsStream;
             Recheck(difference, turn.Now + RetryPause);
@@ -229,13 +233,17 @@ internal sealed class AntiEntropy(Turn turn, MemberTable members, CatalogState c
     /// <summary>Checks whether the peer still differs.</summary>
     private void Look(NodeId peer, PeerDifference difference)
     {
-        if (!difference.IsByStream)
+        if (!difference.IsByStream && !_checks.TrySpend(strain.Price, turn.Now))
+        {
+            difference.Recheck = _checks.RefilledAt;
+        }
+        else if (!difference.IsByStream)
         {
             // The ping carries the digests of this node, and the acknowledgement those of the peer.
             difference.Recheck = turn.Now + RetryPauseMax;
             outbox.Ping(peer, turn.NextSequence());
         }
-        else if (_repairs.TrySpend(1, turn.Now))
+        else if (_repairs.TrySpend(strain.Price, turn.Now))
         {
             OpenStream(peer);
             CountAttempt(peer, difference);

@@ -3,16 +3,17 @@ using Kcore.Gossip.Wire;
 namespace Kcore.Gossip;
 
 /// <summary>
-/// Sends changes to other members as rumors. Each rumor is pushed at once and repeated a few times. Digests detect what still got
+/// Sends changes to other members as rumors. Each rumor is pushed at once, and repeated where datagrams get lost. Digests detect what still got
 /// lost. One allowance limits the traffic of this node and another the traffic to each destination. Under pressure, a rumor goes to
 /// fewer members and large entries are only announced. Overload therefore delays changes, but costs neither memory nor correctness.
 /// </summary>
-internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members, CatalogState catalog)
+internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members, CatalogState catalog, LocalHealth health, Strain strain)
 {
     /// <summary>Up to this number of active members, the origin of a fact sends it to every member itself.</summary>
     private const int SmallCluster = 33;
     private const int SmallFanOut = 2;
-    private const int LargeFanOut = 4;
+    private const int LargeFanOut = 3;
+    private const int LossyFanOut = 4;
     private const int BurstBytes = 64 * 1024;
     private const int RepeatedAtOnce = 64;
 
@@ -33,14 +34,21 @@ internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members
     private static readonly TimeSpan PushDelay = TimeSpan.FromMilliseconds(20);
     private readonly RumorQueue _rumors = new();
     private readonly Allowance _allowance = new(turn.Options.RumorBytesPerSecond, BurstBytes, turn.Now);
+
+    /// <summary>Limits how often a node of a large cluster pushes. Rumors that arrive in quick succession then share their datagrams.</summary>
+    private readonly Allowance _pushes = new(perSecond: 10, burst: 2, turn.Now);
     private TimeSpan _pushDue = TimeSpan.MaxValue;
     private TimeSpan _repeatDue;
+    private bool _isSelfFresh;
 
     public TimeSpan NextEvent => Turn.Sooner(
         _rumors.HasFresh ? _pushDue : TimeSpan.MaxValue,
         _rumors.HasTold ? _repeatDue : TimeSpan.MaxValue);
 
     private bool IsSmall => members.ActiveCount <= SmallCluster;
+
+    /// <summary>Under strain, late answers look like lost ones, and further datagrams would only add to the load.</summary>
+    private bool IsLossy => health.IsLossy(turn.Now) && !strain.IsOn;
 
     private bool IsPressed => _allowance.Level(turn.Now) < PressureLevel;
 
@@ -74,7 +82,9 @@ internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members
     private void Add(RumorKey key, RumorClass rumorClass, NodeId? source, Accusation? accusation)
     {
         _rumors.Add(key, rumorClass, source, accusation);
-        _pushDue = Turn.Sooner(_pushDue, turn.Now + PauseBefore(key, source));
+        _isSelfFresh |= key.IsMember && key.Id == members.Self.Id;
+        TimeSpan due = turn.Now + PauseBefore(key, source);
+        _pushDue = Turn.Sooner(_pushDue, IsSmall || _isSelfFresh ? due : Turn.Later(due, _pushes.RefilledAt));
     }
 
     /// <summary>
@@ -101,10 +111,19 @@ internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members
         }
 
         bool small = IsSmall;
-        int fanOut = small || IsPressed ? SmallFanOut : LargeFanOut;
+
+        // A statement of this node about itself never waits, because it may be a refutation.
+        if (!small && !_pushes.TrySpend(strain.Price, turn.Now) && !_isSelfFresh)
+        {
+            _pushDue = _pushes.RefilledAt;
+            return;
+        }
+
+        _isSelfFresh = false;
+        int fanOut = small || IsPressed ? SmallFanOut : IsLossy ? LossyFanOut : LargeFanOut;
         List<Rumor> batch = NextBatch(level * BurstBytes / fanOut);
         NodeId? knows = batch[0].Source is { } source && batch.TrueForAll(r => r.Source == source) ? source : null;
-        List<NodeId> some = small ? PeerChoice.Around(members, fanOut, except: knows) : PeerChoice.Some(turn.Random, members, fanOut, except: knows);
+        List<NodeId> some = small ? PeerChoice.Around(members, fanOut, except: knows) : PeerChoice.NextAndSome(turn.Random, members, fanOut, except: knows);
         IReadOnlyList<byte[]> all = Datagrams(batch);
         foreach (NodeId target in some)
         {
@@ -149,9 +168,9 @@ internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members
     }
 
     /// <summary>
-    /// Returns how often a rumor is repeated after the push. In a large cluster a rumor is sent ln(N + 1) + 4 times in total, which follows from the
-    /// residual of a self-terminating epidemic. Under pressure it is sent three times. In a small cluster, every member receives the rumor from its
-    /// owner and from two relays, so only the owner repeats it. With up to three members there is at most one relay, so every member repeats it.
+    /// Returns how often a rumor is repeated after the push. The pushes reach every member if nothing is lost, so only the owner repeats it. With up to
+    /// three members there is at most one relay, so every member does. In a large cluster with loss, a rumor is sent ln(N + 1) + 4 times in total, which
+    /// follows from the residual of a self-terminating epidemic. Under pressure it is sent three times.
     /// </summary>
     private int Repeats(Rumor rumor)
     {
@@ -160,7 +179,7 @@ internal sealed class Disseminator(Turn turn, Outbox outbox, MemberTable members
             return 0;
         }
 
-        if (IsSmall)
+        if (IsSmall || !IsLossy)
         {
             return rumor.Class == RumorClass.Own || members.ActiveCount <= 3 ? 1 : 0;
         }

@@ -42,8 +42,8 @@ internal sealed class Contacts(Turn turn, MemberTable members, Outbox outbox)
     private TimeSpan RetryMax => Turn.Sooner(
         turn.Options.ReconnectMax, Turn.Later(RetryMaxLeast, TimeSpan.FromSeconds((double)members.ActiveCount * _addresses.Count)));
 
-    /// <summary>Adds an address at which another node may be reachable, and contacts it at once.</summary>
-    public void Hint(IPEndPoint endpoint)
+    /// <summary>Adds an address at which another node may be reachable, and contacts it at once unless it is a spare one.</summary>
+    public void Hint(IPEndPoint endpoint, bool isSpare)
     {
         if (endpoint.Equals(members.Self.Endpoint) || members.All.Any(m => m.Status == MemberStatus.Alive && m.Endpoint.Equals(endpoint)))
         {
@@ -51,7 +51,10 @@ internal sealed class Contacts(Turn turn, MemberTable members, Outbox outbox)
         }
 
         _addresses.Add(endpoint, turn.Now, HintDelay);
-        outbox.Greet(endpoint);
+        if (!isSpare)
+        {
+            outbox.Greet(endpoint);
+        }
     }
 
     /// <summary>Removes an address that belongs to this node itself.</summary>
@@ -86,7 +89,10 @@ internal sealed class Contacts(Turn turn, MemberTable members, Outbox outbox)
             _addresses.Remove(after.Endpoint);
         }
 
-        _rememberDue = Turn.Sooner(_rememberDue, turn.Now + RememberDelay);
+        if (before is null || !before.Endpoint.Equals(after.Endpoint) || (before.Status == MemberStatus.Left) != (after.Status == MemberStatus.Left))
+        {
+            _rememberDue = Turn.Sooner(_rememberDue, turn.Now + RememberDelay);
+        }
     }
 
     public void OnForgotten(Member member)

@@ -4,8 +4,8 @@ namespace Kcore.Gossip;
 
 /// <summary>
 /// Detects failed members with the probes of SWIM and the local health of Lifeguard. Helpers that could not
-/// reach a member count as witnesses. Three rules prevent false deaths. Probes during a stall of this node are
-/// discarded. Silence of one member does not count while all are silent. A last probe precedes the verdict.
+/// reach a member count as witnesses. Four rules prevent false deaths. Probes during a stall of this node are
+/// discarded. Under <see cref="Strain"/>, members get more time. Silence of one member does not count while all are silent. A last probe precedes the verdict.
 /// </summary>
 internal sealed class FailureDetector
 {
@@ -17,14 +17,15 @@ internal sealed class FailureDetector
     private readonly Prober _prober;
     private readonly Relays _relays;
 
-    public FailureDetector(Turn turn, MemberTable members, Roster roster, Disseminator rumors, Outbox outbox, OutboundStreams streams, LocalHealth health)
+    public FailureDetector(
+        Turn turn, MemberTable members, Roster roster, Disseminator rumors, Outbox outbox, OutboundStreams streams, LocalHealth health, Strain strain)
     {
         _turn = turn;
         _members = members;
         _outbox = outbox;
         _gate = new ContactGate(turn, members);
-        _suspicions = new Suspicions(turn, members, roster, rumors, outbox, streams, _gate);
-        _prober = new Prober(turn, members, outbox, streams, _suspicions, health, _gate);
+        _suspicions = new Suspicions(turn, members, roster, rumors, outbox, streams, _gate, strain);
+        _prober = new Prober(turn, members, outbox, streams, _suspicions, health, _gate, strain);
         _relays = new Relays(turn, members, outbox);
     }
 

@@ -9,6 +9,8 @@ internal sealed class LocalHealth(GossipOptions options)
     /// <summary>The smallest round trip that is distinguished, because timers are not more precise.</summary>
     private static readonly TimeSpan RoundTripMin = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan RoundTripMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LossMemory = TimeSpan.FromMinutes(1);
+    private TimeSpan _lossyUntil = TimeSpan.MinValue;
     private TimeSpan _smoothed;
     private TimeSpan _deviation;
 
@@ -23,6 +25,11 @@ internal sealed class LocalHealth(GossipOptions options)
 
     /// <summary>The duration of one probe with all its attempts. On a slow network, the direct pings alone need two round trips.</summary>
     public TimeSpan Period => Turn.Later(options.ProbePeriod, RoundTrip * (2 / Probe.HelpersAt)) * (1 + Score);
+
+    /// <summary>True if a datagram between this node and a member that answers was lost recently.</summary>
+    public bool IsLossy(TimeSpan now) => now < _lossyUntil;
+
+    public void NoteLoss(TimeSpan now) => _lossyUntil = now + LossMemory;
 
     public void Improve() => Score = Math.Max(Score - 1, 0);
 

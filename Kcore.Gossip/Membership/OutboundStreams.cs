@@ -4,12 +4,14 @@ namespace Kcore.Gossip;
 /// The streams that this node has opened. Probes and repairs have separate limits, because
 /// a stream to an unreachable host needs seconds to fail and must not block repairs.
 /// </summary>
-internal sealed class OutboundStreams(Turn turn, MemberTable members)
+internal sealed class OutboundStreams(Turn turn, MemberTable members, Strain strain)
 {
-    private const int MaxOfEach = 8;
     private readonly Dictionary<long, StreamUse> _open = [];
     private long _next = 1;
     private int _probes;
+
+    /// <summary>The handshake of a stream costs both nodes as much as a hundred datagrams.</summary>
+    private int MaxOfEach => strain.IsOn ? 1 : 8;
 
     /// <summary>Sends a ping over a stream, for networks that drop datagrams.</summary>
     public void OpenProbe(NodeId target, byte[] ping)

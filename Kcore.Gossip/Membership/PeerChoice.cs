@@ -28,6 +28,24 @@ internal static class PeerChoice
         return picked;
     }
 
+    /// <summary>
+    /// Returns the next live member in the ring of all ids, and random ones. The random ones spread a rumor quickly, and the ring carries it to the
+    /// members that they miss (Voulgaris and van Steen 2007, "Hybrid Dissemination").
+    /// </summary>
+    public static List<NodeId> NextAndSome(Random random, MemberTable members, int count, NodeId? except)
+    {
+        List<NodeId> picked = Some(random, members, count, except);
+        foreach (NodeId id in members.Ring)
+        {
+            if (members.Find(id)!.Status == MemberStatus.Alive)
+            {
+                return id == except || picked.Contains(id) ? picked : [id, .. picked.Take(count - 1)];
+            }
+        }
+
+        return picked;
+    }
+
     /// <summary>Returns random members.</summary>
     public static List<NodeId> Some(Random random, MemberTable members, int count, NodeId? except = null, bool aliveOnly = false)
     {

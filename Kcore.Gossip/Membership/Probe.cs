@@ -16,14 +16,14 @@ internal sealed class Probe
     /// <summary>The shortest distance between two pings. Pings closer together would probably be lost together.</summary>
     private static readonly TimeSpan SpacingMin = TimeSpan.FromMilliseconds(20);
     private readonly TimeSpan _spacing;
-    private readonly TimeSpan _started;
 
     public Probe(NodeId target, uint incarnation, ulong sequence, TimeSpan started, TimeSpan period, TimeSpan roundTrip)
     {
         Target = target;
         Incarnation = incarnation;
         Sequence = sequence;
-        _started = started;
+        Started = started;
+        FirstPing = started;
         DirectEnd = started + (period * HelpersAt);
         Verdict = started + period;
         TimeSpan spacing = roundTrip == TimeSpan.Zero ? SecondPing : Turn.Later(2 * roundTrip, SpacingMin);
@@ -37,12 +37,26 @@ internal sealed class Probe
 
     public ulong Sequence { get; }
 
+    public TimeSpan Started { get; }
+
     public TimeSpan Verdict { get; }
 
     /// <summary>Until this time only direct pings are sent. Then helpers are asked.</summary>
     public TimeSpan DirectEnd { get; }
 
+    /// <summary>When this probe began, or the first of the unanswered ones that it repeats.</summary>
+    public TimeSpan FirstPing { get; init; }
+
     public int PingsSent { get; set; }
+
+    /// <summary>The acknowledgements that the target has sent in datagrams.</summary>
+    public int Acknowledgements { get; set; }
+
+    /// <summary>The target or a helper has answered.</summary>
+    public bool IsAnswered { get; set; }
+
+    /// <summary>Pings or the requests to helpers were left out because of <see cref="Strain"/>. The probe then cannot lead to a suspicion.</summary>
+    public bool IsShortened { get; set; }
 
     public bool HelpersAsked { get; set; }
 
@@ -57,17 +71,18 @@ internal sealed class Probe
     /// <summary>
     /// The time of the first ping if there was no second one, otherwise null. After several pings, an answer does not tell the round trip (Karn's algorithm).
     /// </summary>
-    public TimeSpan? OnlyPing => PingsSent == 1 ? _started : null;
+    public TimeSpan? OnlyPing => PingsSent == 1 && FirstPing == Started ? Started : null;
 
     public TimeSpan NextPing => PingsSent switch
     {
-        0 => _started,
-        1 => _started + _spacing,
-        2 => _started + (3 * _spacing),
+        0 => Started,
+        _ when IsShortened => TimeSpan.MaxValue,
+        1 => Started + _spacing,
+        2 => Started + (3 * _spacing),
         _ => TimeSpan.MaxValue,
     };
 
-    public TimeSpan HelpersDue => HelpersAsked ? TimeSpan.MaxValue : DirectEnd;
+    public TimeSpan HelpersDue => HelpersAsked || IsShortened ? TimeSpan.MaxValue : DirectEnd;
 
     public TimeSpan NextEvent => Turn.Sooner(Turn.Sooner(NextPing, HelpersDue), Verdict);
 }

@@ -2,7 +2,10 @@ using Kcore.Gossip.Wire;
 
 namespace Kcore.Gossip;
 
-/// <summary>Probes the other members in turn, one per period.</summary>
+/// <summary>
+/// Probes the other members in turn, one per period. Under <see cref="Strain"/>, it stays with a silent member and pings it once per period. No other
+/// node is involved before the patience has run out.
+/// </summary>
 internal sealed class Prober
 {
     private readonly Turn _turn;
@@ -12,11 +15,16 @@ internal sealed class Prober
     private readonly Suspicions _suspicions;
     private readonly LocalHealth _health;
     private readonly ContactGate _gate;
+    private readonly Strain _strain;
     private readonly ProbeOrder _order;
     private Probe? _probe;
+
+    /// <summary>The latest probe, even if it has ended. Answers that arrive afterwards tell delay from loss.</summary>
+    private Probe? _latest;
     private TimeSpan _due;
 
-    public Prober(Turn turn, MemberTable members, Outbox outbox, OutboundStreams streams, Suspicions suspicions, LocalHealth health, ContactGate gate)
+    public Prober(
+        Turn turn, MemberTable members, Outbox outbox, OutboundStreams streams, Suspicions suspicions, LocalHealth health, ContactGate gate, Strain strain)
     {
         _turn = turn;
         _members = members;
@@ -25,6 +33,7 @@ internal sealed class Prober
         _suspicions = suspicions;
         _health = health;
         _gate = gate;
+        _strain = strain;
         _order = new ProbeOrder(turn.Random);
         // Start at a random time, so that nodes that were started together do not probe simultaneously.
         _due = turn.Now + (turn.Options.ProbePeriod * turn.Random.NextDouble());
@@ -49,20 +58,31 @@ internal sealed class Prober
 
         if (_probe is null && _turn.Now >= _due)
         {
-            _gate.Watch(_health.Period);
-            _due = _turn.Now + _health.Period;
-            if (_order.Next() is { } target && _members.Find(target) is { } member)
+            if (_latest is { IsAnswered: true, IsShortened: false } ended && ended.Acknowledgements < ended.PingsSent && !_strain.IsOn)
             {
-                _probe = new Probe(target, member.Incarnation, _turn.NextSequence(), _turn.Now, _health.Period, _health.RoundTrip);
-                Continue(_probe);
+                _health.NoteLoss(_turn.Now);
             }
+
+            _latest = null;
+            Begin(_order.Next() is { } target ? _members.Find(target) : null, repeated: null);
         }
     }
 
     /// <summary>The target has acknowledged a ping, or a helper reports that it has.</summary>
     public void OnAnswered(ulong sequence, NodeId target, bool direct)
     {
-        if (_probe is { } probe && probe.Sequence == sequence && probe.Target == target)
+        if (_latest is not { } probe || probe.Sequence != sequence || probe.Target != target)
+        {
+            return;
+        }
+
+        probe.IsAnswered = true;
+        if (direct && probe.Acknowledgements++ == 0 && _turn.Now - probe.FirstPing >= (probe.DirectEnd - probe.Started) + Strain.Late)
+        {
+            _strain.OnLateAnswer(target);
+        }
+
+        if (_probe == probe)
         {
             _probe = null;
             _health.Improve();
@@ -88,8 +108,32 @@ internal sealed class Prober
     /// <summary>This node was stopped, so it may have missed the answer.</summary>
     public void OnStall() => _probe = null;
 
+    /// <param name="member">Null if there is no member to probe.</param>
+    /// <param name="repeated">An unanswered probe of this member. Its sequence number is used again, so that a late answer still counts.</param>
+    private void Begin(Member? member, Probe? repeated)
+    {
+        _gate.Watch(_health.Period);
+        _due = _turn.Now + _health.Period;
+        if (member is not null)
+        {
+            ulong sequence = repeated?.Sequence ?? _turn.NextSequence();
+            _latest = _probe = new Probe(member.Id, member.Incarnation, sequence, _turn.Now, _health.Period, _health.RoundTrip)
+            {
+                FirstPing = repeated?.FirstPing ?? _turn.Now,
+            };
+            Continue(_probe);
+        }
+    }
+
+    private bool IsPatientWith(Probe probe) => _turn.Now - probe.FirstPing < _strain.Patience;
+
     private void Continue(Probe probe)
     {
+        if (probe.PingsSent > 0 && !probe.HelpersAsked && IsPatientWith(probe))
+        {
+            probe.IsShortened = true;
+        }
+
         while (_turn.Now >= probe.NextPing)
         {
             probe.PingsSent++;
@@ -146,12 +190,20 @@ internal sealed class Prober
             _health.Worsen();
         }
 
-        if (_members.Find(probe.Target) is { IsActive: true } member && member.Incarnation == probe.Incarnation)
+        if (_members.Find(probe.Target) is not { IsActive: true } member || member.Incarnation != probe.Incarnation)
         {
-            // Count at most the normal time for asking helpers as silence. A period that
-            // was extended by this node's poor health must not shorten the suspicion.
-            TimeSpan askingHelpers = _turn.Options.ProbePeriod * (1 - Probe.HelpersAt);
-            _suspicions.Raise(member, probe.Nacks, Turn.Later(probe.DirectEnd, _turn.Now - askingHelpers));
+            return;
         }
+
+        if (probe.IsShortened || IsPatientWith(probe))
+        {
+            Begin(member, probe);
+            return;
+        }
+
+        // Count at most the normal time for asking helpers as silence. A period that
+        // was extended by this node's poor health must not shorten the suspicion.
+        TimeSpan askingHelpers = _turn.Options.ProbePeriod * (1 - Probe.HelpersAt);
+        _suspicions.Raise(member, probe.Nacks, Turn.Later(probe.DirectEnd, _turn.Now - askingHelpers));
     }
 }

@@ -4,7 +4,7 @@ namespace Kcore.Gossip;
 
 /// <summary>All members that this node suspects, with the steps from suspicion to verdict.</summary>
 internal sealed class Suspicions(
-    Turn turn, MemberTable members, Roster roster, Disseminator rumors, Outbox outbox, OutboundStreams streams, ContactGate gate)
+    Turn turn, MemberTable members, Roster roster, Disseminator rumors, Outbox outbox, OutboundStreams streams, ContactGate gate, Strain strain)
 {
     private static readonly TimeSpan FlapWindow = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan SecondHandMin = TimeSpan.FromSeconds(1);
@@ -60,7 +60,7 @@ internal sealed class Suspicions(
         _open.Remove(after.Id);
         if (after.Status == MemberStatus.Suspect)
         {
-            TimeSpan secondHand = SecondHandMin * (1 + turn.Random.NextDouble());
+            TimeSpan secondHand = (SecondHandMin * (1 + turn.Random.NextDouble())) + strain.Patience;
             _open[after.Id] = new Suspicion(
                 after, accusation ?? Accusation.By(members.Self.Id), turn.Now, Floor(after.Id), turn.Options.SuspicionMaxFactor, members.ActiveCount, secondHand);
         }

@@ -126,6 +126,16 @@ public sealed partial class RouteSocket
             BinaryPrimitives.WriteInt32LittleEndian(body[4..], linkIndex ?? 0);
         });
 
+    /// <summary>Returns the ARP or NDP entry for an address on a link. Returns null if there is none.</summary>
+    public NeighbourInfo? FindNeighbour(int linkIndex, IPAddress address) =>
+        Get("read a neighbour", Nlm.GetNeighbour, Nlm.NewNeighbour, NeighbourDecoder.Decode, Errno.ENOENT, (ref writer) =>
+        {
+            Span<byte> body = writer.Take(Nda.BodyBytes);
+            body[0] = Number(address.AddressFamily);
+            BinaryPrimitives.WriteInt32LittleEndian(body[4..], linkIndex);
+            writer.PutAddress(Nda.Destination, address);
+        });
+
     /// <summary>Returns the entry of a bridge for a MAC, at any of its ports. Returns null if there is none.</summary>
     public NeighbourInfo? FindFdb(int bridgeIndex, PhysicalAddress mac) =>
         Get("read a forwarding entry", Nlm.GetNeighbour, Nlm.NewNeighbour, NeighbourDecoder.Decode, Errno.ENOENT, (ref writer) =>

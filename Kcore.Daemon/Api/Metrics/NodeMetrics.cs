@@ -7,6 +7,7 @@ using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Paths;
+using Kcore.Daemon.Storage;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
@@ -18,7 +19,8 @@ namespace Kcore.Daemon.Api.Metrics;
 /// <summary>Exports what this node knows as metrics. Names of nodes, networks and NICs are labels; addresses never are.</summary>
 internal sealed class NodeMetrics(
     LocalNode self, StatusReports status, CatalogHub catalog, GossipReports gossip, DataplaneReports kernel, PathObservationSets paths, VmTable vms,
-    VmReports reports, ProtectionService protection, BackupSchedules backups, GuestMetrics guests, TimeProvider time)
+    VmReports reports, ProtectionService protection, BackupSchedules backups, GuestMetrics guests, DataplaneLoop dataplane, StateDatabase database,
+    TimeProvider time)
 {
     /// <summary>Number of hexadecimal digits of the digest that a double represents exactly (52 bits).</summary>
     private const int DigestDigits = 13;
@@ -58,6 +60,7 @@ internal sealed class NodeMetrics(
         AddLog(text, now.Consensus);
         AddDataplane(text, kernel.Status.Current);
         AddAddresses(text, known);
+        AddWork(text);
         AddProcess(text);
         return text.ToString();
     }
@@ -148,6 +151,13 @@ internal sealed class NodeMetrics(
         { Spec.Type: NetworkType.Nat } when network.Home == self.Id => AddressReports.LocalUsage(network, known),
         _ => null,
     };
+
+    private void AddWork(MetricsText text)
+    {
+        text.Counter("kcore_catalog_views_total", "Views of members and facts that the loops of kcored got.", new Sample(catalog.Current.Read().Revision));
+        text.Counter("kcore_reconcile_passes_total", "Looks at all objects of the kernel.", new Sample(dataplane.CompletePasses));
+        text.Counter("kcore_database_commits_total", "Transactions of the state database, each with a flush.", new Sample(database.Commits));
+    }
 
     /// <summary>Uses the standard names for metrics of a process.</summary>
     private static void AddProcess(MetricsText text)

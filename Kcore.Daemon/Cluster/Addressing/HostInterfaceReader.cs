@@ -174,10 +174,17 @@ internal static class HostInterfaceReader
 
     /// <summary>Reads the state of the gateway's neighbour entry again.</summary>
     /// <exception cref="NetlinkException">The kernel could not be asked.</exception>
-    public static DefaultGateway Renew(RouteSocket socket, DefaultGateway gateway) => gateway with
+    public static DefaultGateway Renew(RouteSocket socket, DefaultGateway gateway)
     {
-        Entry = socket.DumpNeighbours(AddressFamily.InterNetwork, gateway.LinkIndex).FirstOrDefault(n => n.LinkIndex == gateway.LinkIndex && gateway.Address.Equals(n.Destination))?.State,
-    };
+        try
+        {
+            return gateway with { Entry = socket.FindNeighbour(gateway.LinkIndex, gateway.Address)?.State };
+        }
+        catch (NetlinkException) when (socket.FindLink(gateway.LinkIndex) is null)
+        {
+            return gateway with { Entry = null };
+        }
+    }
 
     /// <summary>Returns whether a device carries traffic, or its driver does not report that.</summary>
     internal static bool Works(LinkInfo link) => link.OperationalState is OperationalUp or OperationalUnknown;

@@ -59,12 +59,13 @@ internal sealed partial class UnderlayWatch : HostUpkeep
     /// <summary>Chooses the address again after changes of the kernel's devices, addresses and routes, and of the other nodes.</summary>
     protected override Task CheckAsync(Watch read, CancellationToken token)
     {
+        // In a large cluster, one more member hardly ever changes the result, so only the first ones are watched.
         _news ??= KernelNews.Open();
-        PeerAddress[] others = [.. _peers()];
+        PeerAddress[] others = [.. _peers().Take(LargeCluster.Above)];
         if (_news.Take() || Current.Current.Obstacle is not null || Now - _lookedAt >= LongestPause || !others.SequenceEqual(_asked))
         {
             (_asked, _lookedAt) = (others, Now);
-            Look(others);
+            Look(_peers());
         }
         else
         {

@@ -36,7 +36,9 @@ internal sealed partial class MdnsDiscovery(
 
     private Announcement? _wanted;
     private Announcement? _announced;
+    private int _members = 1;
     private TimeSpan _nextScan;
+    private TimeSpan _wakesAt;
     private string? _notScanned;
 
     /// <summary>Sightings of other nodes, repeated while a node answers. The channel completes when the loop ends.</summary>
@@ -50,6 +52,9 @@ internal sealed partial class MdnsDiscovery(
         Volatile.Write(ref _wanted, announcement);
         _inputs.Writer.TryWrite(Input.Wake);
     }
+
+    /// <inheritdoc cref="MdnsEngine.SetMembers"/>
+    public void SetMembers(int members) => Volatile.Write(ref _members, members);
 
     /// <summary>Announces this node, answers queries and sends its own until cancelled. Then announces that the node is leaving.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
@@ -90,6 +95,7 @@ internal sealed partial class MdnsDiscovery(
             _nextScan = now + (now < EarlyPeriod || _listeners.Count == 0 ? EarlyScanInterval : ScanInterval);
         }
 
+        _engine.SetMembers(Volatile.Read(ref _members), now);
         if (Volatile.Read(ref _wanted) is { } wanted && wanted != _announced)
         {
             _announced = wanted;
@@ -108,8 +114,12 @@ internal sealed partial class MdnsDiscovery(
 
         Apply();
         TimeSpan next = _engine.NextDeadline < _nextScan ? _engine.NextDeadline : _nextScan;
-        TimeSpan wait = next - Now;
-        timer.Change(wait > TimeSpan.Zero ? wait : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        if (input.Datagram is null || next != _wakesAt || next <= Now)
+        {
+            TimeSpan wait = next - Now;
+            timer.Change(wait > TimeSpan.Zero ? wait : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+            _wakesAt = next;
+        }
     }
 
     private async Task ScanAsync(TimeSpan now)

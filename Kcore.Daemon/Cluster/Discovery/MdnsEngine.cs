@@ -21,6 +21,10 @@ internal abstract record MdnsEffect
 /// <summary>
 /// Implements the decisions of a multicast DNS responder and browser for one service type (RFC 6762): when to announce, query and answer. Pure: time
 /// and random numbers are inputs, and the results are effects.
+/// <para>
+/// Every node receives every answer, and any member leads to its cluster. The members of a <see cref="LargeCluster"/> therefore act like one responder:
+/// a few of them answer a query (as in §7.4), and one of them queries for all (§7.3).
+/// </para>
 /// </summary>
 internal sealed class MdnsEngine(Random random)
 {
@@ -41,8 +45,17 @@ internal sealed class MdnsEngine(Random random)
     // Maximum number of known answers in a query. Each takes 47 bytes, so the query fits into one Ethernet frame.
     private const int KnownAnswersMax = 28;
 
+    /// <summary>A member of a large cluster does not answer a query that this many other members have answered.</summary>
+    private const int EnoughAnswers = 2;
+
+    // The members of a large cluster spread their answers, so that they hear the first ones before their own is due. A node that looks for a cluster
+    // waits for a second.
+    private static readonly TimeSpan SpreadPerMember = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan LongestSpread = TimeSpan.FromMilliseconds(600);
+
     private readonly SortedDictionary<int, Link> _links = [];
     private Announcement? _own;
+    private int _members = 1;
 
     /// <summary>When <see cref="HandleDeadline"/> must be called next. <see cref="TimeSpan.MaxValue"/> if nothing is scheduled.</summary>
     public TimeSpan NextDeadline => _links.Values.Select(link => link.NextDeadline).DefaultIfEmpty(TimeSpan.MaxValue).Min();
@@ -54,6 +67,17 @@ internal sealed class MdnsEngine(Random random)
         foreach (Link link in _links.Values)
         {
             link.StartAnnouncing(now);
+        }
+    }
+
+    /// <summary>Sets the number of members that this node is in contact with. If it loses a large cluster, it queries as after a start.</summary>
+    public void SetMembers(int members, TimeSpan now)
+    {
+        bool isNews = LargeCluster.Is(members) != LargeCluster.Is(_members);
+        _members = members;
+        foreach (Link link in _links.Values.Where(_ => isNews))
+        {
+            (link.NextQuery, link.QueryInterval) = LargeCluster.Is(members) ? (SharedQuery(now), QueryIntervalMax) : (now + Jitter(20, 120), QueryIntervalFirst);
         }
     }
 
@@ -139,20 +163,28 @@ internal sealed class MdnsEngine(Random random)
             return;
         }
 
+        bool onlyBrowses = query.Questions.All(question => question.Type == DnsType.Ptr);
+        bool isShared = onlyBrowses && LargeCluster.Is(_members);
+        if (isShared)
+        {
+            (link.NextQuery, link.QueryInterval) = (SharedQuery(now), QueryIntervalMax);
+        }
+
         // Known-answer suppression (§7.1): do not answer if the sender already has this record and at least half of its lifetime remains.
         string instance = KcoreService.InstanceName(_own.NodeUid);
         bool isKnown = query.Answers.OfType<DnsRecord.Pointer>().Any(known =>
             known.Name == KcoreService.ServiceName
             && known.Target == instance
             && known.TimeToLive >= KcoreService.TimeToLive / 2);
-        bool onlyBrowses = query.Questions.All(question => question.Type == DnsType.Ptr);
         if (isKnown && onlyBrowses)
         {
             return;
         }
 
         // Several nodes answer the same question, so delay the answer randomly (§6).
-        TimeSpan at = now + Jitter(20, 120);
+        TimeSpan at = now + Jitter(20, 120 + (isShared ? (int)LargeCluster.Pause(_members, SpreadPerMember, LongestSpread).TotalMilliseconds : 0));
+        bool isAwaited = link.NextResponse != TimeSpan.MaxValue && link.MissingAnswers is null;
+        link.MissingAnswers = isShared && !isAwaited ? EnoughAnswers : null;
         TimeSpan earliest = link.LastTold is { } last ? last + MulticastSpacing : TimeSpan.MinValue;
         at = at > earliest ? at : earliest;
         link.NextResponse = at < link.NextResponse ? at : link.NextResponse;
@@ -184,6 +216,11 @@ internal sealed class MdnsEngine(Random random)
             if (peer.Node.NodeUid != _own?.NodeUid)
             {
                 link.Remember(peer, now);
+                if (IsFellow(peer) && --link.MissingAnswers <= 0)
+                {
+                    link.NextResponse = TimeSpan.MaxValue;
+                }
+
                 effects.Add(new MdnsEffect.Sighting(peer));
             }
             else if (!peer.IsGoodbye && !_links.Values.Any(l => l.Addresses.Contains(from.Address)))
@@ -230,6 +267,13 @@ internal sealed class MdnsEngine(Random random)
         link.QueryInterval = link.QueryInterval * 2 < QueryIntervalMax ? link.QueryInterval * 2 : QueryIntervalMax;
     }
 
+    private bool IsFellow(DiscoveredPeer peer) =>
+        peer is { IsGoodbye: false, Node: { ClusterId: not null } node }
+        && (node.ClusterId, node.ClusterEpoch, node.KeyFingerprint) == (_own?.ClusterId, _own?.ClusterEpoch, _own?.KeyFingerprint);
+
+    /// <summary>Returns when to query next unless another node does. The times of the members differ, so that they hear the first query in time.</summary>
+    private TimeSpan SharedQuery(TimeSpan now) => now + (QueryIntervalMax * (0.9 + (random.NextDouble() / 2)));
+
     private MdnsEffect.Send Tell(Link link, TimeSpan timeToLive)
     {
         DnsMessage message = KcoreService.Describe(_own!, link.Addresses, timeToLive);
@@ -270,6 +314,9 @@ internal sealed class MdnsEngine(Random random)
         public TimeSpan NextQuery { get; set; }
 
         public TimeSpan NextResponse { get; set; } = TimeSpan.MaxValue;
+
+        /// <summary>How many answers of other members make the response unnecessary. Null if it must be sent in any case.</summary>
+        public int? MissingAnswers { get; set; }
 
         public TimeSpan NextAnnouncement { get; private set; } = TimeSpan.MaxValue;
 

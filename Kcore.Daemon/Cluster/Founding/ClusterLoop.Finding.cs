@@ -28,6 +28,7 @@ internal sealed partial class ClusterLoop
         TimeSpan foundAt = parts.KeyWasMade ? began : began + ListenBeforeFounding;
         State.Replace(new ClusterState(mayFound ? ClusterPhase.Founding : ClusterPhase.Joining, null, [], null));
         Announce(null);
+        parts.Discovery?.SetMembers(1);
         ImmutableArray<(string, int)> seeds = Seeds.Parse(parts.Options.Join, parts.Options.GossipPort);
         foreach (string contact in parts.Identity.RememberedContacts())
         {
@@ -66,7 +67,7 @@ internal sealed partial class ClusterLoop
                 parts.ChooseAddress(Peers());
             }
 
-            foreach (Encounter met in await AskAsync(_ => true, SeekingPause, token))
+            foreach (Encounter met in await AskAsync(_rendezvous.DueForSeeker(Now()), SeekingPause, token))
             {
                 if (met.Hello.Cluster is not { } other || _ended.Contains(other.Id))
                 {
@@ -97,13 +98,13 @@ internal sealed partial class ClusterLoop
                 return await FoundAsync(token);
             }
 
-            await sightings.WaitAsync(Pace, parts.Time, token);
+            await sightings.WaitAsync(Pace, parts.Time, endsEarly: true, token);
         }
     }
 
     /// <summary>Sends a hello to the other nodes. Does nothing while this node has no address at which they could answer.</summary>
-    private Task<List<Encounter>> AskAsync(Func<Candidate, bool> worthAsking, TimeSpan longestPause, CancellationToken token) =>
-        parts.Underlay.Current.HasAddress ? _rendezvous.AskAsync(OwnHello(), worthAsking, longestPause, Now(), token) : Task.FromResult<List<Encounter>>([]);
+    private async Task<List<Encounter>> AskAsync(List<Candidate> due, TimeSpan longestPause, CancellationToken token) =>
+        due.Count > 0 && parts.Underlay.Current.HasAddress ? await _rendezvous.AskAsync(OwnHello(), due, longestPause, Now(), token) : [];
 
     /// <summary>
     /// Returns whether a node with a smaller id is about to found a cluster. If several nodes look for one, the smallest founds it and the others

@@ -3,12 +3,25 @@ using System.Net;
 using System.Security.Cryptography;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Trust;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Cluster.Founding;
 
 internal sealed partial class ClusterLoop
 {
+    /// <summary>How many stored addresses of a large cluster are greeted at once. Any member that answers names all others.</summary>
+    private const int FirstContacts = 4;
+
+    /// <summary>For this long after gossip has started, the stored addresses tell the size of the cluster better than the members that have answered.</summary>
+    private static readonly TimeSpan Gathering = TimeSpan.FromSeconds(20);
+
+    private readonly Random _random = new(RandomNumberGenerator.GetInt32(int.MaxValue));
+    private readonly Derived<MembershipView, HashSet<IPEndPoint>> _met =
+        new(view => [.. view.Members.Where(m => m.IsActive && m.Id != view.Self).Select(m => m.Endpoint)]);
+
+    private (int Count, TimeSpan At) _recalled;
+
     /// <summary>Takes part in the cluster until it dissolves or this node leaves it.</summary>
     /// <param name="cluster">The cluster.</param>
     /// <param name="isBack">False if the node has just looked for a cluster, so that it cannot have been removed while it was away.</param>
@@ -27,20 +40,7 @@ internal sealed partial class ClusterLoop
         bool dissolved = false;
         try
         {
-            foreach (string contact in parts.Identity.RememberedContacts())
-            {
-                if (IPEndPoint.TryParse(contact, out IPEndPoint? endpoint))
-                {
-                    if (isBack)
-                    {
-                        // Contact the node on a stream too. That is how a node learns that it was removed while it was away.
-                        _rendezvous.Add(endpoint);
-                    }
-
-                    gossip.TryPost(new GossipInput.Contact(endpoint));
-                }
-            }
-
+            Recall(gossip, isBack);
             await parts.Ledger.OpenAsync(cluster, token);
             State.Replace(new ClusterState(ClusterPhase.Member, cluster, [], null));
             dissolved = await WatchAsync(cluster, gossip, running, advertised, sightings, token);
@@ -53,6 +53,33 @@ internal sealed partial class ClusterLoop
             await running;
         }
     }
+
+    /// <summary>Passes the stored addresses of the members to gossip.</summary>
+    private void Recall(GossipLoop gossip, bool isBack)
+    {
+        IPEndPoint[] contacts = [.. parts.Identity.RememberedContacts().Select(c => IPEndPoint.TryParse(c, out IPEndPoint? at) ? at : null).OfType<IPEndPoint>()];
+        _random.Shuffle(contacts);
+        _recalled = (contacts.Length, Now());
+        parts.Discovery?.SetMembers(contacts.Length);
+        foreach ((int place, IPEndPoint contact) in contacts.Index())
+        {
+            if (isBack)
+            {
+                // Contact the node on a stream too. That is how a node learns that it was removed while it was away.
+                _rendezvous.Add(contact);
+            }
+
+            gossip.TryPost(new GossipInput.Contact(contact, IsSpare: LargeCluster.Is(contacts.Length) && place >= FirstContacts));
+        }
+    }
+
+    /// <summary>The addresses of the other active members.</summary>
+    private HashSet<IPEndPoint> Met() => _met.Of(View.Current.Members);
+
+    private bool IsUnheard(GossipLoop gossip) => parts.Time.GetElapsedTime(gossip.LastDatagram) >= UnheardAfter;
+
+    /// <summary>The number of members that share the search for other nodes with this one.</summary>
+    private int Searchers(GossipLoop gossip) => IsUnheard(gossip) ? 1 : Math.Max(Met().Count + 1, Now() - _recalled.At < Gathering ? _recalled.Count : 0);
 
     /// <summary>
     /// Waits outside of all clusters until a reset. Other nodes need no message, because the log has recorded that this node is gone.
@@ -71,7 +98,7 @@ internal sealed partial class ClusterLoop
         {
             StartAgainIfAsked();
             TakeCallers();
-            await sightings.WaitAsync(MemberPace, parts.Time, token);
+            await sightings.WaitAsync(MemberPace, parts.Time, endsEarly: true, token);
         }
     }
 
@@ -108,6 +135,8 @@ internal sealed partial class ClusterLoop
             Identity = parts.Identity,
             View = View,
             Observer = parts.Observer,
+            CanWait = parts.CanWait,
+            Random = new Random(_random.Next()),
             Time = parts.Time,
             Started = started,
             Logger = _logger,
@@ -190,7 +219,9 @@ internal sealed partial class ClusterLoop
                 return false;
             }
 
-            await sightings.WaitAsync(MemberPace, parts.Time, token);
+            int searchers = Searchers(gossip);
+            parts.Discovery?.SetMembers(searchers);
+            await sightings.WaitAsync(MemberPace, parts.Time, endsEarly: !LargeCluster.Is(searchers), token);
         }
     }
 
@@ -201,7 +232,7 @@ internal sealed partial class ClusterLoop
         {
             if (suspect.Node == parts.Identity.Id)
             {
-                _rendezvous.Add(suspect.Other);
+                _rendezvous.AddCaller(suspect.Other);
             }
             else if (View.Current.Members.Find(suspect.Node) is { } known && !known.Endpoint.Equals(suspect.Other))
             {
@@ -217,25 +248,28 @@ internal sealed partial class ClusterLoop
     /// <summary>Contacts other nodes. Returns true if one of them reports that this cluster has dissolved.</summary>
     private async Task<bool> MeetOthersAsync(ClusterRef cluster, GossipLoop gossip, CancellationToken token)
     {
+        // Give gossip a moment to find the members, which saves a handshake with each of them.
+        if (_recalled.Count > 0 && Now() - _recalled.At < MemberPace)
+        {
+            return false;
+        }
+
         // Members are normally contacted by gossip. But if another copy of this node runs, the members answer that copy instead. This node then has
         // to ask them on a stream what is wrong. Gossip may not notice the problem, because members still answer its pings on streams.
-        ImmutableArray<IPEndPoint> members = [.. View.Current.Members.Members.Where(m => m.IsActive && m.Id != parts.Identity.Id).Select(m => m.Endpoint)];
-        bool isUnheard = parts.Time.GetElapsedTime(gossip.LastDatagram) >= UnheardAfter;
+        bool isUnheard = IsUnheard(gossip);
         if (isUnheard)
         {
-            foreach (IPEndPoint member in members)
+            foreach (IPEndPoint member in Met())
             {
                 _rendezvous.Add(member);
             }
         }
 
-        HashSet<IPEndPoint> met = isUnheard ? [] : [.. members];
         var conflicts = new SortedSet<string>(StringComparer.Ordinal);
 
         // A cluster that may still dissolve for another one looks for others more often.
         TimeSpan pause = parts.Ledger.HasNeverAllocated ? VirginPause : MemberPause;
-        List<Encounter> encounters = await AskAsync(c => !met.Contains(c.Endpoint), pause, token);
-
+        List<Encounter> encounters = await AskAsync(_rendezvous.DueForMember(Searchers(gossip), isUnheard ? [] : Met(), Now()), pause, token);
         if (isUnheard)
         {
             OutlastTwin(encounters);

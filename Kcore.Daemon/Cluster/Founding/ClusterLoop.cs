@@ -89,17 +89,15 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// Returns known and possible addresses of other nodes. The kernel's routes to them determine which address this node advertises. A member
     /// ignores addresses that were only announced, because announcements are not authenticated. Thread-safe.
     /// </summary>
+    /// <returns>Those that answer come first. The others are only read if the caller asks for them.</returns>
     public IEnumerable<PeerAddress> Peers()
     {
         CandidatePlaces places = _rendezvous.Places;
         bool follows = State.Current.Phase != ClusterPhase.Member || !parts.Underlay.Current.HasAddress;
-        return
-        [
-            .. View.Current.Members.Members
-                .Where(m => m.Id != parts.Identity.Id && m.Status != MemberStatus.Left)
-                .Select(m => new PeerAddress(m.Endpoint.Address, m.Status == MemberStatus.Alive)),
-            .. places.Known.Concat(follows ? places.Guessed : []).Select(a => new PeerAddress(a, Answers: false)),
-        ];
+        IEnumerable<Member> others = View.Current.Members.Members.Where(m => m.Id != parts.Identity.Id);
+        return others.Where(m => m.Status == MemberStatus.Alive).Select(m => new PeerAddress(m.Endpoint.Address, Answers: true))
+            .Concat(others.Where(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead).Select(m => new PeerAddress(m.Endpoint.Address, Answers: false)))
+            .Concat(places.Known.Concat(follows ? places.Guessed : []).Select(a => new PeerAddress(a, Answers: false)));
     }
 
     /// <summary>Nodes of this and other clusters that were seen on the LAN.</summary>
@@ -124,6 +122,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// <summary>Permanently hides a removed node and all its facts.</summary>
     /// <exception cref="NoClusterException">The node has no cluster.</exception>
     public Task ForgetAsync(NodeId node, CancellationToken token) => SubmitAsync(new GossipInput.Forget(node, uint.MaxValue), token);
+
+    /// <inheritdoc cref="ViewPace.Hurry"/>
+    public void HurryViews() => _gossip?.Hurry();
 
     /// <summary>Requests a restart of everything within about two seconds. The new start uses only the data that the identity keeps.</summary>
     public void Reset() => _resetAsked = true;
@@ -161,15 +162,14 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
             _callers.Writer.TryWrite(twin);
         }
 
-        if (peer != parts.Identity.Id)
+        if (peer == parts.Identity.Id)
+        {
+            parts.Twins.Met(hello.Endpoint, hello.Name, hello.BootNonce);
+        }
+        else if (hello.Cluster is not null || !LargeCluster.Is(View.Current.Members.Members.Length))
         {
             // This node may not know the sender's address yet. When two clusters meet, the one that must dissolve may be the one that was contacted.
             _callers.Writer.TryWrite(hello.Endpoint);
-        }
-
-        else
-        {
-            parts.Twins.Met(hello.Endpoint, hello.Name, hello.BootNonce);
         }
 
         // If another copy of the sender runs, the sender cannot detect it by gossip. Return the address at which this node knows the copy.
@@ -299,7 +299,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     {
         while (_callers.Reader.TryRead(out IPEndPoint? caller))
         {
-            _rendezvous.Add(caller);
+            _rendezvous.AddCaller(caller);
         }
     }
 

@@ -47,6 +47,8 @@ internal sealed record ClusterLoopParts
 
     public required IGossipObserver Observer { get; init; }
 
+    public CanWait CanWait { get; init; } = (_, _) => false;
+
     public required DuplicateNodeDetector Twins { get; init; }
 
     public required TimeProvider Time { get; init; }

@@ -23,6 +23,9 @@ internal sealed class Candidate(IPEndPoint endpoint, Backoff backoff)
     /// <summary>The last mDNS announcement. It is not authenticated.</summary>
     public Announcement? Hint { get; set; }
 
+    /// <summary>When the announcement last changed.</summary>
+    public TimeSpan HintSince { get; set; }
+
     /// <summary>The node at this address, if it was looking for a cluster itself when it was last heard.</summary>
     public NodeId? Seeker { get; set; }
 
@@ -53,10 +56,17 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
 {
     private const int MaxCandidates = 1024;
     private const int AskedAtOnce = 8;
+
+    /// <summary>How many greetings all members of a large cluster together send in one round, and how many a node sends that has many candidates.</summary>
+    private const int AskedInLarge = 2;
+
+    /// <summary>A node that announces itself has joined or returned within this time, and the members know it.</summary>
+    private static readonly TimeSpan Arrival = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan LongestRetry = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<IPEndPoint, Candidate> _candidates = [];
+    private readonly HashSet<IPEndPoint> _callers = [];
     private readonly HashSet<string> _unknownSeeds = new(StringComparer.Ordinal);
     private volatile CandidatePlaces _places = new([], []);
 
@@ -66,6 +76,13 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     public CandidatePlaces Places => _places;
 
     public void Add(IPEndPoint endpoint) => Add(endpoint, isAnnounced: false);
+
+    /// <summary>Adds an address that only this node was told, so it cannot leave the greeting to other members.</summary>
+    public void AddCaller(IPEndPoint endpoint)
+    {
+        Add(endpoint);
+        _callers.Add(endpoint);
+    }
 
     private void Add(IPEndPoint endpoint, bool isAnnounced)
     {
@@ -101,7 +118,7 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         {
             if (candidate.Hint != peer.Node)
             {
-                candidate.NextTry = now;
+                candidate.NextTry = candidate.HintSince = now;
                 candidate.Backoff.Reset();
             }
 
@@ -141,12 +158,46 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     }
 
     /// <summary>
-    /// Sends a greeting to every candidate that is due and satisfies the condition, and returns the answers. The pause between two greetings to one
-    /// candidate grows up to <paramref name="longestPause"/>.
+    /// Returns the candidates that a node without a cluster should greet now. If many hosts start at once, a handshake between each pair would keep them
+    /// busy for minutes. Those that announce that they have no cluster either are left out then.
     /// </summary>
-    public async Task<List<Encounter>> AskAsync(HelloMessage hello, Func<Candidate, bool> worthAsking, TimeSpan longestPause, TimeSpan now, CancellationToken token)
+    public List<Candidate> DueForSeeker(TimeSpan now)
     {
-        List<Candidate> due = [.. _candidates.Values.Where(c => c.NextTry <= now && worthAsking(c)).OrderBy(c => c.NextTry).Take(AskedAtOnce)];
+        _callers.Clear();
+        return LargeCluster.Is(_candidates.Count)
+            ? Due(_candidates.Values.Where(c => c.Hint is not { ClusterId: null }), AskedInLarge, now)
+            : Due(_candidates.Values, AskedAtOnce, now);
+    }
+
+    /// <summary>
+    /// Returns the candidates that a member should greet now. All members of a <see cref="LargeCluster"/> know the same ones, so chance decides which
+    /// members greet them.
+    /// </summary>
+    /// <param name="members">The number of members that do the same.</param>
+    /// <param name="met">The addresses that need no greeting.</param>
+    /// <param name="now">Monotonic time.</param>
+    public List<Candidate> DueForMember(int members, HashSet<IPEndPoint> met, TimeSpan now)
+    {
+        IEnumerable<Candidate> callers = [.. _callers.Select(_candidates.GetValueOrDefault).OfType<Candidate>()];
+        _callers.Clear();
+        if (!LargeCluster.Is(members))
+        {
+            return Due(_candidates.Values.Where(IsStranger), AskedAtOnce, now);
+        }
+
+        bool hasTurn = random.Next(members) < AskedInLarge;
+        IEnumerable<Candidate> others = hasTurn ? Due(_candidates.Values.Where(c => now - c.HintSince >= Arrival && IsStranger(c)), 1, now) : [];
+        return Due(callers.Where(IsStranger).Union(others), AskedAtOnce, now);
+
+        bool IsStranger(Candidate candidate) => !met.Contains(candidate.Endpoint);
+    }
+
+    private static List<Candidate> Due(IEnumerable<Candidate> candidates, int most, TimeSpan now) =>
+        [.. candidates.Where(c => c.NextTry <= now).OrderBy(c => c.NextTry).Take(most)];
+
+    /// <summary>Sends a greeting to candidates and returns the answers. The pause before the next one grows up to <paramref name="longestPause"/>.</summary>
+    public async Task<List<Encounter>> AskAsync(HelloMessage hello, List<Candidate> due, TimeSpan longestPause, TimeSpan now, CancellationToken token)
+    {
         foreach (Candidate candidate in due)
         {
             TimeSpan pause = candidate.Backoff.Next();

@@ -26,7 +26,15 @@ internal sealed partial class GossipLoop
     /// transaction.
     /// </summary>
     private static readonly TimeSpan WriteBehind = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>
+    /// In a <see cref="LargeCluster"/>, each node waits up to this much longer for each member, for a random time. Some node then still stores every
+    /// change within half a second, and the others get it from that node after a power cut.
+    /// </summary>
+    private static readonly TimeSpan SpreadPerMember = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan LongestSpread = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
+    private readonly Random _random;
     private readonly Queue<(GossipEffect Effect, long Until)> _held = [];
     private readonly List<(TaskCompletionSource Waiting, long Until)> _callers = [];
     private readonly List<(TaskCompletionSource Waiting, StorageException? Failure)> _completed = [];
@@ -35,7 +43,6 @@ internal sealed partial class GossipLoop
     private IReadOnlyCollection<string>? _contacts;
     private GossipJob? _underWay;
     private TimeSpan _writeAt = TimeSpan.MaxValue;
-    private TimeSpan _mended;
 
     // Change numbers: the latest change, the latest own fact, the latest boot counter, the last change in the running write, and the last change
     // whose write has ended.
@@ -65,7 +72,12 @@ internal sealed partial class GossipLoop
         _gathering.Add(changes);
         _given++;
         _durable = changes.Durable ? _given : _durable;
-        WriteAt(changes.Durable ? Now : Behind);
+        if (changes.Durable)
+        {
+            WriteAt(Now);
+        }
+
+        WriteLater();
     }
 
     private void Keep(GossipEffect.PersistEpoch epoch)
@@ -80,11 +92,17 @@ internal sealed partial class GossipLoop
     {
         _contacts = [.. members.Members.Where(m => m.Id != _identity.Id).Select(m => m.Endpoint.ToString())];
         _given++;
-        WriteAt(Behind);
+        WriteLater();
     }
 
-    /// <summary>When to write changes that nothing waits for. After a failed write, the next one starts at least one second later.</summary>
-    private TimeSpan Behind => _mended > Now + WriteBehind ? _mended : Now + WriteBehind;
+    /// <summary>Plans a write of changes that nothing waits for, unless one is planned. After a failed write, the next one is planned already.</summary>
+    private void WriteLater()
+    {
+        if (_writeAt == TimeSpan.MaxValue)
+        {
+            _writeAt = Now + WriteBehind + (LargeCluster.Pause(_core.MemberCount, SpreadPerMember, LongestSpread) * _random.NextDouble());
+        }
+    }
 
     private void WriteAt(TimeSpan at) => _writeAt = Sooner(_writeAt, at);
 
@@ -161,6 +179,7 @@ internal sealed partial class GossipLoop
         {
             (_ownVisible, _digestVisible) = (_ownBegun, _digestBegun);
             _entriesChanged = true;
+            _pace.Urge(Now);
             _stored = _time.GetUtcNow();
             Release(token);
         }
@@ -172,8 +191,7 @@ internal sealed partial class GossipLoop
         _gathering = job.Catalog;
         _bootEpoch ??= job.BootEpoch;
         _contacts ??= job.Contacts;
-        _mended = Now + RetryPause;
-        WriteAt(_mended);
+        WriteAt(Now + RetryPause);
     }
 
     private void Complete(StorageException? failure)

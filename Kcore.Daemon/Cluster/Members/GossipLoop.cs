@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Threading.Channels;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
@@ -13,7 +12,7 @@ namespace Kcore.Daemon.Cluster.Members;
 /// <summary>
 /// Owns the gossip core and runs it on a dedicated thread with raised priority. Sockets, timers, streams and callers provide inputs, and the loop
 /// executes the resulting effects in order. It never waits for a disk. The <see cref="GossipWriter"/> stores the changes, and only messages that must
-/// not be sent earlier wait for it (GossipLoop.Storage.cs).
+/// not be sent earlier wait for it (GossipLoop.Storage.cs). Other loops see the changes in views (GossipLoop.View.cs).
 /// </summary>
 internal sealed partial class GossipLoop : IDisposable
 {
@@ -24,8 +23,6 @@ internal sealed partial class GossipLoop : IDisposable
     /// Maximum number of datagrams, and of inputs, between two checks of the timers. A flood of messages must not delay the probes.
     /// </summary>
     private const int MostPerTurn = 256;
-
-    private static readonly Throttle _respite = new(PerFact: TimeSpan.FromMicroseconds(1), Most: TimeSpan.FromMilliseconds(100));
 
     private readonly GossipCore _core;
     private readonly SealedSocket _socket;
@@ -47,9 +44,6 @@ internal sealed partial class GossipLoop : IDisposable
     private long _nextServerStream;
     private long _lastTurn;
     private long _lastDatagram;
-    private bool _entriesChanged = true;
-    private TimeSpan _restUntil;
-    private bool _isBehind;
 
     // Number of inputs that are in the inbox or being added. It is usually zero, and the loop then skips reading the inbox.
     private int _waiting;
@@ -70,6 +64,9 @@ internal sealed partial class GossipLoop : IDisposable
         _lastTurn = _lastDatagram = parts.Time.GetTimestamp();
         _view = parts.View;
         _shown = new ShownEntries(parts.Core.Catalog, parts.Identity.Id);
+        _pace = new ViewPace(parts.Identity.Id, parts.CanWait);
+        _pace.Urge(Now);
+        _random = parts.Random;
         _writer = new GossipWriter(parts.Store, parts.Identity, _wake.Set, parts.Logger);
         Publish();
     }
@@ -195,7 +192,8 @@ internal sealed partial class GossipLoop : IDisposable
     private bool Turn(CancellationToken token)
     {
         Volatile.Write(ref _lastTurn, _time.GetTimestamp());
-        _lag.Look(Now - _core.NextDeadline);
+        _lag.Look(Now - _core.NextDeadline, Now);
+        _observer.Turned();
         TakeOutcome(token);
         bool more = TakeDatagrams(token) | TakeInputs(token);
         if (_core.NextDeadline <= Now)
@@ -302,21 +300,8 @@ internal sealed partial class GossipLoop : IDisposable
             case GossipEffect.RememberMembers remember:
                 Keep(remember);
                 break;
-            case GossipEffect.CatalogChanged changed:
-                _entriesChanged = true;
-                foreach (CatalogEntry entry in changed.Changed)
-                {
-                    _shown.Void(entry);
-                }
-
-                _observer.Observe(effect);
-                break;
-            case GossipEffect.CatalogResync resync:
-                _entriesChanged = true;
-                _shown.Void(resync.Origin);
-                _observer.Observe(effect);
-                break;
             default:
+                NoteForView(effect);
                 _observer.Observe(effect);
                 break;
         }
@@ -389,48 +374,6 @@ internal sealed partial class GossipLoop : IDisposable
 
         _wake.Set();
     }
-
-    /// <summary>
-    /// Publishes a new view if anything changed. The digest can change without a visible fact, because a committed entry without effect advances the
-    /// watermark.
-    /// </summary>
-    private void Publish()
-    {
-        GossipView last = _view.Current;
-        ulong digest = VisibleDigest();
-
-        // Do not postpone the publication if a caller waits for its change.
-        _isBehind = _entriesChanged && Now < _restUntil && _completed.Count == 0 && !_callers.Exists(c => c.Until <= _ended);
-        GossipView now = last with { Members = _core.Members, HealthScore = _core.HealthScore, HasAgreed = _core.HasAgreed };
-        if (!_isBehind && (_entriesChanged || digest != last.Digest))
-        {
-            ImmutableArray<OriginEntries> origins = last.Origins;
-            if (_entriesChanged)
-            {
-                TimeSpan begun = Now;
-                origins = VisibleEntries();
-                _restUntil = Now + _respite.After(Now - begun, _shown.Count);
-            }
-
-            now = now with
-            {
-                Origins = origins,
-                Digest = digest,
-                Since = digest != last.Digest ? _stored ?? _time.GetUtcNow() : last.Since,
-                Log = _core.Catalog.Find(NodeId.Raft) is { Complete: true, IsHidden: false } log ? new LogMark(log.Epoch, log.Version) : default,
-            };
-            _entriesChanged = false;
-            _stored = null;
-        }
-
-        // An own fact is not visible before it is stored. All loops that read the catalog would otherwise run for nothing.
-        if (now != last)
-        {
-            _view.Replace(now);
-        }
-    }
-
-    private TimeSpan NextPublication => _isBehind ? _restUntil : TimeSpan.MaxValue;
 
     private static TimeSpan Sooner(TimeSpan a, TimeSpan b) => a < b ? a : b;
 

@@ -28,6 +28,10 @@ internal sealed record GossipLoopParts
 
     public required IGossipObserver Observer { get; init; }
 
+    public CanWait CanWait { get; init; } = (_, _) => false;
+
+    public required Random Random { get; init; }
+
     public required TimeProvider Time { get; init; }
 
     /// <summary>The timestamp at which the core's time is zero.</summary>

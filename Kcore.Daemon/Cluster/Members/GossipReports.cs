@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 using Microsoft.Extensions.Logging;
@@ -9,6 +10,8 @@ namespace Kcore.Daemon.Cluster.Members;
 /// <summary>Converts effects of the gossip core into events and log lines. Also records which peers have a different catalog.</summary>
 internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEndPoint> onTwin, Action onYielded, TimeProvider time, ILogger logger) : IGossipObserver
 {
+    private readonly StormLog _storm = new("changes of members (kctl events lists them)", shown: 10, logger);
+    private readonly long _started = time.GetTimestamp();
     private ImmutableDictionary<NodeId, DateTimeOffset> _differing = ImmutableDictionary<NodeId, DateTimeOffset>.Empty;
     private string? _storageFault;
 
@@ -34,11 +37,12 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
                 break;
             case GossipEffect.DigestDiverged diverged:
                 Volatile.Write(ref _differing, _differing.SetItem(diverged.Peer, time.GetUtcNow()));
-                events.Add("DigestDiverged", $"node {diverged.Peer.Short} knows other facts about the cluster; the nodes compare and repair them", diverged.Peer.ToString());
+                events.AddRoutine(
+                    "DigestDiverged", $"node {diverged.Peer.Short} knows other facts about the cluster; the nodes compare and repair them", diverged.Peer.ToString());
                 break;
             case GossipEffect.DigestAgreed agreed:
                 Volatile.Write(ref _differing, _differing.Remove(agreed.Peer));
-                events.Add("DigestAgreed", $"node {agreed.Peer.Short} knows the same facts about the cluster again", agreed.Peer.ToString());
+                events.AddRoutine("DigestAgreed", $"node {agreed.Peer.Short} knows the same facts about the cluster again", agreed.Peer.ToString());
                 break;
             case GossipEffect.ContentDiverged content:
                 Log.ContentDiverged(logger, content.Peer.Short, content.Origin.Short);
@@ -66,6 +70,8 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
         }
     }
 
+    public void Turned() => _storm.Check(time.GetElapsedTime(_started));
+
     public void StorageFailed(string cause)
     {
         // Log each cause once, because the write is repeated every second.
@@ -91,29 +97,48 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
             return;
         }
 
-        string accuser = change.Accuser?.Short ?? "";
+        if (_storm.Admits(member.Status.ToString().ToLowerInvariant(), time.GetElapsedTime(_started)))
+        {
+            LogStatus(member, change.Accuser);
+        }
+
         switch (member.Status)
         {
             case MemberStatus.Alive:
-                Log.Alive(logger, member.Name, member.Endpoint.ToString());
-                events.Add(
+                events.AddRoutine(
                     change.Before is null or { Status: MemberStatus.Left } ? "MemberJoined" : "MemberAlive",
                     $"node {member.Name} is alive at {member.Endpoint}",
                     id);
                 break;
             case MemberStatus.Suspect:
-                Log.Suspect(logger, member.Name, accuser);
-                events.Add("MemberSuspected", $"node {member.Name} does not answer", id, null, ("accuser", change.Accuser?.ToString() ?? ""));
+                events.AddRoutine("MemberSuspected", $"node {member.Name} does not answer", id, ("accuser", change.Accuser?.ToString() ?? ""));
                 break;
             case MemberStatus.Dead:
-                Log.Dead(logger, member.Name);
                 events.Add("MemberDead", $"node {member.Name} is considered dead; its VMs and networks stay listed", id, null, ("accuser", change.Accuser?.ToString() ?? ""));
                 break;
             case MemberStatus.Left:
-                Log.Left(logger, member.Name);
                 events.Add("MemberLeft", $"node {member.Name} left", id);
                 break;
             default:
+                break;
+        }
+    }
+
+    private void LogStatus(Member member, NodeId? accuser)
+    {
+        switch (member.Status)
+        {
+            case MemberStatus.Alive:
+                Log.Alive(logger, member.Name, member.Endpoint.ToString());
+                break;
+            case MemberStatus.Suspect:
+                Log.Suspect(logger, member.Name, accuser?.Short ?? "");
+                break;
+            case MemberStatus.Dead:
+                Log.Dead(logger, member.Name);
+                break;
+            default:
+                Log.Left(logger, member.Name);
                 break;
         }
     }

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Cluster.Members;
 
 /// <summary>
-/// One write of the gossip loop. It stores the boot counter, the catalog rows (in one transaction) and the contacts, in this order.
+/// One write of the gossip loop. It stores the boot counter, and then the catalog rows and the contacts in one transaction.
 /// </summary>
 internal sealed record GossipJob(uint? BootEpoch, CatalogBatch Catalog, IReadOnlyCollection<string>? Contacts);
 
@@ -32,7 +32,7 @@ internal sealed class GossipWriter : IDisposable
     private volatile bool _isOver;
 
     /// <param name="store">The store of the catalog.</param>
-    /// <param name="identity">Stores the boot counter and the contacts.</param>
+    /// <param name="identity">Stores the boot counter.</param>
     /// <param name="wake">Called on the writer's thread when a job has ended and the loop waits for it, or when the job failed.</param>
     /// <param name="logger">The log.</param>
     public GossipWriter(CatalogStore store, NodeIdentity identity, Action wake, ILogger logger)
@@ -170,14 +170,9 @@ internal sealed class GossipWriter : IDisposable
                 _identity.RaiseBootEpoch(epoch);
             }
 
-            if (!job.Catalog.IsEmpty)
+            if (!job.Catalog.IsEmpty || job.Contacts is not null)
             {
-                _store.Save(job.Catalog.ToPersist());
-            }
-
-            if (job.Contacts is { } contacts)
-            {
-                _identity.RememberContacts(contacts);
+                _store.Save(job.Catalog.ToPersist(), job.Contacts);
             }
 
             return null;

@@ -9,6 +9,9 @@ internal interface IGossipObserver
 {
     void Observe(GossipEffect effect);
 
+    /// <summary>Called in each iteration of the loop, so at least every few seconds.</summary>
+    void Turned();
+
     /// <summary>A write of the catalog failed.</summary>
     void StorageFailed(string cause);
 

@@ -1,3 +1,4 @@
+using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Cluster.Members;
@@ -11,17 +12,21 @@ internal sealed partial class LagWatch(ILogger logger)
     /// <summary>From this delay on, the core assumes that its own node was stalled.</summary>
     private static readonly TimeSpan Threshold = new Gossip.GossipOptions().StallThreshold;
 
+    private readonly StormLog _storm = new("stalls of this node", shown: 1, logger);
     private TimeSpan _paused = GC.GetTotalPauseDuration();
     private long _stalls;
 
     /// <summary>Called once per iteration.</summary>
     /// <param name="late">How long ago the core's deadline was. Negative if it is in the future.</param>
-    public void Look(TimeSpan late)
+    /// <param name="now">Monotonic time.</param>
+    public void Look(TimeSpan late, TimeSpan now)
     {
+        _storm.Check(now);
         TimeSpan paused = GC.GetTotalPauseDuration();
-        if (late >= Threshold)
+        _stalls += late >= Threshold ? 1 : 0;
+        if (late >= Threshold && _storm.Admits("stalls", now))
         {
-            Log.Stalled(logger, (long)late.TotalMilliseconds, (long)(paused - _paused).TotalMilliseconds, ++_stalls);
+            Log.Stalled(logger, (long)late.TotalMilliseconds, (long)(paused - _paused).TotalMilliseconds, _stalls);
         }
 
         _paused = paused;

@@ -174,6 +174,13 @@ internal sealed class DesiredState
     /// <summary>The properties of the node for which the networks were built.</summary>
     public (NodeIntent Self, IPAddress? Mesh, TransitIntent? Transit) Node { get; init; }
 
+    /// <summary>Compares with <see cref="Node"/>, apart from the other nodes that route.</summary>
+    public bool IsForSameNode((NodeIntent Self, IPAddress? Mesh, TransitIntent? Transit) other) =>
+        (Node.Self, Node.Mesh, WithoutPeers(Node.Transit)).Equals((other.Self, other.Mesh, WithoutPeers(other.Transit)));
+
+    /// <summary>True if <see cref="NftShared"/> is used.</summary>
+    public bool HasTunnels => Networks.Any(n => n.Nft?.Elements.Any(e => e.Set == NftSkeleton.Tunnels) == true);
+
     public ImmutableArray<Wanted<Link>> Links => All(n => n.Links, ref field);
 
     public ImmutableArray<Wanted<KernelEntry>> Entries => All(n => n.Entries, ref field);
@@ -225,6 +232,8 @@ internal sealed class DesiredState
     /// </summary>
     public NftTables? NftWithout(IReadOnlySet<string> leftAlone) =>
         leftAlone.Count == 0 ? (_nft ??= new StrongBox<NftTables?>(MakeNft(leftAlone))).Value : MakeNft(leftAlone);
+
+    private static TransitIntent? WithoutPeers(TransitIntent? transit) => transit is null ? null : transit with { Peers = [] };
 
     private NftTables? MakeNft(IReadOnlySet<string> leftAlone)
     {

@@ -46,6 +46,9 @@ internal sealed partial class DesiredStateBuilder
     // The networks of an earlier result for the same node, by name.
     private readonly Dictionary<string, WantedNetwork> _last = new(StringComparer.Ordinal);
 
+    // False if other nodes route now. Only the NICs of the earlier result are still valid then.
+    private bool _hasSameRouters = true;
+
     // True if the objects of the network that is being built do not depend on other networks.
     private bool _isAlone;
 
@@ -75,7 +78,8 @@ internal sealed partial class DesiredStateBuilder
         DesiredStateBuilder builder = new(intent.Self, intent.Mesh, intent.Transit);
         (NodeIntent, IPAddress?, TransitIntent?) node = (intent.Self with { DeletionsHeldBack = null }, intent.Mesh?.Address, intent.Transit);
         Dictionary<OverlayIntent, WantedNetwork> known = new(ReferenceEqualityComparer.Instance);
-        foreach (WantedNetwork network in last is not null && last.Node == node ? last.Networks : [])
+        builder._hasSameRouters = last?.Node == node;
+        foreach (WantedNetwork network in last is not null && last.IsForSameNode(node) ? last.Networks : [])
         {
             if (network.Of is { } overlay)
             {
@@ -89,7 +93,8 @@ internal sealed partial class DesiredStateBuilder
         {
             foreach (OverlayIntent overlay in intent.Overlays.OrderBy(o => o.Name, StringComparer.Ordinal))
             {
-                networks.Add(known.TryGetValue(overlay, out WantedNetwork? same) && builder.CanKeep(overlay, same) ? same : builder.Add(overlay));
+                WantedNetwork? same = builder._hasSameRouters ? known.GetValueOrDefault(overlay) : null;
+                networks.Add(same is not null && builder.CanKeep(overlay, same) ? same : builder.Add(overlay));
             }
 
             foreach (RoutedIntent routed in intent.Routed.OrderBy(r => r.Name, StringComparer.Ordinal))
@@ -171,7 +176,7 @@ internal sealed partial class DesiredStateBuilder
         HashSet<PhysicalAddress> macs = [];
         HashSet<IPAddress> addresses = [];
         ImmutableArray<WantedNetwork> nics = AddNics(overlay, last, macs, addresses);
-        if (last is null || !HasOnlyOtherNics(overlay, nics, last) || last.Published.Any(p => _published.Contains(p.Key)))
+        if (last is null || !_hasSameRouters || !HasOnlyOtherNics(overlay, nics, last) || last.Published.Any(p => _published.Contains(p.Key)))
         {
             AddOverlay(overlay, macs, addresses);
             last = Take() with { Overlap = overlay.Overlap };

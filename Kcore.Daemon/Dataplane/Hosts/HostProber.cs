@@ -19,6 +19,7 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
     private static readonly TimeSpan SocketPause = TimeSpan.FromSeconds(30);
 
     private readonly HostWatch _watch = new(new HostWatchRules());
+    private readonly StormLog _storm = new("changes of hosts (kctl events lists them)", shown: 5, logger);
     private readonly long _started = time.GetTimestamp();
 
     public Published<HostObservations> Sights { get; } = new(HostObservations.None);
@@ -48,6 +49,7 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
     private async Task ProbeAsync(EchoSocket socket, CancellationToken stoppingToken)
     {
         Task<IPAddress?> answer = socket.ReceiveAsync(stoppingToken);
+        CatalogSnapshot? observed = null;
         while (true)
         {
             // Process replies first, so that those received while this node was stalled still count as in time.
@@ -62,7 +64,12 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
             }
 
             (CatalogSnapshot facts, long revision) = catalog.Current.Read();
-            _watch.Observe(Others(facts), Now);
+            if (!ReferenceEquals(facts, observed))
+            {
+                _watch.Observe(Others(facts), Now);
+                observed = facts;
+            }
+
             foreach (IPAddress address in _watch.Ask(Now).Where(a => !socket.TrySend(a)))
             {
                 _watch.NotSent(address);
@@ -92,7 +99,8 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
     private void Publish(CatalogSnapshot facts)
     {
         FrozenDictionary<NodeId, HostState> before = Sights.Current.States, now = _watch.States;
-        if (before.Count == now.Count && now.All(n => before.TryGetValue(n.Key, out HostState state) && state == n.Value))
+        _storm.Check(Now);
+        if (ReferenceEquals(before, now))
         {
             return;
         }
@@ -101,16 +109,29 @@ internal sealed partial class HostProber(LocalNode self, CatalogHub catalog, Eve
         foreach ((NodeId node, HostState state) in now)
         {
             HostState last = before.GetValueOrDefault(node);
-            string name = facts.NameOf(node);
-            if (state == HostState.Silent && last != HostState.Silent)
+            if ((state == HostState.Silent) != (last == HostState.Silent))
+            {
+                Report(node, facts.NameOf(node), isSilent: state == HostState.Silent);
+            }
+        }
+    }
+
+    private void Report(NodeId node, string name, bool isSilent)
+    {
+        if (isSilent)
+        {
+            events.Add("HostSilent", $"node {name} does not answer at all; other nodes send no more packets to its guests", node.ToString());
+            if (_storm.Admits("silent", Now))
             {
                 Log.Silent(logger, name);
-                events.Add("HostSilent", $"node {name} does not answer at all; other nodes send no more packets to its guests", node.ToString());
             }
-            else if (last == HostState.Silent)
+        }
+        else
+        {
+            events.Add("HostBack", $"the host of node {name} answers again; its guests can be reached again", node.ToString());
+            if (_storm.Admits("back", Now))
             {
                 Log.Back(logger, name);
-                events.Add("HostBack", $"the host of node {name} answers again; its guests can be reached again", node.ToString());
             }
         }
     }

@@ -16,6 +16,12 @@ internal sealed record HostWatchRules
     /// <summary>The interval while the daemon is alive and it is known whether its host replies.</summary>
     public TimeSpan Routine { get; init; } = TimeSpan.FromSeconds(60);
 
+    /// <summary>Routine requests are sent together at this interval, because waking for each one costs more than the request.</summary>
+    public TimeSpan RoutineRound { get; init; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>How many silent hosts are asked at the interval <see cref="Doubtful"/>. More of them are asked less often.</summary>
+    public int SilentAtFullPace { get; init; } = 8;
+
     /// <summary>
     /// The number of unanswered requests in a row, over at least <see cref="SilenceMin"/>, after which the host of a dead daemon counts as dead too.
     /// </summary>
@@ -49,11 +55,24 @@ internal sealed record HostWatchRules
 internal sealed class HostWatch(HostWatchRules rules)
 {
     private readonly SortedDictionary<NodeId, Host> _hosts = [];
+    private FrozenDictionary<NodeId, HostState> _states = FrozenDictionary<NodeId, HostState>.Empty;
 
     /// <summary>When <see cref="Ask"/> must be called next. Null if there is no host to ask.</summary>
     public TimeSpan? NextDeadline => _hosts.Count == 0 ? null : _hosts.Values.Min(h => h.AskAt);
 
-    public FrozenDictionary<NodeId, HostState> States => _hosts.ToFrozenDictionary(h => h.Key, h => h.Value.State);
+    /// <summary>The same object as long as nothing changes.</summary>
+    public FrozenDictionary<NodeId, HostState> States
+    {
+        get
+        {
+            if (_states.Count != _hosts.Count || _hosts.Any(h => !_states.TryGetValue(h.Key, out HostState state) || state != h.Value.State))
+            {
+                _states = _hosts.ToFrozenDictionary(h => h.Key, h => h.Value.State);
+            }
+
+            return _states;
+        }
+    }
 
     /// <summary>Updates the other members and their tunnel addresses. Members that left or were removed must not be in the list.</summary>
     public void Observe(IEnumerable<(NodeId Node, IPAddress Address, MemberStatus Status)> members, TimeSpan now)
@@ -120,6 +139,7 @@ internal sealed class HostWatch(HostWatchRules rules)
         }
 
         List<IPAddress> asked = [];
+        int silent = _hosts.Values.Count(h => h.State == HostState.Silent);
         foreach (Host host in _hosts.Values.Where(h => h.AskAt <= now).OrderBy(h => h.AskAt).Take(rules.AtOnce))
         {
             if (host.AskedAt is not null)
@@ -130,7 +150,7 @@ internal sealed class HostWatch(HostWatchRules rules)
 
             host.AskedAt = now;
             host.SilentSince ??= now;
-            host.AskAt = now + PaceOf(host);
+            host.AskAt = NextRequest(host, silent, now);
             asked.Add(host.Address);
         }
 
@@ -153,10 +173,13 @@ internal sealed class HostWatch(HostWatchRules rules)
         }
     }
 
-    private TimeSpan PaceOf(Host host) =>
-        host.Status != MemberStatus.Alive ? rules.Doubtful
-        : host.State == HostState.Unknown || (host.State == HostState.Answers && host.Unanswered > 0) ? rules.Introduction
-        : rules.Routine;
+    private TimeSpan NextRequest(Host host, int silent, TimeSpan now) => host switch
+    {
+        { State: HostState.Silent } => now + (rules.Doubtful * Math.Max(1, silent / rules.SilentAtFullPace)),
+        { Status: not MemberStatus.Alive } => now + rules.Doubtful,
+        { State: HostState.Unknown } or { State: HostState.Answers, Unanswered: > 0 } => now + rules.Introduction,
+        _ => rules.RoutineRound * Math.Floor((now + rules.Routine) / rules.RoutineRound),
+    };
 
     private sealed class Host(IPAddress address)
     {

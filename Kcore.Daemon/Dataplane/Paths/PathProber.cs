@@ -48,6 +48,7 @@ internal sealed partial class PathProber(
     private readonly AnswerBudget _notices = new(way.Rules);
     private readonly byte[] _received = new byte[PathPacket.BytesMax + 60];
     private readonly Dictionary<NodeId, PathState> _told = [];
+    private readonly StormLog _storm = new("changes of paths (kctl events lists them)", shown: 5, logger);
     private readonly long _started = time.GetTimestamp();
     private CatalogSnapshot? _observed;
     private (FrozenDictionary<NodeId, PathObservation> Sights, ImmutableSortedDictionary<NodeId, int> Losses, FrozenDictionary<NodeId, PathObservation> Both)? _joined;
@@ -264,6 +265,7 @@ internal sealed partial class PathProber(
     private void Publish(CatalogSnapshot facts, Underlay link)
     {
         FrozenDictionary<NodeId, PathObservation> before = Sights.Current.Paths, now = Joined();
+        _storm.Check(Now);
         if (ReferenceEquals(before, now))
         {
             return;
@@ -283,12 +285,20 @@ internal sealed partial class PathProber(
             var finding = PathFinding.Of(name, sight, link);
             if (finding is null)
             {
-                Log.Restored(logger, name);
+                if (_storm.Admits("restored", Now))
+                {
+                    Log.Restored(logger, name);
+                }
+
                 events.Add("PathRestored", $"{(way.IsEncrypted ? "the encrypted path" : $"UDP {PathPacket.Port}")} to node {name} ({sight.Address}) passes again, with packets of {sight.Full} bytes", node.ToString());
             }
             else
             {
-                Log.Damaged(logger, name, finding.What);
+                if (_storm.Admits("damaged", Now))
+                {
+                    Log.Damaged(logger, name, finding.What);
+                }
+
                 events.Add(sight.State == PathState.Broken ? "PathBroken" : "PathTooSmall", finding.What, node.ToString(), details: [("remedy", finding.Remedy), ("next", finding.Next)]);
             }
         }

@@ -6,8 +6,9 @@ internal sealed record PathRules
     /// <summary>The interval between two questions to a peer whose path works. With this value, a fault is found within 30 s.</summary>
     public TimeSpan Routine { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>The limit for questions per second to all peers together while their paths work. From 170 peers on, each peer is asked less often.</summary>
-    public int RoutinePerSecond { get; init; } = 17;
+    /// <summary>The limit for questions per second to all peers together while their paths work. From 20 peers on, each peer is asked less often.</summary>
+    /// <remarks>A fault of one host is still found within seconds, because all its peers ask it.</remarks>
+    public int RoutinePerSecond { get; init; } = 2;
 
     /// <summary>How long a peer receives only small questions after full-size ones were not answered.</summary>
     public TimeSpan FullPause { get; init; } = TimeSpan.FromSeconds(5);
@@ -24,7 +25,7 @@ internal sealed record PathRules
     /// <summary>The interval between two searches for the largest packet that passes.</summary>
     public TimeSpan Search { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>The first questions to new peers are spread randomly over this time.</summary>
+    /// <summary>The first questions to new peers are spread randomly over this time, or over this time for every five peers if that is longer.</summary>
     public TimeSpan Spread { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>

@@ -45,22 +45,23 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
     }
 
     /// <summary>Updates the peers and the size of this node's largest packet. Peers that are missing in the list are removed.</summary>
-    public void Observe(IEnumerable<PathPeer> peers, int fullBytes, TimeSpan now)
+    public void Observe(IReadOnlyCollection<PathPeer> peers, int fullBytes, TimeSpan now)
     {
+        TimeSpan spread = rules.Spread * Math.Max(1, peers.Count / 5);
         HashSet<NodeId> gone = [.. _paths.Keys];
         foreach (PathPeer peer in peers)
         {
             gone.Remove(peer.Node);
             if (!_paths.TryGetValue(peer.Node, out Path? path) || !path.Address.Equals(peer.Address))
             {
-                _paths[peer.Node] = path = new Path(peer.Address) { DueAt = now + (rules.Spread * random.NextDouble()) };
+                _paths[peer.Node] = path = new Path(peer.Address) { DueAt = now + (spread * random.NextDouble()) };
             }
 
             if (path.IsAlive != peer.IsAlive)
             {
                 path.IsAlive = peer.IsAlive;
                 path.Forget();
-                path.DueAt = now + (rules.Spread * random.NextDouble());
+                path.DueAt = now + (spread * random.NextDouble());
             }
         }
 

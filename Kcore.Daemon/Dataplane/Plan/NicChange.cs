@@ -1,26 +1,32 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Entries;
+using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Dataplane.Plan;
 
 /// <summary>
-/// The NICs of all nodes and the members of groups by which one wanted state differs from the one before. If the kernel matches the old state, only these have to be read,
-/// compared and changed. The work of the kernel therefore does not depend on the number of NICs on the host.
+/// The NICs of all nodes, the members of groups and the other nodes by which one wanted state differs from the one before. If the kernel matches the old
+/// state, only these have to be read, compared and changed. The work of the kernel therefore does not depend on the number of NICs or nodes.
 /// </summary>
 internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableArray<WantedNetwork> Removed)
 {
-    /// <summary>The guests of all hosts that have left or joined a group which a rule on this host names, as nftables elements.</summary>
+    /// <summary>
+    /// The guests of all hosts that have left or joined a group which a rule on this host names, and the nodes that may no longer or may now send tunnel
+    /// packets, as nftables elements.
+    /// </summary>
     private Difference<(string Set, string Element)> Members { get; init; } = new([], []);
 
     public RemoteChange Remote { get; private init; } = RemoteChange.None;
 
+    /// <summary>True if the addresses of the other nodes have changed.</summary>
+    public bool HasOtherNodes { get; private init; }
+
     /// <summary>Returns null if the states differ in anything else, or if the difference needs a comparison with other parts of the state.</summary>
     public static NicChange? Between(DesiredState before, DesiredState now)
     {
-        if (!before.Node.Equals(now.Node) || (before.DeletionsHeldBack ?? now.DeletionsHeldBack) is not null
-            || before.Networks.Length != now.Networks.Length || !before.NftShared.AsSpan().SequenceEqual(now.NftShared.AsSpan()))
+        if (!before.IsForSameNode(now.Node) || (before.DeletionsHeldBack ?? now.DeletionsHeldBack) is not null || before.Networks.Length != now.Networks.Length)
         {
             return null;
         }
@@ -32,6 +38,8 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
             return null;
         }
 
+        Difference<(string Set, string Element)> nodes = Difference.Between(before.NftShared, now.NftShared);
+        members = nodes.Both.Any() && now.HasTunnels ? new([.. members.Gone, .. nodes.Gone], [.. members.New, .. nodes.New]) : members;
         RemoteChange remote = RemoteChange.None;
         HashSet<WantedNetwork> added = new(ReferenceEqualityComparer.Instance), removed = new(ReferenceEqualityComparer.Instance);
         foreach ((WantedNetwork old, WantedNetwork wanted) in before.Networks.Zip(now.Networks))
@@ -43,7 +51,8 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
             }
 
             // Whether guests get out is read only for networks that have some, so the first and the last one need a complete read.
-            if (old.Of is null || wanted.Of is null || old.Nics.IsEmpty != wanted.Nics.IsEmpty || remote.With(old, wanted) is not { } more)
+            bool isTransit = wanted.Nft?.Overlay == TransitIntent.Name;
+            if (((old.Of is null || wanted.Of is null) && !isTransit) || old.Nics.IsEmpty != wanted.Nics.IsEmpty || remote.With(old, wanted) is not { } more)
             {
                 return null;
             }
@@ -68,10 +77,10 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
 
         // The port of a guest with rules must be deleted before its elements, and the first and the last one of them also change chains.
         WantedNetwork[] nics = [.. added, .. removed];
-        bool isEmpty = nics.Length == 0 && !members.Both.Any() && !remote.Entries.Any();
+        bool isEmpty = nics.Length == 0 && !members.Both.Any() && !nodes.Both.Any() && !remote.Entries.Any();
         return isEmpty || nics.Any(n => !n.IsSeparable || n.Nic?.Filter is not null) || !remote.IsApartFrom(nics.Select(n => n.Nic!))
             ? null
-            : new NicChange([.. added], [.. removed]) { Members = members, Remote = remote };
+            : new NicChange([.. added], [.. removed]) { Members = members, Remote = remote, HasOtherNodes = nodes.Both.Any() };
     }
 
     /// <summary>The devices of these NICs on this node.</summary>

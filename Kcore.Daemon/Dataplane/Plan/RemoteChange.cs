@@ -5,7 +5,9 @@ using Kcore.Daemon.Dataplane.Entries;
 
 namespace Kcore.Daemon.Dataplane.Plan;
 
-/// <summary>The entries for NICs of other nodes that were attached or detached. The kernel lists them only together with those of all other NICs, so they are not read.</summary>
+/// <summary>
+/// The entries for other nodes and their NICs that have come or gone. The kernel lists them only together with all other entries, so they are not read.
+/// </summary>
 internal sealed record RemoteChange(ImmutableArray<Wanted<KernelEntry>> New, ImmutableArray<KernelEntry> Gone)
 {
     public static RemoteChange None { get; } = new([], []);
@@ -15,7 +17,7 @@ internal sealed record RemoteChange(ImmutableArray<Wanted<KernelEntry>> New, Imm
     public IEnumerable<DataplaneStep> Steps => New.Select(DataplaneStep (n) => new DataplaneStep.SetEntry(n.Value, null, n.Origin))
         .Concat(Gone.Select(g => new DataplaneStep.RemoveEntry(g, new Origin("", null, g.WhyGone!))));
 
-    /// <summary>Adds the difference between two versions of an overlay, apart from its NICs on this node.</summary>
+    /// <summary>Adds the difference between two versions of an overlay or of the transit network, apart from its NICs on this node.</summary>
     /// <returns>Null if anything else differs.</returns>
     public RemoteChange? With(WantedNetwork before, WantedNetwork now)
     {
@@ -29,7 +31,7 @@ internal sealed record RemoteChange(ImmutableArray<Wanted<KernelEntry>> New, Imm
         Difference<Wanted<RemoteRoute>> routes = Difference.Between(before.Routes, now.Routes);
 
         // If two guests have the same address, only one has a neighbour entry, and the kernel has only its route.
-        return macs.Both.All(m => !m.Value.IsGroup) && HaveNeighbours(routes.New, neighbours.New) && HaveNeighbours(routes.Gone, neighbours.Gone)
+        return HaveNeighbours(routes.New, neighbours.New) && HaveNeighbours(routes.Gone, neighbours.Gone)
             ? new RemoteChange([.. New, .. Of(macs.New), .. Of(neighbours.New), .. Of(routes.New)], [.. Gone, .. Of(routes.Gone).Concat(Of(neighbours.Gone)).Concat(Of(macs.Gone)).Select(g => g.Value)])
             : null;
 

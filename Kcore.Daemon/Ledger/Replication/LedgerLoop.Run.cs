@@ -11,7 +11,10 @@ public sealed partial class LedgerLoop<TResult, TChange>
     private readonly Queue<Proposal<TResult>> _waiting = new();
 
     private StorageWriter? _writer;
+    private const int SlowerOutside = 4;
+
     private ITimer? _ticker;
+    private TimeSpan? _tickPace;
     private int _ticksAtOnce = 1;
     private ulong _applied;
     private bool _isSnapshotUnderWay;
@@ -145,9 +148,12 @@ public sealed partial class LedgerLoop<TResult, TChange>
     private void PaceTicks()
     {
         int ticks = _node.Configuration.IsVoter(_node.Self) ? 1 : _options.TicksWithoutVote;
-        if (ticks != _ticksAtOnce && _ticker?.Change(_options.TickInterval * ticks, _options.TickInterval * ticks) is true)
+
+        // A node that does not receive the log has nothing to notice, so its time may run slowly.
+        TimeSpan pace = _options.TickInterval * ticks * (_node.Configuration.Members.Contains(_node.Self) ? 1 : SlowerOutside);
+        if (pace != (_tickPace ?? _options.TickInterval) && _ticker?.Change(pace, pace) is true)
         {
-            _ticksAtOnce = ticks;
+            (_ticksAtOnce, _tickPace) = (ticks, pace);
         }
     }
 

@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Threading.Channels;
 using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
+using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Storage.Events;
@@ -19,10 +20,16 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
 
     private const int Queued = 4096;
 
+    /// <summary>How long routine events are collected, so that one flush stores many of them.</summary>
+    private static readonly TimeSpan Collecting = TimeSpan.FromSeconds(10);
+
     // Events are not essential. If they arrive faster than the disk can store them, the oldest waiting ones are dropped.
     private readonly Channel<EventInfo> _queue = Channel.CreateBounded<EventInfo>(
-        new BoundedChannelOptions(Queued) { SingleReader = true, FullMode = BoundedChannelFullMode.DropOldest });
+        new BoundedChannelOptions(Queued) { FullMode = BoundedChannelFullMode.DropOldest });
 
+    private readonly Channel<bool> _urged = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Lock _storing = new();
+    private int _followers;
     private string? _fault;
 
     public IEnumerable<Finding> Findings => _fault is { } fault
@@ -35,6 +42,31 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
     public EventActors Actors { get; } = new(time);
 
     public void Add(string type, string message, string? node = null, string? network = null, params ReadOnlySpan<(string Key, string Value)> details)
+    {
+        Enqueue(type, message, node, network, details);
+        _urged.Writer.TryWrite(true);
+    }
+
+    /// <summary>
+    /// Adds an event about another node that all members record. It is stored with the next other event or after some seconds. Readers get it at once.
+    /// </summary>
+    public void AddRoutine(string type, string message, string node, params ReadOnlySpan<(string Key, string Value)> details)
+    {
+        Enqueue(type, message, node, null, details);
+        if (Volatile.Read(ref _followers) > 0)
+        {
+            _urged.Writer.TryWrite(true);
+        }
+    }
+
+    /// <summary>Stores all events at once until the result is disposed, because the caller waits for changes of <see cref="Latest"/>.</summary>
+    public IDisposable Follow()
+    {
+        Interlocked.Increment(ref _followers);
+        return new Follower(this);
+    }
+
+    private void Enqueue(string type, string message, string? node, string? network, ReadOnlySpan<(string Key, string Value)> details)
     {
         ImmutableSortedDictionary<string, string>.Builder more = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
         foreach ((string key, string value) in details)
@@ -59,30 +91,53 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
 
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        var batch = new List<EventInfo>();
-        while (await _queue.Reader.WaitToReadAsync(stoppingToken))
+        try
         {
-            while (batch.Count < 256 && _queue.Reader.TryRead(out EventInfo? item))
+            while (await _queue.Reader.WaitToReadAsync(stoppingToken))
             {
-                batch.Add(item);
-            }
-
-            try
-            {
-                Write(batch);
-                _fault = null;
-            }
-            catch (StorageException e)
-            {
-                // Log each cause once. Otherwise every batch would repeat the warning until the disk works again.
-                if (_fault != e.Message)
+                if (!_urged.Reader.TryPeek(out _))
                 {
-                    _fault = e.Message;
-                    Log.NotWritten(logger, batch.Count, e.Message);
+                    await FirstOf.WaitAsync(over => [_urged.Reader.WaitToReadAsync(over).AsTask()], Collecting, time, stoppingToken);
                 }
-            }
 
-            batch.Clear();
+                _urged.Reader.TryRead(out _);
+                Store();
+            }
+        }
+        finally
+        {
+            Store();
+        }
+    }
+
+    /// <summary>Writes the waiting events.</summary>
+    private void Store()
+    {
+        using Lock.Scope one = _storing.EnterScope();
+        List<EventInfo> batch = [];
+        while (batch.Count < Queued && _queue.Reader.TryRead(out EventInfo? item))
+        {
+            batch.Add(item);
+        }
+
+        if (batch.Count == 0)
+        {
+            return;
+        }
+
+        try
+        {
+            Write(batch);
+            _fault = null;
+        }
+        catch (StorageException e)
+        {
+            // Log each cause once. Otherwise every batch would repeat the warning until the disk works again.
+            if (_fault != e.Message)
+            {
+                _fault = e.Message;
+                Log.NotWritten(logger, batch.Count, e.Message);
+            }
         }
     }
 
@@ -96,21 +151,31 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
         ? Read("ORDER BY sequence DESC LIMIT $0", (long)limit)
         : Read("WHERE instr(body, $1) > 0 ORDER BY sequence DESC LIMIT $0", (long)limit, Encoding.UTF8.GetBytes($"\"vm\":\"{JsonEncodedText.Encode(vm)}\""));
 
-    private List<EventInfo> Read(string which, params object[] values) => database.Read(connection => SqlStatement.Query(
-        connection, $"SELECT sequence, body FROM event {which}", r => JsonSerializer.Deserialize((byte[])r.GetValue(1), ApiJson.Default.EventInfo)! with { Sequence = r.GetInt64(0) }, values));
+    private List<EventInfo> Read(string which, params object[] values)
+    {
+        Store();
+        return database.Read(connection => SqlStatement.Query(connection, $"SELECT sequence, body FROM event {which}", Decode, values));
+
+        static EventInfo Decode(SqliteDataReader row) =>
+            JsonSerializer.Deserialize((byte[])row.GetValue(1), ApiJson.Default.EventInfo)! with { Sequence = row.GetInt64(0) };
+    }
 
     private void Write(List<EventInfo> batch)
     {
         database.Write(connection =>
         {
-            foreach (EventInfo item in batch)
-            {
-                SqlStatement.Run(connection, "INSERT INTO event (body) VALUES ($0)", JsonSerializer.SerializeToUtf8Bytes(item, ApiJson.Default.EventInfo));
-            }
-
+            SqlStatement.RunEach(
+                connection,
+                "INSERT INTO event (body) VALUES ($0)",
+                batch.Select(item => new object[] { JsonSerializer.SerializeToUtf8Bytes(item, ApiJson.Default.EventInfo) }));
             SqlStatement.Run(connection, "DELETE FROM event WHERE sequence <= (SELECT MAX(sequence) FROM event) - $0", (long)Kept);
         });
         Latest.Replace(batch[^1].Type);
+    }
+
+    private sealed class Follower(EventLog log) : IDisposable
+    {
+        public void Dispose() => Interlocked.Decrement(ref log._followers);
     }
 
     private static partial class Log

@@ -1,6 +1,5 @@
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Records;
@@ -15,7 +14,7 @@ namespace Kcore.Daemon.Vms.Protection;
 /// </summary>
 internal sealed class ProtectionEnd(
     LocalNode self, ICatalog catalog, IQuorum quorum, VmTable table, LocalVms locals, VmJobs jobs, ProtectedVms vms, ProtectionLoop loop,
-    ReplicaChecks checks, StoppingNodes stopping, ICopyHost copies, TimeProvider time) : HostStep
+    ReplicaChecks checks, StoppingNodes stopping, ICopyHost copies, TimeProvider time)
 {
     /// <summary>The daemon has 10 s for its whole stop.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(7);
@@ -24,7 +23,7 @@ internal sealed class ProtectionEnd(
 
     private IEnumerable<VmRecord> Protected => table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: not null });
 
-    public override async Task StoppingAsync(CancellationToken cancellationToken)
+    public async Task StoppingAsync()
     {
         loop.BeginEnd();
         Task[] cancelled = [.. Protected.Select(vm => jobs.CancelAsync(vm.Name, Job.Copy))];

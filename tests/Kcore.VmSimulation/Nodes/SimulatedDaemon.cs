@@ -103,7 +103,7 @@ internal sealed class SimulatedDaemon : ILogger
     {
         Process.Deliver(() => Process.Spawn(async () =>
         {
-            await Get<ProtectionEnd>().StoppingAsync(CancellationToken.None);
+            await Get<ProtectionEnd>().StoppingAsync();
             await _stopping.CancelAsync();
             await _loops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Process.Exit(0);

@@ -82,6 +82,7 @@ internal sealed class GossipPair : IAsyncDisposable
                 Identity = identity,
                 View = View,
                 Observer = Heard,
+                Random = new Random((int)id),
                 Time = time,
                 Started = started,
                 Logger = NullLogger.Instance,
@@ -149,6 +150,10 @@ internal sealed class GossipPair : IAsyncDisposable
             {
                 Statuses.Enqueue(change.After.Status);
             }
+        }
+
+        public void Turned()
+        {
         }
 
         public void StorageFailed(string cause)

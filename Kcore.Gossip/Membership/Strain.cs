@@ -1,0 +1,44 @@
+namespace Kcore.Gossip;
+
+/// <summary>
+/// Notices that this node or its peers are short of processor time: its own deadlines pass, or answers arrive late. Suspicions, streams and repairs would
+/// take even more of it and lead to further suspicions. A strained node therefore waits longer before it accuses a member, and starts less work.
+/// </summary>
+internal sealed class Strain(Turn turn)
+{
+    /// <summary>Something that happens this much too late is a sign of strain.</summary>
+    public static readonly TimeSpan Late = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Two signs within this time make the node strained, and it stays so for this long after the last one.</summary>
+    private static readonly TimeSpan Memory = TimeSpan.FromSeconds(10);
+
+    /// <summary>The factor by which a strained node limits its rates.</summary>
+    private const double Slower = 4;
+
+    private (NodeId Node, TimeSpan At)? _lastSign;
+    private TimeSpan _until = TimeSpan.MinValue;
+
+    public bool IsOn => turn.Now < _until;
+
+    /// <summary>What one action takes from an <see cref="Allowance"/> of actions.</summary>
+    public double Price => IsOn ? Slower : 1;
+
+    /// <summary>The additional time that a silent member gets. It is limited, because a cluster of busy hosts must still notice a crash.</summary>
+    public TimeSpan Patience => IsOn ? turn.Options.StrainPatience : TimeSpan.Zero;
+
+    /// <summary>This node has handled a deadline late.</summary>
+    public void OnOwnDelay(NodeId self) => Note(self, mayRepeat: true);
+
+    /// <summary>A member has answered late. One member alone proves nothing about this node or the cluster, however often it does so.</summary>
+    public void OnLateAnswer(NodeId member) => Note(member, mayRepeat: false);
+
+    private void Note(NodeId node, bool mayRepeat)
+    {
+        if (_lastSign is { } last && turn.Now - last.At < Memory && (mayRepeat || last.Node != node))
+        {
+            _until = turn.Now + Memory;
+        }
+
+        _lastSign = (node, turn.Now);
+    }
+}
