@@ -62,7 +62,7 @@ static WebApplication Build(DaemonOptions options, NodeData data, DaemonLog log)
         .AddVms(options)
         .AddApi(options);
 
-    // The routes need every service, which takes a third of the start. As the last step before the web server, this lets gossip begin earlier.
+    // The routes need all services, whose creation is a third of the start. They are mapped after the loops have started, just before the web server.
     WebApplication? daemon = null;
     builder.Services.AddLoop((_, _) =>
     {
@@ -87,6 +87,7 @@ static async Task<int> RunAsync(string? file, Dictionary<string, string?> flags)
 
         // The configuration is read at the start only; a terminal that closes or a habitual "reload" must not end the networks' keeper.
         using PosixSignalRegistration hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, static context => context.Cancel = true);
+        ResidentMemory.Keep(logger);
         try
         {
             while (await RunOnceAsync(options, log, stop.Token) is StartAgainException reason)
@@ -131,12 +132,14 @@ static async Task<StartAgainException?> RunOnceAsync(DaemonOptions options, Daem
     LoopFailure failure = daemon.Services.GetRequiredService<LoopFailure>();
     try
     {
-        await daemon.StartAsync(stoppingToken);
-        ResidentMemory.Keep(log.Factory.CreateLogger("Kcore.Daemon"));
+        // Gossip begins first, because the other nodes wait for it. The start is short and is not cancelled, so that the host stops that loop too.
+        daemon.Services.ConnectLedger();
+        daemon.Services.StartFirstLoop();
+        await daemon.StartAsync(CancellationToken.None);
     }
-    catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested || daemon.Lifetime.ApplicationStopping.IsCancellationRequested)
+    catch (OperationCanceledException) when (daemon.Lifetime.ApplicationStopping.IsCancellationRequested)
     {
-        // A loop failed, or a signal arrived, before the start was complete. What has started is stopped below.
+        // A loop failed before the start was complete. What has started is stopped below.
     }
 
     await daemon.WaitForShutdownAsync(stoppingToken);

@@ -280,7 +280,14 @@ internal sealed partial class DataplaneLoop(
             bool drift = inputs.Intent is null && !first;
             List<(StepResult Step, int Count)> made = [];
             long? notified = inputs.FirstNotification;
-            if (!drift && !foreign && notified is null && pass.NicsUntil(desired) is { } nics && await ChangeNicsAsync(pass, nics, desired, made, cancellationToken))
+            NicChange? nics = !drift && !foreign && notified is null ? pass.NicsUntil(desired) : null;
+            if (nics is { IsEmpty: true })
+            {
+                pass.Reach(desired);
+                return RetryIn([], isNew: true);
+            }
+
+            if (nics is not null && await ChangeNicsAsync(pass, nics, desired, made, cancellationToken))
             {
                 _announcements.Add(Announcements.After(made.Select(m => m.Step.Step), nics.Narrow(intent)), now);
                 _status = _status.With(nics, time.GetUtcNow(), time.GetElapsedTime(started));

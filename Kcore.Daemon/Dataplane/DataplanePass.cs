@@ -37,6 +37,9 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
     public NicChange? NicsUntil(DesiredState desired) =>
         _reached is { } reached && NicChange.Between(reached, desired) is { } change && (!change.HasOtherNodes || _foreign.BaseChains.IsEmpty) ? change : null;
 
+    /// <summary>Notes that the kernel matches another wanted state as well (<see cref="NicChange.IsEmpty"/>).</summary>
+    public void Reach(DesiredState desired) => _reached = desired;
+
     /// <summary>
     /// Applies a change of NICs. Reads and compares nothing else, so the effort does not depend on the number of NICs on the host. The caller must make sure that
     /// the kernel has reported no other change since the last pass.

@@ -3,12 +3,11 @@ using Microsoft.Extensions.Hosting;
 namespace Kcore.Daemon.Hosting;
 
 /// <summary>
-/// An action at certain moments while the daemon starts and stops. All loops start after <see cref="StartingAsync"/> and end after
-/// <see cref="StoppingAsync"/>.
+/// An action at certain moments while the daemon starts and stops. All loops end after <see cref="StoppingAsync"/>.
 /// </summary>
 internal abstract class HostStep : IHostedLifecycleService
 {
-    public virtual Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public virtual Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

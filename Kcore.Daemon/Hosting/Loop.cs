@@ -17,18 +17,21 @@ namespace Kcore.Daemon.Hosting;
 internal sealed class Loop(Func<CancellationToken, Task> run, LoopFailure failure, IHostApplicationLifetime daemon) : IHostedService, IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
-    private Task _running = Task.CompletedTask;
+    private Task? _running;
+
+    /// <summary>Starts the loop unless it has been started.</summary>
+    public void Start() => _running ??= RunAsync();
 
     public Task StartAsync(CancellationToken cancellationToken)
     {
-        _running = RunAsync();
+        Start();
         return Task.CompletedTask;
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         await _stopping.CancelAsync();
-        await _running.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (_running ?? Task.CompletedTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public void Dispose() => _stopping.Dispose();
@@ -78,7 +81,19 @@ internal static class LoopRegistration
     public static IServiceCollection AddLoop(this IServiceCollection services, Func<IServiceProvider, CancellationToken, Task> run)
     {
         services.TryAddSingleton<LoopFailure>();
-        return services.AddSingleton<IHostedService>(
-            provider => new Loop(token => run(provider, token), provider.GetRequiredService<LoopFailure>(), provider.GetRequiredService<IHostApplicationLifetime>()));
+        return services.AddSingleton<IHostedService>(provider => Create(provider, run));
     }
+
+    /// <summary>Registers the one loop that <see cref="StartFirstLoop"/> starts. The host stops it with all others.</summary>
+    public static IServiceCollection AddFirstLoop(this IServiceCollection services, Func<IServiceProvider, CancellationToken, Task> run)
+    {
+        services.TryAddSingleton<LoopFailure>();
+        return services.AddSingleton(provider => Create(provider, run)).AddSingleton<IHostedService>(provider => provider.GetRequiredService<Loop>());
+    }
+
+    /// <summary>Starts a loop before the host, which first creates its web server.</summary>
+    public static void StartFirstLoop(this IServiceProvider provider) => provider.GetRequiredService<Loop>().Start();
+
+    private static Loop Create(IServiceProvider provider, Func<IServiceProvider, CancellationToken, Task> run) =>
+        new(token => run(provider, token), provider.GetRequiredService<LoopFailure>(), provider.GetRequiredService<IHostApplicationLifetime>());
 }

@@ -14,21 +14,32 @@ internal static partial class ResidentMemory
     // MCL_CURRENT, MCL_FUTURE and MCL_ONFAULT of mlockall(2). With the last one, a page is locked only when it is first used.
     private const int UsedPagesOfAll = 1 | 2 | 4;
 
-    // MADV_DONTNEED of madvise(2).
-    private const int NotNeeded = 4;
+    // MADV_DONTNEED_LOCKED of madvise(2), since Linux 5.18. Older kernels refuse it, and the pages stay.
+    private const int NotNeededLocked = 24;
+
+    /// <summary>A daemon has found its cluster and configured the kernel within this time.</summary>
+    private static readonly TimeSpan Start = TimeSpan.FromSeconds(15);
 
     /// <summary>Locks the memory until the process ends. This needs CAP_IPC_LOCK; without it the node works with unlocked memory.</summary>
     public static void Keep(ILogger logger)
     {
-        // The runtime has read megabytes of the program only to unpack its tables of types and to create the services. Pages that are needed again return from the file.
-        foreach ((nuint start, nuint end) in UnchangedData(File.ReadLines("/proc/self/smaps"), Environment.ProcessPath))
-        {
-            _ = Advise(start, end - start, NotNeeded);
-        }
-
         if (LockAll(UsedPagesOfAll) != 0)
         {
             Log.NotKept(logger, Marshal.GetLastPInvokeErrorMessage());
+        }
+    }
+
+    /// <summary>
+    /// Releases what only the start has needed: its garbage, and the pages of the program. Those that are needed again return from the page cache, and are
+    /// locked again.
+    /// </summary>
+    public static async Task ReleaseAfterStartAsync(TimeProvider time, CancellationToken token)
+    {
+        await Task.Delay(Start, time, token);
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        foreach ((nuint start, nuint end) in UnchangedData(await File.ReadAllLinesAsync("/proc/self/smaps", token), Environment.ProcessPath))
+        {
+            _ = Advise(start, end - start, NotNeededLocked);
         }
     }
 
@@ -41,7 +52,7 @@ internal static partial class ResidentMemory
         {
             switch (line.Split(' ', 6, StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
             {
-                case [var range, "r--p", _, _, _, var path] when path == file:
+                case [var range, "r--p" or "r-xp", _, _, _, var path] when path == file:
                     candidate = range;
                     break;
                 case ["Anonymous:" or "Swap:", not "0", _]:

@@ -18,7 +18,11 @@ internal static class FirstOf
         // Task.Delay ends at once for less than a millisecond, so the loop would spin until its moment.
         limit = limit is { Ticks: > 0 and < TimeSpan.TicksPerMillisecond } ? TimeSpan.FromMilliseconds(1) : limit;
         await Task.WhenAny([.. begin(over.Token), Task.Delay(limit, time, over.Token)]);
-        await over.CancelAsync();
+
+        // The callbacks only end waits. CancelAsync would run them on another thread, whose waking costs more than most turns of a loop.
+#pragma warning disable CA1849, MA0042
+        over.Cancel();
+#pragma warning restore CA1849, MA0042
         token.ThrowIfCancellationRequested();
     }
 }

@@ -171,6 +171,11 @@ internal abstract partial class Upkeep<TStep>(string subject, TimeProvider time,
     private void Report()
     {
         ImmutableDictionary<string, TimeSpan> before = _causes;
+        if (before.IsEmpty && _unexpected.Count == 0 && !_attempts.Causes.Any())
+        {
+            return;
+        }
+
         var causes = _attempts.Causes.ToImmutableDictionary(c => c, c => before.GetValueOrDefault(c, Now), StringComparer.Ordinal);
         foreach (string cause in causes.Keys.Where(c => !before.ContainsKey(c)))
         {

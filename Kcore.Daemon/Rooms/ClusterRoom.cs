@@ -47,7 +47,7 @@ internal static class ClusterRoom
             .AddSingleton<KeyRequests>()
             .AddUpkeep<AddressProber>()
             .AddSingleton<IOwnFacts>(p => p.GetRequiredService<ClusterLoop>())
-            .AddLoop<ClusterLoop>((cluster, token) => cluster.RunAsync(token))
+            .AddFirstLoop((p, token) => p.GetRequiredService<ClusterLoop>().RunAsync(token))
             .AddUpkeep<KeyLoop>()
             .AddLoop((p, token) => Members(p).RunAsync(token))
             .AddLoop((p, token) => Ledger(p).RunAsync(token));

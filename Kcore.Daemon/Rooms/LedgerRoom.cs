@@ -27,24 +27,22 @@ internal static class LedgerRoom
         .AddSingleton<ConfirmedCatalog>()
         .AddSingleton<LedgerStreams>()
         .AddSingleton(new VoterRules())
-        .AddHostedService<LedgerLife>()
+        .AddHostedService<LedgerHandOver>()
         .AddUpkeep<PoolLoop>()
         .AddUpkeep<UpkeepLoop>()
         .AddUpkeep<StoreLoop>()
         .AddUpkeep<VoterLoop>()
         .AddUpkeep<RemovalLoop>();
 
-    /// <summary>Connects the ledger before the first loop starts, and hands over leadership before the first loop ends.</summary>
-    private sealed class LedgerLife(ClusterLedger ledger, ClusterLoop cluster, CatalogHub catalog, ProposalClient proposals) : HostStep
+    /// <summary>Must be called before the first loop starts.</summary>
+    public static void ConnectLedger(this IServiceProvider p) => p.GetRequiredService<ClusterLedger>()
+        .Connect(p.GetRequiredService<ClusterLoop>(), p.GetRequiredService<CatalogHub>(), p.GetRequiredService<ProposalClient>());
+
+    /// <summary>Hands over leadership before the first loop ends.</summary>
+    private sealed class LedgerHandOver(ClusterLedger ledger) : HostStep
     {
         /// <summary>How long a leader that stops waits for its successor. An election without this handover would take about as long.</summary>
         private static readonly TimeSpan HandOverLimit = TimeSpan.FromSeconds(2);
-
-        public override Task StartingAsync(CancellationToken cancellationToken)
-        {
-            ledger.Connect(cluster, catalog, proposals);
-            return Task.CompletedTask;
-        }
 
         public override Task StoppingAsync(CancellationToken cancellationToken) => ledger.HandOverAsync(HandOverLimit, CancellationToken.None);
     }

@@ -21,6 +21,9 @@ internal interface IAgents : IAsyncDisposable
     /// <summary>Returns when the agent is up and its reports are received.</summary>
     Task IsUpAsync(int agent);
 
+    /// <summary>Fetches the reports of these agents, unless they arrive by themselves.</summary>
+    Task CatchUpAsync(IEnumerable<int> agents);
+
     /// <summary>Kills the process (SIGKILL) and returns when it is gone.</summary>
     Task KillAsync(int agent);
 

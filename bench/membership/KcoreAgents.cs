@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Net.Http.Json;
@@ -12,7 +13,11 @@ namespace Kcore.Bench.Membership;
 /// Real kcored daemons, observed through the event stream of their sockets. All but the first run with --disable-vxlan,
 /// so that an update costs them gossip but no changes of bridges. Only gossip is compared with Serf.
 /// </summary>
-internal sealed class KcoreAgents(NodeLan lan, bool mdns) : IAgents
+/// <param name="isInstalled">
+/// Whether all daemons have the settings of a new installation instead. Their events are then fetched only on request, because a client that follows them
+/// costs a flush for each one.
+/// </param>
+internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = false) : IAgents
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(180);
 
@@ -22,6 +27,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns) : IAgents
     private readonly Dictionary<int, string> _ids = [];
     private readonly Dictionary<int, long> _sequence = [];
     private readonly Dictionary<int, (CancellationTokenSource Stop, Task Reading)> _readers = [];
+    private readonly ConcurrentDictionary<int, DateTimeOffset> _started = [];
     private Task _leaving = Task.CompletedTask;
     private int _network;
     private int? _speaker;
@@ -32,13 +38,17 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns) : IAgents
 
     public int Count => lan.Nodes.Count;
 
+    /// <summary>When the nodes have reported a new leader.</summary>
+    public ConcurrentBag<DateTimeOffset> Elections { get; } = [];
+
     public string SubjectOf(int agent) => _ids[agent];
 
     public string SpeakerOf(int agent) => lan.Nodes[agent].Name;
 
     public void Start(int agent)
     {
-        lan.Nodes[agent].Start(new DaemonSettings
+        _started[agent] = DateTimeOffset.UtcNow;
+        lan.Nodes[agent].Start(isInstalled ? new DaemonSettings { DefaultNetwork = true } : new DaemonSettings
         {
             Mdns = mdns,
             Join = agent == 0 ? [] : [lan.Nodes[0].Address],
@@ -47,7 +57,20 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns) : IAgents
         });
         Sightings.Forget(SpeakerOf(agent));
         var stop = new CancellationTokenSource();
-        _readers[agent] = (stop, FollowAsync(agent, stop.Token));
+        _readers[agent] = (stop, isInstalled ? Task.CompletedTask : FollowAsync(agent, stop.Token));
+    }
+
+    public async Task CatchUpAsync(IEnumerable<int> agents)
+    {
+        foreach (int agent in agents.Where(_ => isInstalled))
+        {
+            await (_ids.ContainsKey(agent) ? Task.CompletedTask : IsUpAsync(agent));
+            string events = await Client(agent).GetStringAsync(new Uri($"{Routes.Events}?since={_sequence.GetValueOrDefault(agent)}", UriKind.Relative));
+            foreach (string line in events.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+            {
+                Hear(agent, JsonSerializer.Deserialize(line, ApiJson.Default.EventInfo)!);
+            }
+        }
     }
 
     public async Task IsUpAsync(int agent)
@@ -320,6 +343,16 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns) : IAgents
     private void Hear(int agent, EventInfo item)
     {
         _sequence[agent] = item.Sequence;
+        if (item.Time < _started[agent])
+        {
+            return;
+        }
+
+        if (item.Type == "LeaderChanged")
+        {
+            Elections.Add(item.Time);
+        }
+
         Standing standing = item.Type switch
         {
             "MemberJoined" or "MemberAlive" => Standing.Alive,
@@ -334,7 +367,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns) : IAgents
         }
         else if (standing != Standing.Unknown && item.Node is { } subject)
         {
-            Sightings.Say(SpeakerOf(agent), subject, standing);
+            Sightings.Say(SpeakerOf(agent), subject, standing, DateTimeOffset.UtcNow - item.Time);
         }
     }
 }

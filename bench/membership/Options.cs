@@ -9,6 +9,8 @@ internal sealed record Options
     public const string Usage =
         """
         ./dev bench membership [--nodes 3,8,16,32] [--runs 3] [--quick] [--only kcore|serf] [--mdns]
+        ./dev bench membership --nodes 100 [--only kcore|serf|filled]
+        ./dev bench membership --power-cuts 5 [--nodes 16] [--only kcore|serf]
         ./dev bench membership --false-deaths 30m [--nodes 8] [--loss 20] [--only kcore|serf]
         ./dev bench membership --replay 60m [--nodes 4] [--one-stays-dead]
         ./dev bench membership --absence 11m [--nodes 4]
@@ -18,12 +20,21 @@ internal sealed record Options
         ./dev bench membership --cost 120 [--nodes 8,16]
         """;
 
+    /// <summary>Larger clusters get the course for scale.</summary>
+    public const int LargestDetailed = 32;
+
+    /// <summary>The side of the course for scale on which kcored has many overlays and guests.</summary>
+    public const string Filled = "filled";
+
     public static readonly ImmutableArray<string> Sides = ["kcore", "serf"];
 
     public ImmutableArray<int> Nodes { get; init; } = [];
 
-    /// <summary>Number of runs with each side, in turns.</summary>
-    public int Runs { get; init; } = 3;
+    /// <summary>Number of runs with each side, in turns. Null for three, or one of the course for scale.</summary>
+    public int? Runs { get; init; }
+
+    /// <summary>Number of starts of all agents with their stored state, without other measurements.</summary>
+    public int? PowerCuts { get; init; }
 
     /// <summary>Whether to run fewer updates and crashes, in shorter times.</summary>
     public bool Quick { get; init; }
@@ -70,7 +81,8 @@ internal sealed record Options
                 "--nodes" => options with { Nodes = [.. Value().Split(',').Select(n => Number(n, 3, 250))] },
                 "--runs" => options with { Runs = Number(Value(), 1, 1000) },
                 "--quick" => options with { Quick = true },
-                "--only" => options with { Only = Value() is var side and ("kcore" or "serf") ? side : throw new FormatException("--only takes kcore or serf") },
+                "--only" => options with { Only = Side(Value()) },
+                "--power-cuts" => options with { PowerCuts = Number(Value(), 1, 1000) },
                 "--mdns" => options with { Mdns = true },
                 "--loss" => options with { Loss = Number(Value(), 0, 100) },
                 "--false-deaths" => options with { FalseDeaths = Duration(Value()) },
@@ -89,6 +101,8 @@ internal sealed record Options
     }
 
     public bool Wants(string side) => Only is null || Only == side;
+
+    private static string Side(string text) => text is "kcore" or "serf" or Filled ? text : throw new FormatException("--only takes kcore, serf or filled");
 
     private static int Number(string text, int least, int most) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int value) && value >= least && value <= most

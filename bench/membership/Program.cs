@@ -1,5 +1,7 @@
 using System.Globalization;
 using Kcore.Bench.Membership;
+using Kcore.Bench.Membership.Scale;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
@@ -51,16 +53,18 @@ results.Note(string.Create(
     $"{Environment.ProcessorCount} cores, kernel {Environment.OSVersion.Version}, {serf}, load average before: {File.ReadAllText("/proc/loadavg").Trim()}"));
 foreach (int nodes in options.Nodes.IsEmpty ? [3, 8, 16, 32] : options.Nodes)
 {
-    for (int run = 0; run < options.Runs; run++)
+    bool isLarge = nodes > Options.LargestDetailed;
+    int runs = options.Runs ?? (isLarge || options.PowerCuts is not null ? 1 : 3);
+    for (int run = 0; run < runs; run++)
     {
-        foreach (string side in Options.Sides.Where(options.Wants))
+        foreach (string side in (isLarge && options.PowerCuts is null ? Options.Sides.Add(Options.Filled) : Options.Sides).Where(options.Wants))
         {
-            Console.Error.WriteLine($"N = {nodes}, run {run + 1} of {options.Runs}: {side}");
+            Console.Error.WriteLine($"N = {nodes}, run {run + 1} of {runs}: {side}");
             try
             {
-                await MeasureAsync(side, nodes);
+                await MeasureAsync(side, nodes, isScale: isLarge || options.PowerCuts is not null);
             }
-            catch (Exception e) when (e is TimeoutException or HttpRequestException)
+            catch (Exception e) when (e is TimeoutException or HttpRequestException or NotInTimeException)
             {
                 // Keep the values measured so far, and report that the run is incomplete.
                 results.Note($"N = {nodes}, run {run + 1}, {side}: incomplete: {e.Message}");
@@ -73,10 +77,12 @@ results.Note($"load average after: {File.ReadAllText("/proc/loadavg").Trim()}");
 results.Print();
 return 0;
 
-async Task MeasureAsync(string side, int nodes)
+async Task MeasureAsync(string side, int nodes, bool isScale)
 {
     await using NodeLan lan = await NodeLan.CreateAsync(nodes);
     await using Interruption interruption = new(lan);
-    await using IAgents agents = side == "kcore" ? new KcoreAgents(lan, options.Mdns) : new SerfAgents(lan);
-    await new Course(agents, lan, options, results).RunAsync();
+    await using IAgents agents = side == "serf" ? new SerfAgents(lan, isScale) : new KcoreAgents(lan, options.Mdns, isScale);
+    await (isScale
+        ? new ScaleCourse(agents, lan, results, isFilled: side == Options.Filled).RunAsync(options.PowerCuts)
+        : new Course(agents, lan, options, results).RunAsync());
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using Kcore.TestKit.Lan;
 
@@ -8,9 +9,11 @@ namespace Kcore.Bench.Membership;
 /// Real Serf agents with their defaults (profile lan). Their logs show what they know without the three seconds for
 /// which Serf collects events for its handlers.
 /// </summary>
-internal sealed partial class SerfAgents(NodeLan lan) : IAgents
+/// <param name="isInstalled">Whether the agents encrypt and store their members, as kcored does.</param>
+internal sealed partial class SerfAgents(NodeLan lan, bool isInstalled = false) : IAgents
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(180);
+    private readonly string _key = Convert.ToBase64String(RandomNumberGenerator.GetBytes(32));
     private readonly Dictionary<int, Process> _processes = [];
     private readonly Dictionary<int, Task> _readers = [];
     private readonly Dictionary<int, TaskCompletionSource> _up = [];
@@ -34,6 +37,13 @@ internal sealed partial class SerfAgents(NodeLan lan) : IAgents
             arguments.Add($"-retry-join={lan.Nodes[0].Address}");
         }
 
+        if (isInstalled)
+        {
+            // Serf would wait 30 s if the first agent is not up yet.
+            string snapshot = Path.Combine(Directory.CreateDirectory(node.Directory).FullName, "serf.snapshot");
+            arguments.AddRange([$"-encrypt={_key}", $"-snapshot={snapshot}", "-retry-interval=1s"]);
+        }
+
         ProcessStartInfo start = new("ip", arguments) { RedirectStandardOutput = true, RedirectStandardError = true, UseShellExecute = false };
         Process process = Process.Start(start) ?? throw new InvalidOperationException("serf was not started");
         Sightings.Forget(SpeakerOf(agent));
@@ -43,6 +53,8 @@ internal sealed partial class SerfAgents(NodeLan lan) : IAgents
     }
 
     public Task IsUpAsync(int agent) => _up[agent].Task.WaitAsync(Patience);
+
+    public Task CatchUpAsync(IEnumerable<int> agents) => Task.CompletedTask;
 
     public async Task KillAsync(int agent)
     {

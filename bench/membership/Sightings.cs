@@ -13,7 +13,7 @@ internal enum Standing
 }
 
 /// <summary>
-/// All reports of the agents, with the time at which each was received (<see cref="Stopwatch"/> ticks). One reader per
+/// All reports of the agents, with the time of each (<see cref="Stopwatch"/> ticks). One reader per
 /// agent writes them, and the course waits for them.
 /// </summary>
 internal sealed class Sightings
@@ -24,12 +24,18 @@ internal sealed class Sightings
     private readonly Dictionary<Standing, long> _counts = [];
     private TaskCompletionSource _changed = NewSignal();
 
-    public void Say(string agent, string subject, Standing standing)
+    /// <param name="ago">The age of the report.</param>
+    public void Say(string agent, string subject, Standing standing, TimeSpan ago = default)
     {
-        long at = Stopwatch.GetTimestamp();
+        long at = Stopwatch.GetTimestamp() - (long)(ago.TotalSeconds * Stopwatch.Frequency);
         lock (_door)
         {
-            _standings[(agent, subject)] = (standing, at);
+            // A refuted suspicion does not change since when a member is known.
+            if (_standings.GetValueOrDefault((agent, subject)).Standing != standing)
+            {
+                _standings[(agent, subject)] = (standing, at);
+            }
+
             _counts[standing] = _counts.GetValueOrDefault(standing) + 1;
         }
 

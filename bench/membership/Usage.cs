@@ -9,9 +9,10 @@ namespace Kcore.Bench.Membership;
 /// <param name="Bytes">Bytes that the agents sent, as counted by the switch: Ethernet frames of every kind.</param>
 internal sealed record Usage(long At, double Processor, long Bytes, long Packets)
 {
-    public static Usage Take(IAgents agents, NodeLan lan)
+    /// <param name="running">The number of agents that have been started. Null for all.</param>
+    public static Usage Take(IAgents agents, NodeLan lan, int? running = null)
     {
-        double processor = Enumerable.Range(0, agents.Count).Sum(i => ProcessorSeconds(agents.PidOf(i)));
+        double processor = Enumerable.Range(0, running ?? agents.Count).Sum(i => ProcessorSeconds(agents.PidOf(i)));
         string[] lines = Netns.Run(lan.Switch, () => File.ReadAllLines("/proc/thread-self/net/dev"));
         long bytes = 0, packets = 0;
         foreach (string line in lines)
@@ -37,6 +38,12 @@ internal sealed record Usage(long At, double Processor, long Bytes, long Packets
             .ToDictionary(p => p[0], p => double.Parse(p[1], CultureInfo.InvariantCulture) / 1024, StringComparer.Ordinal);
         return (fields["Rss"], fields["Pss"]);
     }
+
+    public static int Threads(int pid) => Directory.GetDirectories($"/proc/{pid}/task").Length;
+
+    /// <summary>The TCP connections that were opened and accepted in the network namespace of a process (ActiveOpens and PassiveOpens of RFC 4022).</summary>
+    public static long Connections(int pid) => File.ReadLines($"/proc/{pid}/net/snmp").Last(l => l.StartsWith("Tcp:", StringComparison.Ordinal))
+        .Split(' ')[5..7].Sum(count => long.Parse(count, CultureInfo.InvariantCulture));
 
     /// <summary>Busy and total processor ticks of the machine since its boot.</summary>
     public static (long Busy, long All) Machine()

@@ -20,15 +20,15 @@ internal sealed class Neighbourhood(TimeProvider time)
     private readonly Lock _use = new();
     private readonly Dictionary<UInt128, Neighbour> _neighbours = [];
 
-    public ImmutableArray<Neighbour> Current
+    public ImmutableArray<Neighbour> Current => Where(_ => true);
+
+    /// <summary>Returns the nodes with certain announcements, ordered by id.</summary>
+    public ImmutableArray<Neighbour> Where(Func<Announcement, bool> isWanted)
     {
-        get
+        DateTimeOffset oldest = time.GetUtcNow() - Kept;
+        lock (_use)
         {
-            DateTimeOffset oldest = time.GetUtcNow() - Kept;
-            lock (_use)
-            {
-                return [.. _neighbours.Values.Where(n => n.Heard >= oldest).OrderBy(n => n.Sighting.Node.NodeUid)];
-            }
+            return [.. _neighbours.Values.Where(n => n.Heard >= oldest && isWanted(n.Sighting.Node)).OrderBy(n => n.Sighting.Node.NodeUid)];
         }
     }
 

@@ -108,7 +108,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// another key. Announcements are not authenticated, so this is only a hint.
     /// </summary>
     public string? LockedOut => State.Current.Cluster is { } own
-        ? KeyMismatch.Find(own.Id, View.Current.Members, Neighbours.Current, _fingerprints.Contains, parts.Ledger.Decides)
+        ? KeyMismatch.Find(
+            own.Id, View.Current.Members, Neighbours.Where(n => n.KeyFingerprint != _fingerprints.Active), _fingerprints.Contains, parts.Ledger.Decides)
         : null;
 
     /// <summary>Writes facts of this node to the catalog. When the task completes, they are on disk and are being sent.</summary>

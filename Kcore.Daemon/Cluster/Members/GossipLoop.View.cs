@@ -25,31 +25,19 @@ internal sealed partial class GossipLoop
 
     private void NoteForView(GossipEffect effect)
     {
-        (int members, TimeSpan now) = (_core.MemberCount, Now);
-        switch (effect)
+        _pace.Note(effect, _core.MemberCount, Now);
+        if (effect is GossipEffect.CatalogChanged changed)
         {
-            case GossipEffect.CatalogChanged changed:
-                _entriesChanged = true;
-                foreach (CatalogEntry entry in changed.Changed)
-                {
-                    _shown.Void(entry);
-                    _pace.Note(entry, members, now);
-                }
-
-                break;
-            case GossipEffect.CatalogResync resync:
-                _entriesChanged = true;
-                _shown.Void(resync.Origin);
-                _pace.Urge(now);
-                break;
-            case GossipEffect.MemberChanged change:
-                _pace.Note(change, members, now);
-                break;
-            case GossipEffect.MemberForgotten forgotten:
-                _pace.Forget(forgotten.Member.Id, now);
-                break;
-            default:
-                break;
+            _entriesChanged = true;
+            foreach (CatalogEntry entry in changed.Changed)
+            {
+                _shown.Void(entry);
+            }
+        }
+        else if (effect is GossipEffect.CatalogResync resync)
+        {
+            _entriesChanged = true;
+            _shown.Void(resync.Origin);
         }
     }
 

@@ -41,7 +41,33 @@ internal sealed class ViewPace(NodeId self, CanWait canWait)
     /// <summary>Notes a change that can wait.</summary>
     public void Note(int members, TimeSpan now) => DueBy(now < _hurriesUntil ? now : now + LargeCluster.Pause(members, PerMember, Longest));
 
-    public void Note(CatalogEntry entry, int members, TimeSpan now)
+    public void Note(GossipEffect effect, int members, TimeSpan now)
+    {
+        switch (effect)
+        {
+            case GossipEffect.CatalogChanged changed:
+                foreach (CatalogEntry entry in changed.Changed)
+                {
+                    NoteFact(entry, members, now);
+                }
+
+                break;
+            case GossipEffect.MemberChanged change:
+                NoteMember(change, members, now);
+                break;
+            case GossipEffect.MemberForgotten forgotten:
+                _appeared.Remove(forgotten.Member.Id);
+                Urge(now);
+                break;
+            case GossipEffect.CatalogResync:
+                Urge(now);
+                break;
+            default:
+                break;
+        }
+    }
+
+    private void NoteFact(CatalogEntry entry, int members, TimeSpan now)
     {
         bool isOfNewcomer = !_appeared.TryGetValue(entry.Origin, out TimeSpan since) || now - since < Arrival;
         if (entry.Origin == self || !canWait(entry, isOfNewcomer))
@@ -52,7 +78,7 @@ internal sealed class ViewPace(NodeId self, CanWait canWait)
         Note(members, now);
     }
 
-    public void Note(GossipEffect.MemberChanged change, int members, TimeSpan now)
+    private void NoteMember(GossipEffect.MemberChanged change, int members, TimeSpan now)
     {
         (Member? before, Member after) = (change.Before, change.After);
         _appeared.TryAdd(after.Id, now);
@@ -69,12 +95,6 @@ internal sealed class ViewPace(NodeId self, CanWait canWait)
         }
 
         Note(members, now);
-    }
-
-    public void Forget(NodeId member, TimeSpan now)
-    {
-        _appeared.Remove(member);
-        Urge(now);
     }
 
     private void DueBy(TimeSpan time) => Due = time < Due ? time : Due;

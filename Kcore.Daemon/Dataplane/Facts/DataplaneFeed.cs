@@ -50,9 +50,10 @@ internal sealed partial class DataplaneFeed(
 
     private readonly OwnNicFacts _nics = new(time);
     private readonly IntentBuilder _builder = new() { ObstacleTo = HostSubnets.ObstacleTo, IsRouter = options.Router };
+    private readonly Derived<HostObservations, string> _gone = new(seen => seen.Gone);
     private DataplaneIntent? _intended;
     private DataplaneIntent? _last;
-    private (CatalogSnapshot, Underlay, AttachmentSet, HostObservations) _builtFrom;
+    private (CatalogSnapshot, Underlay, AttachmentSet, string) _builtFrom;
     private OwnState? _stated;
     private bool _isCleared;
 
@@ -89,7 +90,7 @@ internal sealed partial class DataplaneFeed(
         Underlay link = read.Read(underlay);
         CatalogSnapshot facts = read.Read(catalog.Current);
         AttachmentSet wanted = read.Read(attachments.Current);
-        HostObservations seen = read.Read(hosts);
+        HostObservations seen = read.Read(hosts, _gone.Of);
         ledger.StatusNow(read);
 
         // Until the node is in a cluster, its wanted state is unknown and the kernel stays unchanged. A node that was removed from its cluster also keeps
@@ -113,10 +114,10 @@ internal sealed partial class DataplaneFeed(
 
         // While an address of the host conflicts with an IPv6 prefix, rebuild the intent every time. No input signals the removal of that address.
         bool isComplete = _last?.Overlays.All(o => o.Obstacle6 is null or HostSubnets.NoIpv6) == true;
-        _last = isComplete && _builtFrom == (facts, link, wanted, seen)
+        _last = isComplete && _builtFrom == (facts, link, wanted, _gone.Of(seen))
             ? IntentBuilder.Renew(_last!, self, link, facts, wanted, heldBack, UnderlayWatch.MtuOf, uplinks)
             : _builder.Next(self, link, link.Gateway, facts, wanted, heldBack, UnderlayWatch.MtuOf, seen, uplinks);
-        _builtFrom = (facts, link, wanted, seen);
+        _builtFrom = (facts, link, wanted, _gone.Of(seen));
         Intend(_last);
         if (!self.VxlanDisabled && facts.View.Networks.Values.Any(n => IntentBuilder.IsHere(n, self.Id) && IntentBuilder.IsEncrypted(n)))
         {

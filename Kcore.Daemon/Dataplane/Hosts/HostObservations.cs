@@ -24,6 +24,9 @@ internal sealed record HostObservations(FrozenDictionary<NodeId, HostState> Stat
 {
     public static HostObservations None { get; } = new(FrozenDictionary<NodeId, HostState>.Empty, null);
 
+    /// <summary>A text that changes only if <see cref="IsGone"/> does for some node.</summary>
+    public string Gone => string.Join(' ', States.Where(s => s.Value == HostState.Silent).Select(s => s.Key).Order());
+
     /// <summary>True if the node's daemon and its host are both dead, so frames to this node are lost.</summary>
     public bool IsGone(NodeId node) => Of(node) == HostState.Silent;
 

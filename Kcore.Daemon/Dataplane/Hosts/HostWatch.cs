@@ -54,7 +54,7 @@ internal sealed record HostWatchRules
 /// </summary>
 internal sealed class HostWatch(HostWatchRules rules)
 {
-    private readonly SortedDictionary<NodeId, Host> _hosts = [];
+    private readonly Dictionary<NodeId, Host> _hosts = [];
     private FrozenDictionary<NodeId, HostState> _states = FrozenDictionary<NodeId, HostState>.Empty;
 
     /// <summary>When <see cref="Ask"/> must be called next. Null if there is no host to ask.</summary>
@@ -113,6 +113,9 @@ internal sealed class HostWatch(HostWatchRules rules)
     {
         foreach (Host host in _hosts.Values.Where(h => h.Address.Equals(address)))
         {
+            // The next request was planned for a host that might not answer.
+            bool wasOpen = host is { Status: MemberStatus.Alive, State: HostState.Unknown, AskedAt: not null };
+            host.AskAt = wasOpen ? NextRoutine(host.AskAt - rules.Introduction) : host.AskAt;
             host.Forget();
             host.State = HostState.Answers;
         }
@@ -178,8 +181,10 @@ internal sealed class HostWatch(HostWatchRules rules)
         { State: HostState.Silent } => now + (rules.Doubtful * Math.Max(1, silent / rules.SilentAtFullPace)),
         { Status: not MemberStatus.Alive } => now + rules.Doubtful,
         { State: HostState.Unknown } or { State: HostState.Answers, Unanswered: > 0 } => now + rules.Introduction,
-        _ => rules.RoutineRound * Math.Floor((now + rules.Routine) / rules.RoutineRound),
+        _ => NextRoutine(now),
     };
+
+    private TimeSpan NextRoutine(TimeSpan asked) => rules.RoutineRound * Math.Floor((asked + rules.Routine) / rules.RoutineRound);
 
     private sealed class Host(IPAddress address)
     {

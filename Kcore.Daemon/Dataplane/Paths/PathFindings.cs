@@ -11,18 +11,16 @@ namespace Kcore.Daemon.Dataplane.Paths;
 internal sealed class PathFindings(
     LocalNode self, CatalogHub catalog, Published<Underlay> underlay, PathObservationSets paths, Published<HostObservations> hosts) : IFindingSource
 {
+    private readonly Derived<CatalogView, int[]> _mtus = new(view =>
+        [.. view.Nodes.Where(n => n.Key != self.Id && n.Value is { IsWitness: false, UnderlayMtu: > 0 }).Select(n => PathMtu.Limit(n.Value.UnderlayMtu, view))]);
+
     public IEnumerable<Finding> Findings
     {
         get
         {
             CatalogSnapshot now = catalog.Current.Current;
             Underlay local = underlay.Current;
-            int[] others =
-            [
-                .. now.View.Nodes
-                    .Where(n => n.Key != self.Id && n.Value is { IsWitness: false, UnderlayMtu: > 0 })
-                    .Select(n => PathMtu.Limit(n.Value.UnderlayMtu, now.View)),
-            ];
+            int[] others = _mtus.Of(now.View);
             KeyValuePair<NodeId, PathObservation>[] sights = [.. paths.Current.SelectMany(p => p.Paths.OrderBy(s => s.Key))];
             int narrowest = sights.Select(s => MtuAdvice.CarriedBy(s.Value, local)).OfType<int>().Concat(others).Append(local.Mtu).Min();
             if (!self.IsWitness && MtuDifference.Of(local, others, narrowest) is { } mtu)

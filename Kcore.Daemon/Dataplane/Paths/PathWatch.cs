@@ -23,7 +23,7 @@ internal sealed record PathPeer(NodeId Node, IPAddress Address, bool IsAlive);
 /// </summary>
 internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, bool isEncrypted = false)
 {
-    private readonly SortedDictionary<NodeId, Path> _paths = [];
+    private readonly Dictionary<NodeId, Path> _paths = [];
     private FrozenDictionary<NodeId, PathObservation> _sights = FrozenDictionary<NodeId, PathObservation>.Empty;
     private int _fullBytes;
 

@@ -23,6 +23,9 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
     /// <summary>True if the addresses of the other nodes have changed.</summary>
     public bool HasOtherNodes { get; private init; }
 
+    /// <summary>True if the kernel needs no change: other nodes have come or gone, and this one has no tunnels.</summary>
+    public bool IsEmpty => Added.IsEmpty && Removed.IsEmpty && !Members.Both.Any() && !Remote.Entries.Any();
+
     /// <summary>Returns null if the states differ in anything else, or if the difference needs a comparison with other parts of the state.</summary>
     public static NicChange? Between(DesiredState before, DesiredState now)
     {
@@ -77,10 +80,9 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
 
         // The port of a guest with rules must be deleted before its elements, and the first and the last one of them also change chains.
         WantedNetwork[] nics = [.. added, .. removed];
-        bool isEmpty = nics.Length == 0 && !members.Both.Any() && !nodes.Both.Any() && !remote.Entries.Any();
-        return isEmpty || nics.Any(n => !n.IsSeparable || n.Nic?.Filter is not null) || !remote.IsApartFrom(nics.Select(n => n.Nic!))
-            ? null
-            : new NicChange([.. added], [.. removed]) { Members = members, Remote = remote, HasOtherNodes = nodes.Both.Any() };
+        var all = new NicChange([.. added], [.. removed]) { Members = members, Remote = remote, HasOtherNodes = nodes.Both.Any() };
+        bool isSame = all is { IsEmpty: true, HasOtherNodes: false };
+        return isSame || nics.Any(n => !n.IsSeparable || n.Nic?.Filter is not null) || !remote.IsApartFrom(nics.Select(n => n.Nic!)) ? null : all;
     }
 
     /// <summary>The devices of these NICs on this node.</summary>

@@ -50,7 +50,8 @@ internal sealed partial class ReserveLoop(
         Dictionary<NetworkUid, int> wanted = view.Networks.Values
             .Where(n => n is { Conflict: null, Spec.EmergencyReserve: > 0 } && view.Pools.ContainsKey(n.Uid))
             .ToDictionary(n => n.Uid, n => isServing ? n.Spec.EmergencyReserve : 0);
-        return quorum.Current.HasQuorum && view.Admissions.Any(a => a.Node == self.Id) ? ReserveUpkeep.Due(book, wanted, nics, _confirmed) : [];
+        ImmutableArray<ReserveStep> steps = ReserveUpkeep.Due(book, wanted, nics, _confirmed);
+        return !steps.IsEmpty && quorum.Current.HasQuorum && view.Admissions.Any(a => a.Node == self.Id) ? steps : [];
     }
 
     protected override async Task<StepFailure?> DoAsync(ReserveStep step, CancellationToken token)

@@ -32,8 +32,9 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
 
     public ImmutableArray<ScheduleState> StatesOf(CatalogSnapshot now)
     {
-        HashSet<string> live = Live(now);
-        return [.. BackupSchedule.All(now.View).Select(s => ScheduleState.Of(s, now.View, live, time.GetUtcNow(), Zone))];
+        ImmutableArray<BackupSchedule> schedules = BackupSchedule.All(now.View);
+        HashSet<string> live = schedules.IsEmpty ? [] : Live(now);
+        return [.. schedules.Select(s => ScheduleState.Of(s, now.View, live, time.GetUtcNow(), Zone))];
     }
 
     /// <exception cref="RefusedException">NotFound.</exception>

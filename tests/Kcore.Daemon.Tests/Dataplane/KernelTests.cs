@@ -15,6 +15,40 @@ namespace Kcore.Daemon.Tests.Dataplane;
 public sealed class KernelTests
 {
     [SkippableFact]
+    public async Task A_new_node_needs_no_complete_pass_and_its_entries_are_still_repaired()
+    {
+        await using KernelLab lab = new();
+        LabNode node = lab.AddNode(1);
+        node.Start();
+        OverlayIntent overlay = LabNode.Overlay();
+        await node.ConvergeAsync(With(2));
+
+        // The notifications of new devices arrive for a while and cause passes. The join that follows them must not.
+        int last = 2;
+        await Until.SeenAsync("a join without a complete pass", async () =>
+        {
+            long passes = node.Loop.CompletePasses;
+            await node.ConvergeAsync(With(++last));
+            await node.ConvergeAsync(With(++last));
+            return node.Loop.CompletePasses == passes ? null : $"the join of node {last} caused one";
+        });
+
+        Assert.Equal(last - 1, Fdb(node, "vxlan14458").Count(e => e.StartsWith("00:00:00:00:00:00", StringComparison.Ordinal)));
+        KernelLab.In(node.Namespace, $"bridge fdb del 00:00:00:00:00:00 dev vxlan14458 dst {Intents.Vtep(last)} self");
+        await KernelLab.UntilAsync(() => !node.Repairs.IsEmpty, "the repair");
+        Assert.Contains($"00:00:00:00:00:00 dst {Intents.Vtep(last)} self permanent", Fdb(node, "vxlan14458"));
+
+        DataplaneIntent With(int nodes)
+        {
+            int[] others = [.. Enumerable.Range(2, nodes - 1)];
+            return new DataplaneIntent(node.Self, [overlay with { Peers = [.. others.Select(LabNode.Peer)] }], [.. others.Select(Intents.Vtep)])
+            {
+                Transit = Intents.Transit(150, others),
+            };
+        }
+    }
+
+    [SkippableFact]
     public async Task Guests_of_one_overlay_on_two_nodes_reach_each_other_and_damage_is_repaired_within_a_second_112()
     {
         await using KernelLab lab = new();

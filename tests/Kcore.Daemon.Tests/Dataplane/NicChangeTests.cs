@@ -9,6 +9,9 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>Changes of NICs that are planned without the rest of the state.</summary>
 public sealed class NicChangeTests
 {
+    // The intents of unchanged NICs stay the same objects, as in the daemon.
+    private static readonly OverlayIntent _prod = Intents.Prod, _second = Second;
+
     [Fact]
     public void Changed_NICs_alone_lead_to_the_same_state_as_a_comparison_of_everything()
     {
@@ -58,8 +61,6 @@ public sealed class NicChangeTests
         Assert.Null(Between(intent, intent with { Self = intent.Self with { UnderlayMtu = 9000 } }));
         Assert.Null(Between(intent, intent with { Self = intent.Self with { DeletionsHeldBack = "a test" } }));
         Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod] }));
-        Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { Peers = [] }, Second] }));
-        Assert.Null(Between(intent, intent with { VtepMembers = [] }));
 
         // The MAC is that of a NIC on another node, so the entry for that node is wrong now.
         Assert.Null(Between(intent, intent with { Overlays = [Intents.Prod with { LocalNics = [Intents.Tap("web-03", 2)] }, Second] }));
@@ -72,6 +73,49 @@ public sealed class NicChangeTests
 
         // A new request for the same state reads everything again.
         Assert.Null(Between(intent, intent));
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(200)]
+    public void A_node_that_comes_or_goes_changes_only_its_own_entries(int nodes)
+    {
+        DesiredState before = DesiredStateBuilder.From(WithNodes(nodes));
+        DesiredState after = DesiredStateBuilder.From(WithNodes(nodes + 1), before);
+        ModelKernel kernel = new();
+        Apply(kernel, Planner.Plan(before, kernel.Observe(before)));
+        foreach ((DesiredState from, DesiredState to) in new[] { (before, after), (after, DesiredStateBuilder.From(WithNodes(nodes), after)) })
+        {
+            NicChange change = Assert.IsType<NicChange>(NicChange.Between(from, to));
+
+            // A flood entry in each overlay, and the MAC and the neighbour in the transit network.
+            Assert.Equal(4, change.Remote.Steps.Count());
+            Assert.Empty(change.Devices);
+            Assert.Equal([("inet vteps4", Intents.Vtep(nodes + 1).ToString())], change.NftElements.Both);
+            change.Remote.Steps.ToList().ForEach(kernel.Apply);
+            NftTables tables = kernel.State.Nft!;
+            kernel.Apply(new DataplaneStep.ReplaceNft(tables.With(change.NftElements.Gone, change.NftElements.New), tables, new Origin("", null, "a test")));
+            Assert.True(Planner.Plan(to, kernel.Observe(to)).IsEmpty);
+        }
+
+        static DataplaneIntent WithNodes(int last)
+        {
+            int[] others = [.. Enumerable.Range(2, last - 1)];
+            ImmutableArray<PeerIntent> peers = [.. others.Select(LabNode.Peer)];
+            return Intents.With(_prod with { Peers = peers }, _second with { Peers = peers }) with
+            {
+                VtepMembers = [.. others.Select(Intents.Vtep)],
+                Transit = Intents.Transit(150, others),
+            };
+        }
+    }
+
+    [Fact]
+    public void Without_tunnels_another_node_changes_nothing()
+    {
+        DataplaneIntent intent = Intents.With() with { Locals = [Intents.Office] };
+
+        Assert.True(Between(intent, intent with { VtepMembers = [Intents.Vtep(9)] }) is { IsEmpty: true, HasOtherNodes: true });
     }
 
     [Fact]

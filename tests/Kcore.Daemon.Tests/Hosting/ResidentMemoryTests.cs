@@ -6,6 +6,7 @@ public sealed class ResidentMemoryTests
 {
     [Theory]
     [InlineData("r--p", "/opt/my tools/kcored", 0, 0, true)]
+    [InlineData("r-xp", "/opt/my tools/kcored", 0, 0, true)]
     [InlineData("r--p", "/opt/my tools/kcored", 4, 0, false)]
     [InlineData("r--p", "/opt/my tools/kcored", 0, 4, false)]
     [InlineData("rw-p", "/opt/my tools/kcored", 0, 0, false)]

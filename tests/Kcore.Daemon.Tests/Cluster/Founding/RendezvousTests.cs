@@ -39,6 +39,43 @@ public sealed class RendezvousTests : IDisposable
         Assert.Equal("192.0.2.66", Assert.Single(_rendezvous.Places.Guessed).ToString());
     }
 
+    [Theory]
+    [InlineData(40)]
+    [InlineData(400)]
+    public void All_members_of_a_large_cluster_together_greet_a_stranger_about_twice_a_round(int members)
+    {
+        _rendezvous.Add(Announced("192.0.2.66", new RingFingerprints(_ring).Active), TimeSpan.Zero);
+
+        // This member stands for all of them, in 50 rounds.
+        Assert.Equal(0, Greetings(TimeSpan.FromSeconds(3)));
+        Assert.InRange(Greetings(TimeSpan.FromSeconds(6)), 70, 130);
+
+        int Greetings(TimeSpan now) => Enumerable.Range(0, 50 * members).Sum(_ => _rendezvous.DueForMember(members, [], now).Count);
+    }
+
+    [Fact]
+    public void A_member_of_a_large_cluster_greets_its_own_callers_unless_they_are_members()
+    {
+        IPEndPoint stranger = IPEndPoint.Parse("192.0.2.8:7946"), member = IPEndPoint.Parse("192.0.2.9:7946");
+        _rendezvous.AddCaller(stranger);
+        _rendezvous.AddCaller(member);
+
+        Assert.Equal(stranger, Assert.Single(_rendezvous.DueForMember(400, [member], TimeSpan.Zero)).Endpoint);
+    }
+
+    [Fact]
+    public void Many_nodes_without_a_cluster_greet_only_those_that_may_have_one()
+    {
+        string key = new RingFingerprints(_ring).Active;
+        foreach (int host in Enumerable.Range(1, 50))
+        {
+            DiscoveredPeer peer = Announced($"192.0.2.{host}", key);
+            _rendezvous.Add(host == 30 ? peer with { Node = peer.Node with { ClusterId = 7 } } : peer, TimeSpan.Zero);
+        }
+
+        Assert.Equal("192.0.2.30:7946", Assert.Single(_rendezvous.DueForSeeker(TimeSpan.Zero)).Endpoint.ToString());
+    }
+
     public void Dispose()
     {
         _tls.Dispose();

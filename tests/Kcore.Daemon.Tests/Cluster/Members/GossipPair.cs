@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Members;
 using Kcore.Daemon.Cluster.Streams;
@@ -82,6 +83,7 @@ internal sealed class GossipPair : IAsyncDisposable
                 Identity = identity,
                 View = View,
                 Observer = Heard,
+                CanWait = FactUrgency.CanWait,
                 Random = new Random((int)id),
                 Time = time,
                 Started = started,

@@ -99,6 +99,35 @@ public sealed class EventLogTests : IDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
     }
 
+    [Fact]
+    public async Task Routine_events_share_a_flush_but_no_reader_waits_for_them()
+    {
+        EventLog log = NewLog();
+        using var stop = new CancellationTokenSource();
+        long commits = _test.Database.Commits;
+        log.AddRoutine("First", "1", "b");
+        Task running = log.RunAsync(stop.Token);
+        foreach (int number in Enumerable.Range(0, 49))
+        {
+            log.AddRoutine("MemberJoined", $"{number}", "b");
+        }
+
+        Assert.Equal(commits, _test.Database.Commits);
+        Assert.Equal(50, log.Since(0, 100).Count);
+        Assert.Equal(commits + 1, _test.Database.Commits);
+
+        using (log.Follow())
+        {
+            log.AddRoutine("Followed", "f", "b");
+            await log.Latest.WhenAsync(t => t == "Followed", stop.Token).WaitAsync(Until.Patience);
+        }
+
+        log.AddRoutine("Last", "l", "b");
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
+        Assert.Equal("Last", NewLog().Last(1, vm: null)[0].Type);
+    }
+
     public void Dispose() => _test.Dispose();
 
     private static async Task WrittenAsync(EventLog log, string last)

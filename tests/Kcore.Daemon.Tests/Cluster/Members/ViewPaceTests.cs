@@ -1,0 +1,87 @@
+using System.Net;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Members;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Tests.Cluster.Members;
+
+public sealed class ViewPaceTests
+{
+    private const int Many = 100;
+    private static readonly TimeSpan Start = TimeSpan.FromSeconds(100);
+    private static readonly TimeSpan Wait = TimeSpan.FromSeconds(2);
+
+    private readonly ViewPace _pace = new(new NodeId(1), FactUrgency.CanWait);
+
+    [Theory]
+    [InlineData(3, 0)]
+    [InlineData(16, 0)]
+    [InlineData(32, 400)]
+    [InlineData(500, 2000)]
+    public void All_changes_of_a_join_share_one_view_in_a_large_cluster(int members, int milliseconds)
+    {
+        _pace.Note(Change(2, null, MemberStatus.Alive), members, Start);
+        foreach (FactKind kind in (FactKind[])[FactKind.Node, FactKind.Keys, FactKind.Processor, FactKind.Claim, FactKind.Participation])
+        {
+            _pace.Note(Fact(2, kind), members, Start + TimeSpan.FromMilliseconds(300));
+        }
+
+        Assert.Equal(Start + TimeSpan.FromMilliseconds(milliseconds), _pace.Due);
+    }
+
+    [Theory]
+    [InlineData(2, (int)FactKind.Nic)]
+    [InlineData(2, (int)FactKind.Lease)]
+    [InlineData(2, (int)FactKind.Protection)]
+    [InlineData(2, (int)FactKind.Node)]
+    [InlineData(2, 999)]
+    [InlineData(1, (int)FactKind.Participation)]
+    public void What_guests_and_commands_wait_for_appears_at_once(int origin, int kind)
+    {
+        _pace.Note(Change(2, null, MemberStatus.Alive), Many, TimeSpan.Zero);
+        _pace.Published();
+
+        _pace.Note(Fact(origin, (FactKind)kind), Many, Start);
+
+        Assert.Equal(Start, _pace.Due);
+    }
+
+    [Fact]
+    public void The_first_death_appears_at_once_and_the_next_ones_together()
+    {
+        _pace.Note(Change(2, MemberStatus.Alive, MemberStatus.Suspect), Many, Start);
+        Assert.Equal(Start + Wait, _pace.Due);
+        _pace.Note(Change(2, MemberStatus.Suspect, MemberStatus.Dead), Many, Start);
+        Assert.Equal(Start, _pace.Due);
+        _pace.Published();
+
+        foreach (int member in Enumerable.Range(3, 50))
+        {
+            _pace.Note(Change(member, MemberStatus.Suspect, MemberStatus.Dead), Many, Start + TimeSpan.FromMilliseconds(member));
+        }
+
+        Assert.Equal(Start + (Wait / 2), _pace.Due);
+    }
+
+    [Fact]
+    public void Nothing_waits_while_a_caller_does()
+    {
+        _pace.Note(Fact(2, FactKind.Admission), Many, Start);
+        _pace.Hurry(Start);
+        Assert.Equal(Start, _pace.Due);
+        _pace.Published();
+
+        _pace.Note(Fact(3, FactKind.Admission), Many, Start + (Wait / 2));
+
+        Assert.Equal(Start + (Wait / 2), _pace.Due);
+    }
+
+    private static GossipEffect.CatalogChanged Fact(int origin, FactKind kind) =>
+        new([CatalogEntry.Create(new NodeId((uint)origin), "key", 1, (ushort)kind, EntryFlags.None, new byte[] { 1 })]);
+
+    private static GossipEffect.MemberChanged Change(int id, MemberStatus? before, MemberStatus after)
+    {
+        var member = new Member { Id = new NodeId((uint)id), Name = "a", Epoch = 1, BootNonce = 1, RaftPort = 1, Endpoint = new IPEndPoint(id, 1) };
+        return new GossipEffect.MemberChanged(before is { } status ? member with { Status = status } : null, member with { Status = after }, null);
+    }
+}
