@@ -51,7 +51,7 @@ public sealed class GossipCore : IMemberListener
             Name = self.Name,
         });
         _health = new LocalHealth(options);
-        _strain = new Strain(_turn);
+        _strain = new Strain(_turn, _members);
         _outbox = new Outbox(_turn, _members, restored);
         _streams = new OutboundStreams(_turn, _members, _strain);
         _rumors = new Disseminator(_turn, _outbox, _members, restored, _health, _strain);
@@ -98,6 +98,9 @@ public sealed class GossipCore : IMemberListener
 
     /// <summary>0 if this node is healthy. A higher value means that its own probes are less reliable.</summary>
     public int HealthScore => _health.Score;
+
+    /// <summary>True while this node or its peers are short of processor time. The caller should then put off work that causes traffic.</summary>
+    public bool IsStrained => _strain.IsOn;
 
     /// <summary>The number of datagrams and streams that violated the format.</summary>
     public long MalformedInputs => _frames.Malformed;

@@ -33,7 +33,10 @@ public sealed record GossipOptions
     /// <summary>If a deadline is handled this late, this node was stopped. Missing answers then prove nothing about other members.</summary>
     public TimeSpan StallThreshold { get; init; } = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>While this node or its peers are short of processor time, a member must be silent for this much longer before this node accuses it.</summary>
+    /// <summary>
+    /// While this node or its peers are short of processor time, a member must be silent for this much longer before this node accuses it. The time holds
+    /// for up to ten members, and is added again for each further power of ten.
+    /// </summary>
     public TimeSpan StrainPatience { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>If this node has had too little contact for this long, it reports itself as isolated.</summary>

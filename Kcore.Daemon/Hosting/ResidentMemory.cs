@@ -17,6 +17,8 @@ internal static partial class ResidentMemory
     // MADV_DONTNEED_LOCKED of madvise(2), since Linux 5.18. Older kernels refuse it, and the pages stay.
     private const int NotNeededLocked = 24;
 
+    private const int MostTries = 20;
+
     /// <summary>A daemon has found its cluster and configured the kernel within this time.</summary>
     private static readonly TimeSpan Start = TimeSpan.FromSeconds(15);
 
@@ -35,12 +37,32 @@ internal static partial class ResidentMemory
     /// </summary>
     public static async Task ReleaseAfterStartAsync(TimeProvider time, CancellationToken token)
     {
-        await Task.Delay(Start, time, token);
+        // The collection stops all threads. On a host that is short of processor time, that would last for seconds.
+        for (int tries = 0; tries < MostTries; tries++)
+        {
+            await Task.Delay(Start, time, token);
+            if (await IsPunctualAsync(time, token))
+            {
+                break;
+            }
+        }
+
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         foreach ((nuint start, nuint end) in UnchangedData(await File.ReadAllLinesAsync("/proc/self/smaps", token), Environment.ProcessPath))
         {
             _ = Advise(start, end - start, NotNeededLocked);
         }
+    }
+
+    private static async Task<bool> IsPunctualAsync(TimeProvider time, CancellationToken token)
+    {
+        long begun = time.GetTimestamp();
+        for (int i = 0; i < 5; i++)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(10), time, token);
+        }
+
+        return time.GetElapsedTime(begun) < TimeSpan.FromMilliseconds(100);
     }
 
     /// <summary>Returns the read-only mappings of a file that still equal it. The loader has written to others, and these changes must stay.</summary>

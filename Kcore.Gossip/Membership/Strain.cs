@@ -4,7 +4,7 @@ namespace Kcore.Gossip;
 /// Notices that this node or its peers are short of processor time: its own deadlines pass, or answers arrive late. Suspicions, streams and repairs would
 /// take even more of it and lead to further suspicions. A strained node therefore waits longer before it accuses a member, and starts less work.
 /// </summary>
-internal sealed class Strain(Turn turn)
+internal sealed class Strain(Turn turn, MemberTable members)
 {
     /// <summary>Something that happens this much too late is a sign of strain.</summary>
     public static readonly TimeSpan Late = TimeSpan.FromMilliseconds(100);
@@ -24,7 +24,7 @@ internal sealed class Strain(Turn turn)
     public double Price => IsOn ? Slower : 1;
 
     /// <summary>The additional time that a silent member gets. It is limited, because a cluster of busy hosts must still notice a crash.</summary>
-    public TimeSpan Patience => IsOn ? turn.Options.StrainPatience : TimeSpan.Zero;
+    public TimeSpan Patience => IsOn ? turn.Options.StrainPatience * Math.Max(1, Math.Log10(members.ActiveCount)) : TimeSpan.Zero;
 
     /// <summary>This node has handled a deadline late.</summary>
     public void OnOwnDelay(NodeId self) => Note(self, mayRepeat: true);

@@ -36,6 +36,7 @@ internal sealed partial class MdnsDiscovery(
 
     private Announcement? _wanted;
     private Announcement? _announced;
+    private volatile bool _hasAsked;
     private int _members = 1;
     private TimeSpan _nextScan;
     private TimeSpan _wakesAt;
@@ -43,6 +44,9 @@ internal sealed partial class MdnsDiscovery(
 
     /// <summary>Sightings of other nodes, repeated while a node answers. The channel completes when the loop ends.</summary>
     public ChannelReader<DiscoveredPeer> Sightings => _sightings.Reader;
+
+    /// <summary>False while the first query is still to be sent.</summary>
+    public bool HasAsked => _hasAsked;
 
     private TimeSpan Now => time.GetElapsedTime(_start);
 
@@ -112,6 +116,7 @@ internal sealed partial class MdnsDiscovery(
             _engine.HandleDeadline(now, _effects);
         }
 
+        _hasAsked |= _listeners.Count == 0 || now >= EarlyPeriod || _effects.Exists(e => e is MdnsEffect.Send { Message.IsResponse: false });
         Apply();
         TimeSpan next = _engine.NextDeadline < _nextScan ? _engine.NextDeadline : _nextScan;
         if (input.Datagram is null || next != _wakesAt || next <= Now)

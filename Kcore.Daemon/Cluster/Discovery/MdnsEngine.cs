@@ -23,7 +23,7 @@ internal abstract record MdnsEffect
 /// and random numbers are inputs, and the results are effects.
 /// <para>
 /// Every node receives every answer, and any member leads to its cluster. The members of a <see cref="LargeCluster"/> therefore act like one responder:
-/// a few of them answer a query (as in §7.4), and one of them queries for all (§7.3).
+/// a few of them answer a query (as in §7.4), and one of them queries for all (§7.3). Many nodes that look for a cluster do the same.
 /// </para>
 /// </summary>
 internal sealed class MdnsEngine(Random random)
@@ -164,7 +164,8 @@ internal sealed class MdnsEngine(Random random)
         }
 
         bool onlyBrowses = query.Questions.All(question => question.Type == DnsType.Ptr);
-        bool isShared = onlyBrowses && LargeCluster.Is(_members);
+        int crowd = Math.Max(_members, link.Peers.Count);
+        bool isShared = onlyBrowses && LargeCluster.Is(crowd);
         if (isShared)
         {
             (link.NextQuery, link.QueryInterval) = (SharedQuery(now), QueryIntervalMax);
@@ -182,7 +183,7 @@ internal sealed class MdnsEngine(Random random)
         }
 
         // Several nodes answer the same question, so delay the answer randomly (§6).
-        TimeSpan at = now + Jitter(20, 120 + (isShared ? (int)LargeCluster.Pause(_members, SpreadPerMember, LongestSpread).TotalMilliseconds : 0));
+        TimeSpan at = now + Jitter(20, 120 + (isShared ? (int)LargeCluster.Pause(crowd, SpreadPerMember, LongestSpread).TotalMilliseconds : 0));
         bool isAwaited = link.NextResponse != TimeSpan.MaxValue && link.MissingAnswers is null;
         link.MissingAnswers = isShared && !isAwaited ? EnoughAnswers : null;
         TimeSpan earliest = link.LastTold is { } last ? last + MulticastSpacing : TimeSpan.MinValue;
@@ -268,7 +269,7 @@ internal sealed class MdnsEngine(Random random)
     }
 
     private bool IsFellow(DiscoveredPeer peer) =>
-        peer is { IsGoodbye: false, Node: { ClusterId: not null } node }
+        peer is { IsGoodbye: false, Node: var node }
         && (node.ClusterId, node.ClusterEpoch, node.KeyFingerprint) == (_own?.ClusterId, _own?.ClusterEpoch, _own?.KeyFingerprint);
 
     /// <summary>Returns when to query next unless another node does. The times of the members differ, so that they hear the first query in time.</summary>
@@ -307,7 +308,7 @@ internal sealed class MdnsEngine(Random random)
 
         public IEnumerable<IPAddress> Addresses => Interface.Subnets.Select(subnet => subnet.Address);
 
-        public IEnumerable<(DiscoveredPeer Peer, TimeSpan SeenAt)> Peers => _peers.Values;
+        public IReadOnlyCollection<(DiscoveredPeer Peer, TimeSpan SeenAt)> Peers => _peers.Values;
 
         public TimeSpan QueryInterval { get; set; } = QueryIntervalFirst;
 

@@ -15,7 +15,10 @@ internal sealed partial class ClusterLoop
     /// <summary>How much longer it waits for a node with a smaller id that is about to found one.</summary>
     private static readonly TimeSpan YieldToSmaller = TimeSpan.FromSeconds(3);
 
-    /// <summary>How long a node with an address tries to resolve its seeds before it founds a cluster without them.</summary>
+    /// <summary>Many hosts that start at once need longer.</summary>
+    private static readonly TimeSpan YieldPerCandidate = TimeSpan.FromMilliseconds(300);
+
+    /// <summary>How long a node with an address tries to resolve its seeds, or to reach an announced cluster, before it founds one without them.</summary>
     private static readonly TimeSpan SeedPatience = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan SeekingPause = TimeSpan.FromSeconds(1);
@@ -41,6 +44,7 @@ internal sealed partial class ClusterLoop
         TimeSpan resolveAt = TimeSpan.Zero;
         CandidatePlaces? places = null;
         bool areSeedsKnown = true;
+        bool isLate = false;
         TimeSpan addressSince = began;
         int ring = parts.Ring.Version;
         while (true)
@@ -88,30 +92,55 @@ internal sealed partial class ClusterLoop
             // itself, there is no other cluster to find.
             bool hasAddress = parts.Underlay.Current.HasAddress;
             addressSince = hasAddress ? addressSince : Now();
-            if (!parts.KeyWasMade && (!hasAddress || (!areSeedsKnown && Now() < addressSince + SeedPatience)))
+            bool isUnsure = !areSeedsKnown || isLate || MayMissCluster();
+            if (!parts.KeyWasMade && (!hasAddress || (isUnsure && Now() < addressSince + SeedPatience)))
             {
                 foundAt = Now() + ListenBeforeFounding;
             }
 
-            if (mayFound && Now() >= foundAt && (Now() >= foundAt + YieldToSmaller || !SmallerIsAboutToFound()))
+            if (mayFound && Now() >= foundAt && !SmallerIsAboutToFound(foundAt))
             {
                 return await FoundAsync(token);
             }
 
+            // If this host is too busy to wake in time, answers are late as well.
+            TimeSpan slept = Now();
             await sightings.WaitAsync(Pace, parts.Time, endsEarly: true, token);
+            isLate = Now() - slept > 2 * Pace;
         }
     }
 
     /// <summary>Sends a hello to the other nodes. Does nothing while this node has no address at which they could answer.</summary>
-    private async Task<List<Encounter>> AskAsync(List<Candidate> due, TimeSpan longestPause, CancellationToken token) =>
-        due.Count > 0 && parts.Underlay.Current.HasAddress ? await _rendezvous.AskAsync(OwnHello(), due, longestPause, Now(), token) : [];
+    private async Task<List<Encounter>> AskAsync(List<Candidate> due, TimeSpan longestPause, CancellationToken token)
+    {
+        if (due.Count == 0 || !parts.Underlay.Current.HasAddress)
+        {
+            return [];
+        }
+
+        TimeSpan begun = Now();
+        List<Encounter> encounters = await _rendezvous.AskAsync(OwnHello(), due, longestPause, begun, token);
+        _rendezvous.Rest(begun, Now());
+        return encounters;
+    }
 
     /// <summary>
     /// Returns whether a node with a smaller id is about to found a cluster. If several nodes look for one, the smallest founds it and the others
     /// join.
     /// </summary>
-    private bool SmallerIsAboutToFound() => !parts.KeyWasMade && _rendezvous.Candidates.Any(c =>
-        c.Seeker is { } seeker && seeker.CompareTo(parts.Identity.Id) < 0 && c.SeekerHeard > Now() - YieldToSmaller);
+    private bool SmallerIsAboutToFound(TimeSpan foundAt)
+    {
+        TimeSpan patience = YieldToSmaller + LargeCluster.Pause(_rendezvous.Candidates.Count, YieldPerCandidate, SeedPatience);
+        return !parts.KeyWasMade && Now() < foundAt + patience && _rendezvous.Candidates.Any(c =>
+            c.Seeker is { } seeker && seeker.CompareTo(parts.Identity.Id) < 0 && c.SeekerHeard > Now() - patience);
+    }
+
+    /// <summary>
+    /// Returns whether a cluster may exist that has not answered yet. A second one would be a risk: if neither has an address pool, the existing one may be
+    /// the one that dissolves, however large it is.
+    /// </summary>
+    private bool MayMissCluster() => parts.Discovery is { HasAsked: false }
+        || _rendezvous.Candidates.Any(c => c.Hint?.ClusterId is { } id && !_ended.Contains(id) && c.SeekerHeard > Now() - SeedPatience);
 
     private async Task<ClusterRef> FoundAsync(CancellationToken token)
     {
@@ -132,6 +161,7 @@ internal sealed partial class ClusterLoop
             return null;
         }
 
+        TimeSpan begun = Now();
         try
         {
             (_, ReadOnlyMemory<byte> body) = await parts.Connector.CallAsync(
@@ -156,6 +186,7 @@ internal sealed partial class ClusterLoop
         }
         catch (Exception e) when (e is IOException or WireFormatException)
         {
+            _rendezvous.Rest(begun, Now());
             if (_unreached.Add(contact, e.Message, Now()))
             {
                 Log.JoinFailed(_logger, contact, e.Message);

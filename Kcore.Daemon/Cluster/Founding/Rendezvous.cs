@@ -57,8 +57,9 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     private const int MaxCandidates = 1024;
     private const int AskedAtOnce = 8;
 
-    /// <summary>How many greetings all members of a large cluster together send in one round, and how many a node sends that has many candidates.</summary>
-    private const int AskedInLarge = 2;
+    /// <summary>How many members of a large cluster send a greeting in one round.</summary>
+    private const int GreetersInLarge = 2;
+    private const int RestFactor = 5;
 
     /// <summary>A node that announces itself has joined or returned within this time, and the members know it.</summary>
     private static readonly TimeSpan Arrival = TimeSpan.FromSeconds(5);
@@ -69,8 +70,11 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     private readonly HashSet<IPEndPoint> _callers = [];
     private readonly HashSet<string> _unknownSeeds = new(StringComparer.Ordinal);
     private volatile CandidatePlaces _places = new([], []);
+    private TimeSpan _restUntil;
 
-    public IEnumerable<Candidate> Candidates => _candidates.Values;
+    public IReadOnlyCollection<Candidate> Candidates => _candidates.Values;
+
+    private bool IsCrowded => LargeCluster.Is(_candidates.Count);
 
     /// <summary>The addresses of the candidates. A change creates a new object. Thread-safe.</summary>
     public CandidatePlaces Places => _places;
@@ -157,16 +161,11 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         return seeds.IsEmpty || unknown < seeds.Length;
     }
 
-    /// <summary>
-    /// Returns the candidates that a node without a cluster should greet now. If many hosts start at once, a handshake between each pair would keep them
-    /// busy for minutes. Those that announce that they have no cluster either are left out then.
-    /// </summary>
+    /// <summary>Returns the candidates that a node without a cluster should greet now.</summary>
     public List<Candidate> DueForSeeker(TimeSpan now)
     {
         _callers.Clear();
-        return LargeCluster.Is(_candidates.Count)
-            ? Due(_candidates.Values.Where(c => c.Hint is not { ClusterId: null }), AskedInLarge, now)
-            : Due(_candidates.Values, AskedAtOnce, now);
+        return IsCrowded ? [.. OneOfMany(_candidates.Values, now)] : Due(_candidates.Values, now);
     }
 
     /// <summary>
@@ -178,22 +177,37 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
     /// <param name="now">Monotonic time.</param>
     public List<Candidate> DueForMember(int members, HashSet<IPEndPoint> met, TimeSpan now)
     {
-        IEnumerable<Candidate> callers = [.. _callers.Select(_candidates.GetValueOrDefault).OfType<Candidate>()];
+        Candidate[] callers = [.. _callers.Select(_candidates.GetValueOrDefault).OfType<Candidate>().Where(IsStranger)];
         _callers.Clear();
-        if (!LargeCluster.Is(members))
+        if (!IsCrowded && !LargeCluster.Is(members))
         {
-            return Due(_candidates.Values.Where(IsStranger), AskedAtOnce, now);
+            return Due(_candidates.Values.Where(IsStranger), now);
         }
 
-        bool hasTurn = random.Next(members) < AskedInLarge;
-        IEnumerable<Candidate> others = hasTurn ? Due(_candidates.Values.Where(c => now - c.HintSince >= Arrival && IsStranger(c)), 1, now) : [];
-        return Due(callers.Where(IsStranger).Union(others), AskedAtOnce, now);
+        bool hasTurn = random.Next(members) < GreetersInLarge;
+        IEnumerable<Candidate> others = hasTurn ? OneOfMany(_candidates.Values.Where(c => now - c.HintSince >= Arrival && IsStranger(c)), now) : [];
+        return Due(callers.Where(_ => now >= _restUntil).Union(others), now);
 
         bool IsStranger(Candidate candidate) => !met.Contains(candidate.Endpoint);
     }
 
-    private static List<Candidate> Due(IEnumerable<Candidate> candidates, int most, TimeSpan now) =>
-        [.. candidates.Where(c => c.NextTry <= now).OrderBy(c => c.NextTry).Take(most)];
+    /// <summary>
+    /// Notes how long a round of greetings took. If many hosts start at once, their handshakes keep each other from ending in time, and every new attempt
+    /// would add to that. A node with many candidates therefore rests several times as long as the round took.
+    /// </summary>
+    public void Rest(TimeSpan begun, TimeSpan now)
+    {
+        TimeSpan rest = (now - begun) * RestFactor * (0.5 + random.NextDouble());
+        _restUntil = IsCrowded ? now + (rest < LongestRetry ? rest : LongestRetry) : TimeSpan.Zero;
+    }
+
+    private static List<Candidate> Due(IEnumerable<Candidate> candidates, TimeSpan now) =>
+        [.. candidates.Where(c => c.NextTry <= now).OrderBy(c => c.NextTry).Take(AskedAtOnce)];
+
+    /// <summary>Returns at most one candidate, and prefers one that announces a cluster. Those that announce none will call by themselves.</summary>
+    private IEnumerable<Candidate> OneOfMany(IEnumerable<Candidate> candidates, TimeSpan now) => now < _restUntil
+        ? []
+        : candidates.Where(c => c.NextTry <= now && c.Hint is not { ClusterId: null }).OrderBy(c => (c.Hint is null, c.NextTry, random.Next())).Take(1);
 
     /// <summary>Sends a greeting to candidates and returns the answers. The pause before the next one grows up to <paramref name="longestPause"/>.</summary>
     public async Task<List<Encounter>> AskAsync(HelloMessage hello, List<Candidate> due, TimeSpan longestPause, TimeSpan now, CancellationToken token)

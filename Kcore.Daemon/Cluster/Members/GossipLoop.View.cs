@@ -52,7 +52,7 @@ internal sealed partial class GossipLoop
         }
 
         // These values change without an effect of the core. For example, a committed entry without a fact advances the watermark, and so the digest.
-        if (digest != last.Digest || _core.HealthScore != last.HealthScore)
+        if (digest != last.Digest || _core.HealthScore != last.HealthScore || _core.IsStrained != last.IsStrained)
         {
             _pace.Note(_core.MemberCount, Now);
         }
@@ -64,7 +64,7 @@ internal sealed partial class GossipLoop
         }
 
         _pace.Published();
-        GossipView now = last with { Members = _core.Members, HealthScore = _core.HealthScore, HasAgreed = _core.HasAgreed };
+        GossipView now = last with { Members = _core.Members, HealthScore = _core.HealthScore, HasAgreed = _core.HasAgreed, IsStrained = _core.IsStrained };
         if (_entriesChanged || digest != last.Digest)
         {
             now = now with

@@ -19,6 +19,9 @@ internal sealed record GossipView(MembershipView Members, ImmutableArray<OriginE
     /// </summary>
     public bool HasAgreed { get; init; }
 
+    /// <inheritdoc cref="GossipCore.IsStrained"/>
+    public bool IsStrained { get; init; }
+
     /// <summary>When this node's catalog reached the digest, by the clock of the host.</summary>
     public DateTimeOffset Since { get; init; }
 

@@ -13,8 +13,8 @@ internal delegate bool CanWait(CatalogEntry entry, bool isOfNewcomer);
 /// </summary>
 internal sealed class ViewPace(NodeId self, CanWait canWait)
 {
-    private static readonly TimeSpan PerMember = TimeSpan.FromMilliseconds(25);
-    private static readonly TimeSpan Longest = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PerMember = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan Longest = TimeSpan.FromSeconds(4);
 
     /// <summary>A node has published its first facts within this time.</summary>
     private static readonly TimeSpan Arrival = TimeSpan.FromSeconds(5);
@@ -91,7 +91,7 @@ internal sealed class ViewPace(NodeId self, CanWait canWait)
             // The first death appears at once. If half of the cluster is cut off, the others follow in groups.
             bool isFirst = now >= _nextLoss;
             DueBy(isFirst ? now : _nextLoss);
-            _nextLoss = isFirst ? now + (LargeCluster.Pause(members, PerMember, Longest) / 2) : _nextLoss;
+            _nextLoss = isFirst ? now + (LargeCluster.Pause(members, PerMember, Longest) / 4) : _nextLoss;
         }
 
         Note(members, now);

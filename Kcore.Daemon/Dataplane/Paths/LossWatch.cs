@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Daemon.Cluster;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Paths;
@@ -31,9 +32,9 @@ internal sealed class LossWatch(PathRules rules, int bytes)
                 Losses = Losses.Remove(peer.Node);
             }
 
-            if (peer.IsAlive != path.IsAlive)
+            if (peer.IsAlive != path.IsAlive && !LargeCluster.Is(_paths.Count))
             {
-                // Measure again, because packet loss is a frequent reason why gossip suspects a live member.
+                // Measure again, because packet loss is a frequent reason why gossip suspects a live member. Many peers at once would overload it.
                 path.Want(now);
             }
 
@@ -85,7 +86,7 @@ internal sealed class LossWatch(PathRules rules, int bytes)
             {
                 Conclude(node, path, now);
             }
-            else if (path.Nonces.Count > 0 || running < rules.LossAtOnce)
+            else if (path.Nonces.Count > 0 || running < (LargeCluster.Is(_paths.Count) ? 1 : rules.LossAtOnce))
             {
                 running += path.Nonces.Count == 0 ? 1 : 0;
                 var question = new PathQuestion(node, path.Address, nextNonce(), bytes);

@@ -123,7 +123,9 @@ internal sealed partial class PathProber(
                 _observed = facts;
             }
 
-            if (Scope is { } scope)
+            // Late answers would count as lost, and lead to further questions.
+            bool rests = facts.Gossip.IsStrained && LargeCluster.Is(facts.Gossip.Members.Members.Length);
+            if (Scope is { } scope && !rests)
             {
                 foreach (PathQuestion question in _watch.Ask(Now, Uid.NewRandom))
                 {
@@ -134,7 +136,7 @@ internal sealed partial class PathProber(
             }
 
             Publish(facts, link);
-            TimeSpan? next = new[] { _watch.NextDeadline, _loss.NextDeadline }.Min();
+            TimeSpan? next = rests ? null : new[] { _watch.NextDeadline, _loss.NextDeadline }.Min();
             TimeSpan pause = next is { } due ? due - Now : Timeout.InfiniteTimeSpan;
             pause = pause < Breath && pause != Timeout.InfiniteTimeSpan ? Breath : pause;
 

@@ -6,9 +6,17 @@ internal sealed record PathRules
     /// <summary>The interval between two questions to a peer whose path works. With this value, a fault is found within 30 s.</summary>
     public TimeSpan Routine { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>The limit for questions per second to all peers together while their paths work. From 20 peers on, each peer is asked less often.</summary>
+    /// <summary>The limit for questions per second to all peers together while their paths work. From 10 peers on, each peer is asked less often.</summary>
     /// <remarks>A fault of one host is still found within seconds, because all its peers ask it.</remarks>
-    public int RoutinePerSecond { get; init; } = 2;
+    public int RoutinePerSecond { get; init; } = 1;
+
+    /// <summary>
+    /// The limit for all questions per second in a large cluster, after a burst of <see cref="Burst"/>. Unanswered questions are repeated, so a node with
+    /// many slow peers would otherwise keep them slow.
+    /// </summary>
+    public int LargePerSecond { get; init; } = 3;
+
+    public int Burst { get; init; } = 16;
 
     /// <summary>How long a peer receives only small questions after full-size ones were not answered.</summary>
     public TimeSpan FullPause { get; init; } = TimeSpan.FromSeconds(5);
@@ -56,7 +64,7 @@ internal sealed record PathRules
     /// <summary>The pause between two measurements of one path. It keeps the rate of questions below <see cref="AnswersPerSecond"/> of the peer.</summary>
     public TimeSpan LossPause { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The largest number of paths measured at the same time.</summary>
+    /// <summary>The largest number of paths measured at the same time. In a large cluster it is one.</summary>
     public int LossAtOnce { get; init; } = 32;
 
     /// <summary>If an iteration is late by this much, this node was stalled, and questions that were unanswered meanwhile are not counted.</summary>

@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using System.Net;
+using Kcore.Daemon.Cluster;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Paths;
@@ -26,6 +27,10 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
     private readonly Dictionary<NodeId, Path> _paths = [];
     private FrozenDictionary<NodeId, PathObservation> _sights = FrozenDictionary<NodeId, PathObservation>.Empty;
     private int _fullBytes;
+    private TimeSpan _spentUntil;
+    private TimeSpan _queueEnd;
+
+    private TimeSpan Slot => TimeSpan.FromSeconds(1) / rules.LargePerSecond;
 
     /// <summary>When <see cref="Ask"/> must be called next. Null if there is no peer to ask.</summary>
     public TimeSpan? NextDeadline => _paths.Values.Where(p => p.IsAlive).Select(p => (TimeSpan?)p.DueAt).Min();
@@ -164,6 +169,12 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
                 }
             }
 
+            if (!TrySpend(path, now))
+            {
+                path.DueAt = _queueEnd = (_queueEnd > now ? _queueEnd : now) + Slot;
+                continue;
+            }
+
             var question = new PathQuestion(node, path.Address, nextNonce(), SizeFor(path, now));
             path.Open = question;
             path.DueAt = now + rules.Patience;
@@ -171,6 +182,21 @@ internal sealed class PathWatch(PathRules rules, int smallBytes, Random random, 
         }
 
         return questions;
+    }
+
+    /// <summary>Returns whether one more question may be sent now (<see cref="PathRules.LargePerSecond"/>).</summary>
+    private bool TrySpend(Path path, TimeSpan now)
+    {
+        // A path in doubt may overdraw. Otherwise many broken paths would share the questions, and none would get its verdict soon.
+        bool isInDoubt = path is { Misses: > 0, State: not PathState.Broken };
+        TimeSpan spent = (_spentUntil > now ? _spentUntil : now) + Slot;
+        if (LargeCluster.Is(_paths.Count) && !isInDoubt && spent - now > Slot * rules.Burst)
+        {
+            return false;
+        }
+
+        _spentUntil = LargeCluster.Is(_paths.Count) ? spent : now;
+        return true;
     }
 
     private bool Shows(PathObservation sight, Path path) =>

@@ -48,7 +48,7 @@ public sealed class OverloadTests
         _cluster.Crash(crashed, loseWriteBehind: false);
         Overload(TimeSpan.FromSeconds(5));
 
-        _cluster.RunUntil(() => _cluster.Running.All(n => Dead(n).SequenceEqual([crashed.Id])), TimeSpan.FromSeconds(15), "only the crashed node is dead");
+        _cluster.RunUntil(() => _cluster.Running.All(n => Dead(n).SequenceEqual([crashed.Id])), TimeSpan.FromSeconds(20), "only the crashed node is dead");
 
         static IEnumerable<NodeId> Dead(SimulatedNode node) => node.Core!.Members.Members.Where(m => m.Status == MemberStatus.Dead).Select(m => m.Id);
     }

@@ -9,7 +9,7 @@ namespace Kcore.Simulation.Gossip;
 [Trait("Category", "short")]
 public sealed class WorkPerEventTests
 {
-    private static readonly TimeSpan Window = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan Window = TimeSpan.FromSeconds(12);
 
     [Fact]
     public void A_join_costs_each_node_the_same_few_datagrams_one_view_and_no_stream() => Compare(datagrams: 20, views: 1.5, cluster =>

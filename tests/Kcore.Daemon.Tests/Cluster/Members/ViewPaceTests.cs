@@ -9,15 +9,15 @@ public sealed class ViewPaceTests
 {
     private const int Many = 100;
     private static readonly TimeSpan Start = TimeSpan.FromSeconds(100);
-    private static readonly TimeSpan Wait = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Wait = TimeSpan.FromSeconds(4);
 
     private readonly ViewPace _pace = new(new NodeId(1), FactUrgency.CanWait);
 
     [Theory]
     [InlineData(3, 0)]
     [InlineData(16, 0)]
-    [InlineData(32, 400)]
-    [InlineData(500, 2000)]
+    [InlineData(32, 800)]
+    [InlineData(500, 4000)]
     public void All_changes_of_a_join_share_one_view_in_a_large_cluster(int members, int milliseconds)
     {
         _pace.Note(Change(2, null, MemberStatus.Alive), members, Start);
@@ -60,7 +60,7 @@ public sealed class ViewPaceTests
             _pace.Note(Change(member, MemberStatus.Suspect, MemberStatus.Dead), Many, Start + TimeSpan.FromMilliseconds(member));
         }
 
-        Assert.Equal(Start + (Wait / 2), _pace.Due);
+        Assert.Equal(Start + (Wait / 4), _pace.Due);
     }
 
     [Fact]
