@@ -127,14 +127,19 @@ static async Task<int> RunAsync(string? file, Dictionary<string, string?> flags)
 // Null if the daemon was told to stop.
 static async Task<StartAgainException?> RunOnceAsync(DaemonOptions options, DaemonLog log, CancellationToken stoppingToken)
 {
-    using var data = NodeData.Open(options, log.Factory.CreateLogger("Kcore.Daemon"));
+    // Gossip begins first and with raised priority, because the other nodes wait for it while everything on this host starts.
+    ILogger logger = log.Factory.CreateLogger("Kcore.Daemon");
+    var urgency = ThreadUrgency.OfThisThread("start", logger);
+    urgency.Set(true);
+    using var data = NodeData.Open(options, logger);
     await using WebApplication daemon = Build(options, data, log);
     LoopFailure failure = daemon.Services.GetRequiredService<LoopFailure>();
+    daemon.Services.ConnectLedger();
+    daemon.Services.StartFirstLoop();
+    urgency.Set(false);
     try
     {
-        // Gossip begins first, because the other nodes wait for it. The start is short and is not cancelled, so that the host stops that loop too.
-        daemon.Services.ConnectLedger();
-        daemon.Services.StartFirstLoop();
+        // The start is short and is not cancelled, so that the host stops the first loop too.
         await daemon.StartAsync(CancellationToken.None);
     }
     catch (OperationCanceledException) when (daemon.Lifetime.ApplicationStopping.IsCancellationRequested)

@@ -38,14 +38,12 @@ internal static partial class ResidentMemory
     public static async Task ReleaseAfterStartAsync(TimeProvider time, CancellationToken token)
     {
         // The collection stops all threads. On a host that is short of processor time, that would last for seconds.
-        for (int tries = 0; tries < MostTries; tries++)
+        int tries = 0;
+        do
         {
             await Task.Delay(Start, time, token);
-            if (await IsPunctualAsync(time, token))
-            {
-                break;
-            }
         }
+        while (++tries < MostTries && await RunnableAsync(token) > 4 * Environment.ProcessorCount);
 
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         foreach ((nuint start, nuint end) in UnchangedData(await File.ReadAllLinesAsync("/proc/self/smaps", token), Environment.ProcessPath))
@@ -54,15 +52,11 @@ internal static partial class ResidentMemory
         }
     }
 
-    private static async Task<bool> IsPunctualAsync(TimeProvider time, CancellationToken token)
+    /// <summary>Returns how many threads of the host run or wait for a processor (proc_loadavg(5)).</summary>
+    private static async Task<int> RunnableAsync(CancellationToken token)
     {
-        long begun = time.GetTimestamp();
-        for (int i = 0; i < 5; i++)
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(10), time, token);
-        }
-
-        return time.GetElapsedTime(begun) < TimeSpan.FromMilliseconds(100);
+        string[] fields = (await File.ReadAllTextAsync("/proc/loadavg", token)).Split(' ', '/');
+        return fields is [_, _, _, var runnable, ..] && int.TryParse(runnable, CultureInfo.InvariantCulture, out int count) ? count : 0;
     }
 
     /// <summary>Returns the read-only mappings of a file that still equal it. The loader has written to others, and these changes must stay.</summary>

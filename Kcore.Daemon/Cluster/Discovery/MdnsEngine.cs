@@ -77,7 +77,9 @@ internal sealed class MdnsEngine(Random random)
         _members = members;
         foreach (Link link in _links.Values.Where(_ => isNews))
         {
-            (link.NextQuery, link.QueryInterval) = LargeCluster.Is(members) ? (SharedQuery(now), QueryIntervalMax) : (now + Jitter(20, 120), QueryIntervalFirst);
+            (link.NextQuery, link.QueryInterval) = LargeCluster.Is(members)
+                ? (SharedQuery(now), QueryIntervalMax)
+                : (now + Jitter(20, 120), QueryIntervalFirst);
         }
     }
 

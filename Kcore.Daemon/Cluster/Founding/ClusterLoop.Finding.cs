@@ -21,6 +21,10 @@ internal sealed partial class ClusterLoop
     /// <summary>How long a node with an address tries to resolve its seeds, or to reach an announced cluster, before it founds one without them.</summary>
     private static readonly TimeSpan SeedPatience = TimeSpan.FromSeconds(30);
 
+    /// <summary>A node that wakes later than this listens longer, by a multiple of the excess.</summary>
+    private static readonly TimeSpan Punctual = TimeSpan.FromMilliseconds(50);
+    private const int ListenPerLateness = 20;
+
     private static readonly TimeSpan SeekingPause = TimeSpan.FromSeconds(1);
 
     private async Task<ClusterRef> FindAsync(SightingFeed sightings, CancellationToken token)
@@ -44,7 +48,7 @@ internal sealed partial class ClusterLoop
         TimeSpan resolveAt = TimeSpan.Zero;
         CandidatePlaces? places = null;
         bool areSeedsKnown = true;
-        bool isLate = false;
+        TimeSpan lateness = TimeSpan.Zero;
         TimeSpan addressSince = began;
         int ring = parts.Ring.Version;
         while (true)
@@ -92,13 +96,14 @@ internal sealed partial class ClusterLoop
             // itself, there is no other cluster to find.
             bool hasAddress = parts.Underlay.Current.HasAddress;
             addressSince = hasAddress ? addressSince : Now();
-            bool isUnsure = !areSeedsKnown || isLate || MayMissCluster();
+            bool isUnsure = !areSeedsKnown || MayMissCluster();
             if (!parts.KeyWasMade && (!hasAddress || (isUnsure && Now() < addressSince + SeedPatience)))
             {
                 foundAt = Now() + ListenBeforeFounding;
             }
 
-            if (mayFound && Now() >= foundAt && !SmallerIsAboutToFound(foundAt))
+            TimeSpan listened = parts.KeyWasMade ? foundAt : foundAt + (lateness * ListenPerLateness);
+            if (mayFound && Now() >= listened && !SmallerIsAboutToFound(listened))
             {
                 return await FoundAsync(token);
             }
@@ -106,7 +111,8 @@ internal sealed partial class ClusterLoop
             // If this host is too busy to wake in time, answers are late as well.
             TimeSpan slept = Now();
             await sightings.WaitAsync(Pace, parts.Time, endsEarly: true, token);
-            isLate = Now() - slept > 2 * Pace;
+            TimeSpan late = Now() - slept - Pace - Punctual;
+            lateness = late < lateness ? lateness : late < Pace ? late : Pace;
         }
     }
 

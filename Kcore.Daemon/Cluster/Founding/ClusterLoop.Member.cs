@@ -13,7 +13,7 @@ internal sealed partial class ClusterLoop
     /// <summary>How many stored addresses of a large cluster are greeted at once. Any member that answers names all others.</summary>
     private const int FirstContacts = 4;
 
-    /// <summary>For this long after gossip has started, the stored addresses tell the size of the cluster better than the members that have answered.</summary>
+    /// <summary>For this long after gossip has started, the stored addresses tell the size of the cluster better than the members do.</summary>
     private static readonly TimeSpan Gathering = TimeSpan.FromSeconds(20);
 
     private readonly Random _random = new(RandomNumberGenerator.GetInt32(int.MaxValue));
@@ -57,7 +57,8 @@ internal sealed partial class ClusterLoop
     /// <summary>Passes the stored addresses of the members to gossip.</summary>
     private void Recall(GossipLoop gossip, bool isBack)
     {
-        IPEndPoint[] contacts = [.. parts.Identity.RememberedContacts().Select(c => IPEndPoint.TryParse(c, out IPEndPoint? at) ? at : null).OfType<IPEndPoint>()];
+        List<string> stored = parts.Identity.RememberedContacts();
+        IPEndPoint[] contacts = [.. stored.Select(text => IPEndPoint.TryParse(text, out IPEndPoint? at) ? at : null).OfType<IPEndPoint>()];
         _random.Shuffle(contacts);
         _recalled = (contacts.Length, Now());
         parts.Discovery?.SetMembers(contacts.Length);

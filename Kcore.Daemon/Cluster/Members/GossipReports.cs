@@ -38,7 +38,9 @@ internal sealed partial class GossipReports(EventLog events, Action<NodeId, IPEn
             case GossipEffect.DigestDiverged diverged:
                 Volatile.Write(ref _differing, _differing.SetItem(diverged.Peer, time.GetUtcNow()));
                 events.AddRoutine(
-                    "DigestDiverged", $"node {diverged.Peer.Short} knows other facts about the cluster; the nodes compare and repair them", diverged.Peer.ToString());
+                    "DigestDiverged",
+                    $"node {diverged.Peer.Short} knows other facts about the cluster; the nodes compare and repair them",
+                    diverged.Peer.ToString());
                 break;
             case GossipEffect.DigestAgreed agreed:
                 Volatile.Write(ref _differing, _differing.Remove(agreed.Peer));

@@ -3,24 +3,12 @@ using Kcore.Gossip.Wire.Sealing;
 
 namespace Kcore.Daemon.Cluster.Trust;
 
-/// <summary>Provides the TLS options for the current key ring. After a rotation, it creates new certificates.</summary>
-internal sealed class ClusterTls : IDisposable
+/// <summary>Provides the TLS options for the current key ring. It creates the certificates for the first stream, and new ones after a rotation.</summary>
+internal sealed class ClusterTls(KeyRing ring, UInt128 nodeUid, TimeProvider time) : IDisposable
 {
     private readonly Lock _making = new();
-    private readonly KeyRing _ring;
-    private readonly UInt128 _nodeUid;
-    private readonly TimeProvider _time;
-    private ClusterCertificates _certificates;
-    private TlsOptions _options;
-
-    public ClusterTls(KeyRing ring, UInt128 nodeUid, TimeProvider time)
-    {
-        _ring = ring;
-        _nodeUid = nodeUid;
-        _time = time;
-        _certificates = new ClusterCertificates(ring, nodeUid, time);
-        _options = new TlsOptions(_certificates);
-    }
+    private ClusterCertificates? _certificates;
+    private TlsOptions? _options;
 
     public TlsOptions Current
     {
@@ -28,10 +16,10 @@ internal sealed class ClusterTls : IDisposable
         {
             lock (_making)
             {
-                if (_certificates.RingVersion != _ring.Version)
+                if (_options is null || _certificates?.RingVersion != ring.Version)
                 {
                     // Do not dispose the old certificates, because running handshakes still use them. Rotations are rare.
-                    _certificates = new ClusterCertificates(_ring, _nodeUid, _time);
+                    _certificates = new ClusterCertificates(ring, nodeUid, time);
                     _options = new TlsOptions(_certificates);
                 }
 
@@ -45,8 +33,8 @@ internal sealed class ClusterTls : IDisposable
     {
         get
         {
-            uint active = _ring.Active.KeyId;
-            IReadOnlyList<uint> ids = _ring.KeyIds;
+            uint active = ring.Active.KeyId;
+            IReadOnlyList<uint> ids = ring.KeyIds;
             int at = Math.Max(0, ids.ToList().IndexOf(active));
             return [active, .. ids.Take(at).Reverse(), .. ids.Skip(at + 1)];
         }
@@ -56,7 +44,7 @@ internal sealed class ClusterTls : IDisposable
     {
         lock (_making)
         {
-            _certificates.Dispose();
+            _certificates?.Dispose();
         }
     }
 }

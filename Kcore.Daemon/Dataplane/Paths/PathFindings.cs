@@ -12,7 +12,9 @@ internal sealed class PathFindings(
     LocalNode self, CatalogHub catalog, Published<Underlay> underlay, PathObservationSets paths, Published<HostObservations> hosts) : IFindingSource
 {
     private readonly Derived<CatalogView, int[]> _mtus = new(view =>
-        [.. view.Nodes.Where(n => n.Key != self.Id && n.Value is { IsWitness: false, UnderlayMtu: > 0 }).Select(n => PathMtu.Limit(n.Value.UnderlayMtu, view))]);
+    [
+        .. view.Nodes.Where(n => n.Key != self.Id && n.Value is { IsWitness: false, UnderlayMtu: > 0 }).Select(n => PathMtu.Limit(n.Value.UnderlayMtu, view)),
+    ]);
 
     public IEnumerable<Finding> Findings
     {

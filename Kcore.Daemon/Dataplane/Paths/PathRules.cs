@@ -14,9 +14,9 @@ internal sealed record PathRules
     /// The limit for all questions per second in a large cluster, after a burst of <see cref="Burst"/>. Unanswered questions are repeated, so a node with
     /// many slow peers would otherwise keep them slow.
     /// </summary>
-    public int LargePerSecond { get; init; } = 3;
+    public int LargePerSecond { get; init; } = 2;
 
-    public int Burst { get; init; } = 16;
+    public int Burst { get; init; } = 8;
 
     /// <summary>How long a peer receives only small questions after full-size ones were not answered.</summary>
     public TimeSpan FullPause { get; init; } = TimeSpan.FromSeconds(5);

@@ -29,7 +29,8 @@ internal sealed record NicChange(ImmutableArray<WantedNetwork> Added, ImmutableA
     /// <summary>Returns null if the states differ in anything else, or if the difference needs a comparison with other parts of the state.</summary>
     public static NicChange? Between(DesiredState before, DesiredState now)
     {
-        if (!before.IsForSameNode(now.Node) || (before.DeletionsHeldBack ?? now.DeletionsHeldBack) is not null || before.Networks.Length != now.Networks.Length)
+        if (!before.IsForSameNode(now.Node) || (before.DeletionsHeldBack ?? now.DeletionsHeldBack) is not null
+            || before.Networks.Length != now.Networks.Length)
         {
             return null;
         }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Kcore.Contracts;
+using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
@@ -65,7 +66,6 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
     {
         int[] watched = [.. _fleet.All.Where(a => a % 10 == 9)];
         double[] work = await WorkAsync(watched);
-        await Task.Delay(Sample);
         (int old, Usage before, long connections) = (_fleet.Size, _fleet.Usage, _fleet.Pids.Sum(Usage.Connections));
         for (int i = 0; i < joins; i++)
         {
@@ -96,14 +96,15 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
         }
 
         string[] pages = await Task.WhenAll(watched.Select(a => kcore.Client(a).GetStringAsync(new Uri(Routes.Metrics, UriKind.Relative))));
-        ILookup<string, string> values = pages.SelectMany(p => p.Split('\n')).Select(l => l.Split(' ')).ToLookup(w => w[0], w => w[^1], StringComparer.Ordinal);
+        ILookup<string, string> values = pages.SelectMany(p => p.Split('\n')).Select(l => l.Split(' '))
+            .ToLookup(w => w[0], w => w[^1], StringComparer.Ordinal);
         return [.. Work.Select(w => values[w.Metric].Sum(v => double.Parse(v, CultureInfo.InvariantCulture)))];
     }
 
     private async Task IdleAsync()
     {
         await Task.Delay(2 * Sample);
-        Add("idle: processor per agent, % of one core", 100 * await _fleet.ProcessorsAsync(3 * Sample) / N);
+        Add("idle: processor per agent, % of one core", 100 * await _fleet.ProcessorsAsync(Sample) / N);
         Add("idle: resident memory, MiB", _fleet.Pids.Select(pid => Usage.Memory(pid).Resident));
         Add("idle: threads", _fleet.Pids.Select(pid => (double)Usage.Threads(pid)));
     }
@@ -124,6 +125,7 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
     private async Task PowerCutAsync()
     {
         (_, long deaths) = await _fleet.AccusationsAsync();
+        await Task.Delay(Sample / 4);
         await Task.WhenAll(_fleet.All.Select(agents.KillAsync));
         (long begun, DateTimeOffset at) = (Stopwatch.GetTimestamp(), DateTimeOffset.UtcNow);
         foreach (int agent in _fleet.All)
@@ -133,14 +135,17 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
 
         await _fleet.CalmAsync();
         Add("power cut: all started at once to calm, s", Stopwatch.GetElapsedTime(begun).TotalSeconds);
-        await Task.Delay(Sample);
         await Task.WhenAll(_fleet.All.Select(agents.IsUpAsync));
         Add("power cut: all started at once to full view, s", await _fleet.FullViewAsync(begun));
         Add("power cut: reports of deaths", (await _fleet.AccusationsAsync()).Deaths - deaths);
         if (agents is KcoreAgents kcore)
         {
-            DateTimeOffset[] elections = [.. kcore.Elections.Where(e => e > at)];
-            Add("power cut: all started at once to a leader, s", elections.Length > 0 ? (elections.Min() - at).TotalSeconds : double.PositiveInfinity);
+            await Until.SeenAsync("a leader", async () =>
+            {
+                await (kcore.Elections.Any(e => e > at) ? Task.CompletedTask : agents.CatchUpAsync(_fleet.All));
+                return kcore.Elections.Any(e => e > at) ? null : "there is none";
+            });
+            Add("power cut: all started at once to a leader, s", (kcore.Elections.Where(e => e > at).Min() - at).TotalSeconds);
         }
     }
 

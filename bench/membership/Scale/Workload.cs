@@ -37,8 +37,8 @@ internal sealed class Workload : IAsyncDisposable
         }
 
         string image = BootSector.WriteImage(Path.Combine(lan.Directory, "guest.raw"));
-        string[] machine = ["--cpus", "1", "--memory", "160M", "--disk", "64M", "--firmware", "bios"];
-        (await owner.KctlAsync(["create", "vm", Vm, "--network", Network, "--image", image, .. machine, "--protect", "--copy-on", near.Name], Patience)).OrThrow();
+        string[] machine = ["--image", image, "--cpus", "1", "--memory", "160M", "--disk", "64M", "--firmware", "bios"];
+        (await owner.KctlAsync(["create", "vm", Vm, "--network", Network, .. machine, "--protect", "--copy-on", near.Name], Patience)).OrThrow();
         await Until.SeenAsync(Patience, "the VM is protected", async () => (await owner.VmAsync(Vm)).Copy is { IsComplete: true } ? null : "not yet");
         workload._hypervisors = await owner.HypervisorsAsync(Vm);
         await fleet.CalmAsync();

@@ -39,10 +39,11 @@ public sealed class LargeLanTests
             Add(DnsCodecTests.Node with { ClusterId = 7 }, 100, isAnnouncing: false);
         }
 
+        string otherKey = new('0', DnsCodecTests.Node.KeyFingerprint.Length);
         MdnsEngine[] others =
         [
             Add(DnsCodecTests.Node with { ClusterId = 8 }, 100, isAnnouncing: false),
-            Add(DnsCodecTests.Node with { ClusterId = 7, KeyFingerprint = new string('0', DnsCodecTests.Node.KeyFingerprint.Length) }, 100, isAnnouncing: false),
+            Add(DnsCodecTests.Node with { ClusterId = 7, KeyFingerprint = otherKey }, 100, isAnnouncing: false),
         ];
         Add(DnsCodecTests.Node with { ClusterId = null }, 1, isAnnouncing: true);
         RunFor(TimeSpan.FromSeconds(0.9));

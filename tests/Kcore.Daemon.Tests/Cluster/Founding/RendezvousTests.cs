@@ -44,7 +44,8 @@ public sealed class RendezvousTests : IDisposable
     [InlineData(400)]
     public void All_members_of_a_large_cluster_together_greet_a_stranger_about_twice_a_round(int members)
     {
-        _rendezvous.Add(Announced("192.0.2.66", new RingFingerprints(_ring).Active), TimeSpan.Zero);
+        DiscoveredPeer stranger = Announced("192.0.2.66", new RingFingerprints(_ring).Active);
+        _rendezvous.Add(stranger with { Node = stranger.Node with { ClusterId = 8 } }, TimeSpan.Zero);
 
         // This member stands for all of them, in 50 rounds.
         Assert.Equal(0, Greetings(TimeSpan.FromSeconds(3)));
@@ -74,6 +75,11 @@ public sealed class RendezvousTests : IDisposable
         }
 
         Assert.Equal("192.0.2.30:7946", Assert.Single(_rendezvous.DueForSeeker(TimeSpan.Zero)).Endpoint.ToString());
+
+        // After a handshake that has timed out, the node leaves the processors to the others for a while.
+        _rendezvous.Rest(TimeSpan.Zero, TimeSpan.FromSeconds(3));
+        Assert.Empty(_rendezvous.DueForSeeker(TimeSpan.FromSeconds(10)));
+        Assert.Single(_rendezvous.DueForSeeker(TimeSpan.FromSeconds(26)));
     }
 
     public void Dispose()

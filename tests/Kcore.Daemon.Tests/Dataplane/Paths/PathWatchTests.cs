@@ -271,12 +271,12 @@ public sealed class PathWatchTests
     }
 
     [Fact]
-    public void Five_hundred_peers_are_asked_some_17_times_a_second_and_never_many_at_once()
+    public void Five_hundred_peers_are_asked_once_or_twice_a_second_and_never_many_at_once()
     {
         PathPeer[] peers = [.. Enumerable.Range(1, 500).Select(i => new PathPeer(new NodeId((ulong)i), new IPAddress([10, 0, (byte)(i >> 8), (byte)i]), true))];
         _watch.Observe(peers, Full, _now);
         int asked = 0, most = 0;
-        for (int i = 0; i < 600 * 50; i++)
+        for (int i = 0; i < 1200 * 50; i++)
         {
             _now += TimeSpan.FromMilliseconds(20);
             List<PathQuestion> turn = _watch.Ask(_now, () => ++_nonce);
@@ -288,26 +288,32 @@ public sealed class PathWatchTests
             }
         }
 
-        Assert.InRange(asked / 600.0, 16, 19);
+        Assert.InRange(asked / 1200.0, 1, 2);
         Assert.True(most <= new PathRules().AtOnce, $"{most} questions in one turn");
         Assert.All(_watch.Sights.Values, s => Assert.Equal(PathState.Works, s.State));
     }
 
     [Fact]
-    public void Five_hundred_peers_that_do_not_answer_are_asked_some_100_times_a_second_and_all_are_found_out()
+    public void Five_hundred_peers_that_do_not_answer_are_asked_twice_a_second_and_the_first_are_found_out_at_once()
     {
         PathPeer[] peers = [.. Enumerable.Range(1, 500).Select(i => new PathPeer(new NodeId((ulong)i), new IPAddress([10, 0, (byte)(i >> 8), (byte)i]), true))];
         _watch.Observe(peers, Full, _now);
-        int asked = 0;
-        for (int i = 0; i < 120 * 50; i++)
-        {
-            _now += TimeSpan.FromMilliseconds(20);
-            int turn = _watch.Ask(_now, () => ++_nonce).Count;
-            asked += i < 10 * 50 ? 0 : turn;
-        }
 
-        Assert.InRange(asked / 110.0, 80, 110);
+        AskFor(TimeSpan.FromSeconds(10));
+        Assert.Contains(_watch.Sights.Values, s => s.State == PathState.Broken);
+        Assert.InRange(AskFor(TimeSpan.FromHours(1)) / 3600.0, 1.5, 2.1);
         Assert.All(_watch.Sights.Values, s => Assert.Equal(PathState.Broken, s.State));
+
+        int AskFor(TimeSpan time)
+        {
+            int asked = 0;
+            for (TimeSpan end = _now + time; _now < end; _now += TimeSpan.FromMilliseconds(250))
+            {
+                asked += _watch.Ask(_now, () => ++_nonce).Count;
+            }
+
+            return asked;
+        }
     }
 
     private PathObservation Of(NodeId node) => _watch.Sights[node];
