@@ -60,7 +60,8 @@ static WebApplication Build(DaemonOptions options, NodeData data, DaemonLog log)
         .AddNics()
         .AddDataplane(options)
         .AddVms(options)
-        .AddApi(options);
+        .AddApi(options)
+        .AddLoop((p, token) => ResidentMemory.ReleaseAfterStartAsync(p.GetRequiredService<TimeProvider>(), token));
 
     // The routes need all services, whose creation is a third of the start. They are mapped after the loops have started, just before the web server.
     WebApplication? daemon = null;

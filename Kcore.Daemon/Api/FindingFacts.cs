@@ -16,11 +16,14 @@ internal sealed class FindingFacts(LocalNode self, IOwnFacts cluster, ICatalog c
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
+    /// <summary>Every published finding is work for all nodes.</summary>
+    private static readonly TimeSpan PerMember = TimeSpan.FromMilliseconds(50);
+
     private readonly FindingSlots _slots = new();
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
-        read.Within(Interval);
+        read.Within(Interval + LargeCluster.Pause(catalog.Current.Current.Gossip.Members.Members.Length, PerMember, most: 2 * Interval));
         if (cluster.State.Current.Phase != ClusterPhase.Member || !catalog.Current.Current.View.Origins.TryGetValue(self.Id, out var own))
         {
             return;

@@ -35,7 +35,6 @@ internal static class HostRoom
         .Configure<HostOptions>(host => host.ServicesStopConcurrently = true)
         .AddSingleton<ISystemdNotifier, SystemdNotifier>()
         .AddSingleton<SystemdReports>()
-        .AddLoop((p, token) => ResidentMemory.ReleaseAfterStartAsync(p.GetRequiredService<TimeProvider>(), token))
         .AddLoop((p, token) => p.GetRequiredService<SystemdReports>().RunReadinessAsync(p.GetRequiredService<IHostApplicationLifetime>(), token))
         .AddLoop((p, token) => p.GetRequiredService<SystemdReports>().RunStatusAsync(p.GetRequiredService<Published<Underlay>>(), u => StatusOf(p.GetRequiredService<LocalNode>(), u), token))
         .AddLoop((p, token) => p.GetRequiredService<SystemdReports>().RunWatchdogAsync(() => p.GetRequiredService<ClusterLoop>().TurnsWithin(HangLimit), Environment.GetEnvironmentVariable, token));

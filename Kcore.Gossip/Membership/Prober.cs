@@ -204,6 +204,6 @@ internal sealed class Prober
         // Count at most the normal time for asking helpers as silence. A period that
         // was extended by this node's poor health must not shorten the suspicion.
         TimeSpan askingHelpers = _turn.Options.ProbePeriod * (1 - Probe.HelpersAt);
-        _suspicions.Raise(member, probe.Nacks, Turn.Later(probe.DirectEnd, _turn.Now - askingHelpers));
+        _suspicions.Raise(member, probe.Nacks, Turn.Later(probe.DirectEnd, _turn.Now - askingHelpers), probe.FirstPing);
     }
 }

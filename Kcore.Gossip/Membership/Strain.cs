@@ -16,15 +16,36 @@ internal sealed class Strain(Turn turn, MemberTable members)
     private const double Slower = 4;
 
     private (NodeId Node, TimeSpan At)? _lastSign;
+    private (NodeId Node, TimeSpan At)? _lastRefutation;
     private TimeSpan _until = TimeSpan.MinValue;
+    private TimeSpan _waryUntil = TimeSpan.MinValue;
 
     public bool IsOn => turn.Now < _until;
 
     /// <summary>What one action takes from an <see cref="Allowance"/> of actions.</summary>
     public double Price => IsOn ? Slower : 1;
 
-    /// <summary>The additional time that a silent member gets. It is limited, because a cluster of busy hosts must still notice a crash.</summary>
-    public TimeSpan Patience => IsOn ? turn.Options.StrainPatience * Math.Max(1, Math.Log10(members.ActiveCount)) : TimeSpan.Zero;
+    /// <summary>How long a member must be silent before it is suspected. It is limited, because a cluster of busy hosts must still notice a crash.</summary>
+    public TimeSpan Patience => IsOn ? FullPatience : TimeSpan.Zero;
+
+    /// <summary>
+    /// How long a member must be silent before it is declared dead. This also holds after wrong suspicions: any node can give the verdict, and a few of
+    /// them have seen no other sign yet when an overload begins.
+    /// </summary>
+    public TimeSpan VerdictPatience => IsOn || turn.Now < _waryUntil ? FullPatience : TimeSpan.Zero;
+
+    private TimeSpan FullPatience => turn.Options.StrainPatience * Math.Max(1, Math.Log10(members.ActiveCount));
+
+    /// <summary>A suspected member has refuted.</summary>
+    public void OnRefutation(NodeId member)
+    {
+        if (_lastRefutation is { } last && turn.Now - last.At < Memory && last.Node != member)
+        {
+            _waryUntil = turn.Now + Memory;
+        }
+
+        _lastRefutation = (member, turn.Now);
+    }
 
     /// <summary>This node has handled a deadline late.</summary>
     public void OnOwnDelay(NodeId self) => Note(self, mayRepeat: true);

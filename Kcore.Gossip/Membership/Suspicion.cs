@@ -29,7 +29,7 @@ internal sealed class Suspicion
     {
         Subject = subject;
         Accuser = accusation.Accuser;
-        _started = now;
+        Unheard = _started = now;
         _min = min;
         _max = min * maxFactor;
         _secondHand = secondHand;
@@ -59,7 +59,13 @@ internal sealed class Suspicion
 
     public TimeSpan WarningDue { get; set; } = TimeSpan.MaxValue;
 
-    public TimeSpan Deadline => _started + Timeout(_min, _max, Wanted, _witnesses.Count) + (IsFirstHand ? TimeSpan.Zero : _secondHand);
+    /// <summary>Since when this node has waited for the subject, including its own probes before the suspicion.</summary>
+    public TimeSpan Unheard { get; set; }
+
+    /// <summary>How long this node leaves the verdict to those that have probed the subject themselves.</summary>
+    public TimeSpan Deference => IsFirstHand ? TimeSpan.Zero : _secondHand;
+
+    public TimeSpan Deadline => _started + Timeout(_min, _max, Wanted, _witnesses.Count) + Deference;
 
     /// <summary>The time of the next step: a warning, the start of the last probe, its next ping or the verdict.</summary>
     public TimeSpan NextEvent =>
@@ -115,7 +121,7 @@ internal sealed class Suspicion
     /// <summary>The subject has answered this node. The suspicion starts over and waits for the refutation.</summary>
     public void Restart(TimeSpan now)
     {
-        _started = now;
+        Unheard = _started = now;
         _witnesses.Clear();
         Final = null;
     }

@@ -31,7 +31,8 @@ internal sealed class Suspicions(
 
     /// <summary>The probe of this node has failed, and the given helpers could not reach the member either.</summary>
     /// <param name="silentSince">The time by which the member should have answered the last direct ping.</param>
-    public void Raise(Member member, IEnumerable<NodeId> helpers, TimeSpan silentSince)
+    /// <param name="firstPing">When this node began to ping the member in vain.</param>
+    public void Raise(Member member, IEnumerable<NodeId> helpers, TimeSpan silentSince, TimeSpan firstPing)
     {
         var accusation = new Accusation(members.Self.Id, [.. helpers.Take(Accusation.MaxWitnesses)]);
         if (member.Status == MemberStatus.Alive)
@@ -50,6 +51,7 @@ internal sealed class Suspicions(
         if (_open.TryGetValue(member.Id, out Suspicion? suspicion) && !suspicion.IsFirstHand)
         {
             suspicion.IsFirstHand = true;
+            suspicion.Unheard = Turn.Sooner(suspicion.Unheard, firstPing);
             Warn(suspicion);
         }
     }
@@ -60,13 +62,17 @@ internal sealed class Suspicions(
         _open.Remove(after.Id);
         if (after.Status == MemberStatus.Suspect)
         {
-            TimeSpan secondHand = (SecondHandMin * (1 + turn.Random.NextDouble())) + strain.Patience;
+            TimeSpan secondHand = SecondHandMin * (1 + turn.Random.NextDouble());
             _open[after.Id] = new Suspicion(
                 after, accusation ?? Accusation.By(members.Self.Id), turn.Now, Floor(after.Id), turn.Options.SuspicionMaxFactor, members.ActiveCount, secondHand);
         }
         else if (before?.Status == MemberStatus.Dead && after.Status == MemberStatus.Alive)
         {
             CountFlap(after.Id);
+        }
+        else if (before?.Status == MemberStatus.Suspect && after.Status == MemberStatus.Alive && before.Epoch == after.Epoch)
+        {
+            strain.OnRefutation(after.Id);
         }
     }
 
@@ -132,6 +138,10 @@ internal sealed class Suspicions(
             {
                 suspicion.Postpone(turn.Now + turn.Options.ProbePeriod);
             }
+        }
+        else if (suspicion.IsDue(turn.Now) && turn.Now < suspicion.Unheard + strain.VerdictPatience)
+        {
+            suspicion.Postpone(suspicion.Unheard + strain.VerdictPatience + suspicion.Deference);
         }
         else if (suspicion.IsDue(turn.Now))
         {

@@ -47,7 +47,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
 
     public void Start(int agent)
     {
-        _started[agent] = DateTimeOffset.UtcNow;
+        _started[agent] = TimeProvider.System.GetUtcNow();
         lan.Nodes[agent].Start(isInstalled ? new DaemonSettings { DefaultNetwork = true } : new DaemonSettings
         {
             Mdns = mdns,
@@ -367,7 +367,7 @@ internal sealed class KcoreAgents(NodeLan lan, bool mdns, bool isInstalled = fal
         }
         else if (standing != Standing.Unknown && item.Node is { } subject)
         {
-            Sightings.Say(SpeakerOf(agent), subject, standing, DateTimeOffset.UtcNow - item.Time);
+            Sightings.Say(SpeakerOf(agent), subject, standing, TimeProvider.System.GetUtcNow() - item.Time);
         }
     }
 }

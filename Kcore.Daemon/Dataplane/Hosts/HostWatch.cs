@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using System.Net;
+using Kcore.Daemon.Cluster;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Dataplane.Hosts;
@@ -15,6 +16,9 @@ internal sealed record HostWatchRules
 
     /// <summary>The interval while the daemon is alive and it is known whether its host replies.</summary>
     public TimeSpan Routine { get; init; } = TimeSpan.FromSeconds(60);
+
+    /// <summary>In a large cluster, each further host lengthens <see cref="Routine"/> by this time.</summary>
+    public TimeSpan RoutinePerHost { get; init; } = TimeSpan.FromSeconds(3);
 
     /// <summary>Routine requests are sent together at this interval, because waking for each one costs more than the request.</summary>
     public TimeSpan RoutineRound { get; init; } = TimeSpan.FromSeconds(15);
@@ -184,7 +188,11 @@ internal sealed class HostWatch(HostWatchRules rules)
         _ => NextRoutine(now),
     };
 
-    private TimeSpan NextRoutine(TimeSpan asked) => rules.RoutineRound * Math.Floor((asked + rules.Routine) / rules.RoutineRound);
+    private TimeSpan NextRoutine(TimeSpan asked)
+    {
+        TimeSpan interval = rules.Routine + LargeCluster.Pause(_hosts.Count, rules.RoutinePerHost, most: 10 * rules.Routine);
+        return rules.RoutineRound * Math.Floor((asked + interval) / rules.RoutineRound);
+    }
 
     private sealed class Host(IPAddress address)
     {

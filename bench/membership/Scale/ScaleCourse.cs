@@ -127,7 +127,7 @@ internal sealed class ScaleCourse(IAgents agents, NodeLan lan, Results results, 
         (_, long deaths) = await _fleet.AccusationsAsync();
         await Task.Delay(Sample / 4);
         await Task.WhenAll(_fleet.All.Select(agents.KillAsync));
-        (long begun, DateTimeOffset at) = (Stopwatch.GetTimestamp(), DateTimeOffset.UtcNow);
+        (long begun, DateTimeOffset at) = (Stopwatch.GetTimestamp(), TimeProvider.System.GetUtcNow());
         foreach (int agent in _fleet.All)
         {
             agents.Start(agent);

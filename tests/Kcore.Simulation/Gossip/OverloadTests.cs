@@ -12,6 +12,7 @@ public sealed class OverloadTests
     private readonly GossipCluster _cluster = new(3, Nodes) { Trace = null };
     private readonly Random _random = new(3);
     private int _suspicions;
+    private int _deaths;
     private int _streams;
 
     public OverloadTests()
@@ -22,6 +23,7 @@ public sealed class OverloadTests
         _cluster.Watch = (node, effect) =>
         {
             _suspicions += effect is GossipEffect.MemberChanged { After.Status: MemberStatus.Suspect } change && change.Accuser == node.Id ? 1 : 0;
+            _deaths += effect is GossipEffect.MemberChanged { After.Status: MemberStatus.Dead } ? 1 : 0;
             _streams += effect is GossipEffect.OpenStream ? 1 : 0;
         };
     }
@@ -38,6 +40,15 @@ public sealed class OverloadTests
         Assert.Equal((0, 0), (_suspicions, _streams));
         Assert.InRange(overloaded, 1, idle);
         _cluster.RunUntil(_cluster.AllSeeAll, TimeSpan.FromSeconds(5), "a full view");
+    }
+
+    [Fact]
+    public void A_node_that_stops_for_long_when_an_overload_begins_is_not_declared_dead()
+    {
+        _cluster.Stall(_cluster.Nodes[9], TimeSpan.FromSeconds(8));
+        Overload(TimeSpan.FromSeconds(15));
+
+        Assert.Equal(0, _deaths);
     }
 
     [Fact]

@@ -168,6 +168,7 @@ internal sealed class VmBench : IAsyncDisposable
             .AddSingleton(WorkerProgram.Own with { Path = Path.Combine(AppContext.BaseDirectory, "kcored") });
         _daemon = builder.Build();
         _daemon.MapApi();
+        _daemon.Services.ConnectLedger();
         await _daemon.StartAsync();
         await Until.SeenAsync("the node leads its cluster", async () =>
             await TryAsync("status -o json") is var status && status.Read(ApiJson.Default.StatusReport) is { Phase: "member", Consensus.Quorum: true }
