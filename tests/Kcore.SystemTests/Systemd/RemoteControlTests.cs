@@ -32,7 +32,7 @@ public sealed class RemoteControlTests(ITestOutputHelper output)
         File.Copy(debian ?? BootSector.WriteImage(host.PathOf("/root/sector.raw")), host.PathOf(Image));
         File.Copy(PackageFile.Find(), host.PathOf(InstalledCluster.PackageInHost));
         (await host.TryAsync(["dpkg", "--install", InstalledCluster.PackageInHost], Patience)).OrThrow();
-        File.Copy(host.PathOf("/usr/bin/kctl"), laptop.PathOf("/usr/bin/kctl"));
+        await Command.OutputAsync("cp", host.PathOf("/usr/bin/kctl"), laptop.PathOf("/usr/bin/kctl"));
         await RootLogin.AllowAsync(laptop, host);
 
         async Task<string> KctlAsync(params string[] words)

@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
@@ -44,7 +45,9 @@ public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTe
         // Start the daemon from a new file, as an upgrade of the package does.
         await Nodes.A.KillAsync();
         string upgraded = Path.Combine(Nodes.A.Directory, "kcored");
-        File.Copy(Binaries.Daemon, upgraded, overwrite: true);
+
+        // If this process wrote the file, a child that another test is starting could keep it open: "Text file busy".
+        await Command.OutputAsync("cp", Binaries.Daemon, upgraded);
         Nodes.A.Start(VmNodes.UsualSettings with { Program = upgraded });
         await Nodes.A.AnswersAsync();
         await ping.AnsweredAsync(500, TimeSpan.FromSeconds(30));
