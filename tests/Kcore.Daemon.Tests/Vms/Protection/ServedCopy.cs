@@ -69,10 +69,14 @@ internal sealed class ServedCopy : IAsyncDisposable
     /// <summary>Ends the present connection.</summary>
     public async Task EndAsync()
     {
-        await _end.CancelAsync();
-        await _serving;
-        Interlocked.Add(ref _received, _connection?.Received ?? 0);
-        _connection = null;
+        // The relay may connect again before this call continues. That connection stays.
+        (CancellationTokenSource end, Task serving, Connection? connection) = (_end, _serving, _connection);
+        await end.CancelAsync();
+        await serving;
+        if (connection is not null && Interlocked.CompareExchange(ref _connection, null, connection) == connection)
+        {
+            Interlocked.Add(ref _received, connection.Received);
+        }
     }
 
     /// <summary>Ends the connection, and loses some of what was not flushed.</summary>
