@@ -15,10 +15,19 @@ internal sealed class Strain(Turn turn, MemberTable members)
     /// <summary>The factor by which a strained node limits its rates.</summary>
     private const double Slower = 4;
 
+    /// <summary>If this many members have refuted suspicions within <see cref="Memory"/>, silence says little about a member.</summary>
+    private const int StormRefuters = 5;
+
+    /// <summary>The factor by which verdicts wait longer during such a storm.</summary>
+    private const int StormFactor = 6;
+
+    /// <summary>The members that have refuted last, each of them once, the latest first.</summary>
+    private readonly List<(NodeId Node, TimeSpan At)> _refuters = [];
+
     private (NodeId Node, TimeSpan At)? _lastSign;
-    private (NodeId Node, TimeSpan At)? _lastRefutation;
     private TimeSpan _until = TimeSpan.MinValue;
     private TimeSpan _waryUntil = TimeSpan.MinValue;
+    private TimeSpan _stormUntil = TimeSpan.MinValue;
 
     public bool IsOn => turn.Now < _until;
 
@@ -32,19 +41,25 @@ internal sealed class Strain(Turn turn, MemberTable members)
     /// How long a member must be silent before it is declared dead. This also holds after wrong suspicions: any node can give the verdict, and a few of
     /// them have seen no other sign yet when an overload begins.
     /// </summary>
-    public TimeSpan VerdictPatience => IsOn || turn.Now < _waryUntil ? FullPatience : TimeSpan.Zero;
+    public TimeSpan VerdictPatience =>
+        turn.Now < _stormUntil ? FullPatience * StormFactor : IsOn || turn.Now < _waryUntil ? FullPatience : TimeSpan.Zero;
+
+    /// <summary>When a verdict that waits for <see cref="VerdictPatience"/> is due. During a storm it is reconsidered when the storm may have ended.</summary>
+    public TimeSpan VerdictTime(TimeSpan unheard) => Turn.Sooner(unheard + VerdictPatience, turn.Now < _stormUntil ? _stormUntil : TimeSpan.MaxValue);
 
     private TimeSpan FullPatience => turn.Options.StrainPatience * Math.Max(1, Math.Log10(members.ActiveCount));
 
     /// <summary>A suspected member has refuted.</summary>
     public void OnRefutation(NodeId member)
     {
-        if (_lastRefutation is { } last && turn.Now - last.At < Memory && last.Node != member)
+        _refuters.RemoveAll(r => r.Node == member || turn.Now - r.At >= Memory);
+        _refuters.Insert(0, (member, turn.Now));
+        _waryUntil = _refuters.Count > 1 ? turn.Now + Memory : _waryUntil;
+        if (_refuters.Count == StormRefuters)
         {
-            _waryUntil = turn.Now + Memory;
+            _refuters.RemoveAt(StormRefuters - 1);
+            _stormUntil = turn.Now + Memory;
         }
-
-        _lastRefutation = (member, turn.Now);
     }
 
     /// <summary>This node has handled a deadline late.</summary>

@@ -141,7 +141,7 @@ internal sealed class Suspicions(
         }
         else if (suspicion.IsDue(turn.Now) && turn.Now < suspicion.Unheard + strain.VerdictPatience)
         {
-            suspicion.Postpone(suspicion.Unheard + strain.VerdictPatience + suspicion.Deference);
+            suspicion.Postpone(strain.VerdictTime(suspicion.Unheard) + suspicion.Deference);
         }
         else if (suspicion.IsDue(turn.Now))
         {

@@ -142,15 +142,14 @@ internal sealed partial class ClusterLoop
     }
 
     /// <summary>
-    /// Returns whether a cluster may exist that has not answered yet. A second one would be a risk: if neither has an address pool, the existing one may be
-    /// the one that dissolves, however large it is.
+    /// Returns whether a cluster may exist that has not answered yet. A second one would have to dissolve again, and other new nodes might join it first.
     /// </summary>
     private bool MayMissCluster() => parts.Discovery is { HasAsked: false }
         || _rendezvous.Candidates.Any(c => c.Hint?.ClusterId is { } id && !_ended.Contains(id) && c.SeekerHeard > Now() - SeedPatience);
 
     private async Task<ClusterRef> FoundAsync(CancellationToken token)
     {
-        var cluster = new ClusterRef(Uid.NewRandom(), 1);
+        var cluster = new ClusterRef(MeetingRule.NewClusterId(parts.Time.GetUtcNow()), 1);
         await parts.Ledger.FoundAsync(cluster, parts.NodeName, token);
         await parts.Ledger.CloseAsync(discard: false);
         parts.Identity.JoinCluster(cluster);

@@ -23,6 +23,11 @@ internal enum MeetingOutcome
 internal static class MeetingRule
 {
     /// <summary>
+    /// Returns the id of a new cluster. It begins with the time, so that an established cluster does not dissolve for a node that has overlooked it.
+    /// </summary>
+    public static UInt128 NewClusterId(DateTimeOffset now) => ((UInt128)(uint)now.ToUnixTimeSeconds() << 96) | (Uid.NewRandom() >> 32);
+
+    /// <summary>
     /// Decides between two epochs of the same cluster. A later epoch exists if an operator let the cluster continue from one copy of its log, because
     /// most voters had lost theirs. If those voters can still decide in the older epoch, the recovery was a mistake, and the addresses allocated in
     /// both epochs cannot be merged.

@@ -52,6 +52,29 @@ public sealed class OverloadTests
     }
 
     [Fact]
+    public void While_many_members_refute_suspicions_a_longer_silence_is_no_death()
+    {
+        Storm(TimeSpan.FromSeconds(30));
+        _deaths = 0;
+
+        _cluster.Stall(_cluster.Nodes[9], TimeSpan.FromSeconds(30));
+        Storm(TimeSpan.FromSeconds(35));
+
+        Assert.Equal(0, _deaths);
+    }
+
+    [Fact]
+    public void A_crash_is_known_also_if_a_storm_never_ends()
+    {
+        Storm(TimeSpan.FromSeconds(30));
+        SimulatedNode crashed = _cluster.Nodes[9];
+        _cluster.Crash(crashed, loseWriteBehind: false);
+        Storm(TimeSpan.FromSeconds(90));
+
+        Assert.Equal(MemberStatus.Dead, _cluster.Nodes[0].Core!.Members.Find(crashed.Id)!.Status);
+    }
+
+    [Fact]
     public void A_crash_during_overload_is_known_soon_after_it_at_the_latest()
     {
         Overload(TimeSpan.FromSeconds(15));
@@ -69,6 +92,16 @@ public sealed class OverloadTests
         long before = _cluster.Nodes.Sum(n => n.Sent.Datagrams);
         action();
         return _cluster.Nodes.Sum(n => n.Sent.Datagrams) - before;
+    }
+
+    /// <summary>Stops one member after the other for so long that many of them are suspected.</summary>
+    private void Storm(TimeSpan time)
+    {
+        for (TimeSpan end = _cluster.Now + time; _cluster.Now < end; _cluster.RunFor(TimeSpan.FromMilliseconds(500)))
+        {
+            SimulatedNode[] awake = [.. _cluster.Nodes.Skip(10).Where(n => n.StalledUntil + TimeSpan.FromSeconds(3) < _cluster.Now)];
+            _cluster.Stall(awake[_random.Next(awake.Length)], TimeSpan.FromSeconds(_random.Next(2, 16)));
+        }
     }
 
     private void Overload(TimeSpan time)

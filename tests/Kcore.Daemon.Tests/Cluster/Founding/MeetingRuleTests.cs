@@ -79,4 +79,17 @@ public sealed class MeetingRuleTests
          from moves in Gen.ArrayOf(ArbMap.Default.GeneratorFor<bool>(), count)
          where ids.Append(UInt128.Zero).Distinct().Count() == count + 1
          select ids.Select((id, i) => (Id: id, Virgin: virgin[i], Moves: moves[i])).ToArray()).ToArbitrary();
+
+    [Fact]
+    public void Of_two_clusters_without_addresses_the_younger_one_dissolves()
+    {
+        var founded = new DateTimeOffset(2027, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        foreach (int seconds in Enumerable.Range(1, 100))
+        {
+            (UInt128 older, UInt128 younger) = (MeetingRule.NewClusterId(founded), MeetingRule.NewClusterId(founded.AddSeconds(seconds)));
+
+            Assert.Equal(MeetingOutcome.Nothing, MeetingRule.Decide(older, true, younger, true));
+            Assert.Equal(MeetingOutcome.Yield, MeetingRule.Decide(younger, true, older, true));
+        }
+    }
 }
