@@ -10,8 +10,8 @@ internal sealed record GateOptions
         Adds each bug of tests/Kcore.Mutations to a copy of the sources and runs its suites. If no test detects a bug,
         a test is missing. The solution must have been built before.
 
-        --filter WORD      try all mutations whose folder/name contains the word; / tries every mutation (default: only
-                           mutations that are tried by default)
+        --filter WORD      try all mutations whose folder/name contains the word, or one of several with commas between
+                           them; / tries every mutation (default: only mutations that are tried by default)
         --every-suite      run all suites, also after one has caught the bug
         --configuration C  Debug or Release (default Debug)
         --out DIR          directory for compiled mutations, mutations.txt and the .trx file (default out/test)
@@ -33,7 +33,7 @@ internal sealed record GateOptions
 
     /// <summary>Whether to try a mutation.</summary>
     public bool Wants(Mutation mutation) =>
-        Filter.Length == 0 ? mutation.IsByDefault : mutation.FullName.Contains(Filter, StringComparison.Ordinal);
+        Filter.Length == 0 ? mutation.IsByDefault : Filter.Split(',').Any(word => mutation.FullName.Contains(word, StringComparison.Ordinal));
 
     /// <summary>Returns null if the arguments are invalid.</summary>
     public static GateOptions? Parse(string[] arguments)

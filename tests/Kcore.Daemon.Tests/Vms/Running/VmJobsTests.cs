@@ -6,25 +6,57 @@ namespace Kcore.Daemon.Tests.Vms.Running;
 
 public sealed class VmJobsTests
 {
+    /// <summary>
+    /// A row is the running job, and the columns are the new jobs in the same order. <c>.</c> begins at once, <c>w</c> waits, and <c>x</c> is refused.
+    /// <c>c</c> cancels the running job and begins at once, and <c>r</c> cancels it and waits for its end.
+    /// </summary>
+    private const string Expected = """
+        Read       w.w.....x..
+        ServeFile  .w......x..
+        Resize     w.w.....x..
+        Snapshot   ...x....x..
+        Change     ....wxxxx..
+        Copy       ....c.c.x..
+        Failover   ....xxxxx..
+        BeginPhase ........x..
+        Rename     xxxxxxxxxxx
+        Restore    ........xx.
+        Receive    ........x.r
+        """;
+
     [Fact]
     public async Task Each_pair_of_jobs_overlaps_as_the_table_says()
     {
-        foreach ((Job first, Job second) in Enum.GetValues<Job>().SelectMany(_ => Enum.GetValues<Job>(), (one, other) => (one, other)))
+        List<string> rows = [];
+        foreach (Job first in Enum.GetValues<Job>())
         {
-            var jobs = new VmJobs(new SteppedTime());
-            Overlap overlap = JobRules.Of(first, second);
-            Task<RunningJob> next;
-            using (RunningJob running = jobs.Begin("db", first, default))
-            {
-                Assert.NotNull(jobs.TryBegin("other", second, default));
-                next = jobs.BeginAsync("db", second, default);
-                Assert.Equal(
-                    (first, second, overlap is Overlap.Allow or Overlap.Cancel, overlap == Overlap.Refuse, overlap is Overlap.Cancel or Overlap.Replace),
-                    (first, second, next.IsCompletedSuccessfully, next.IsFaulted, running.Token.IsCancellationRequested));
-            }
-
-            await (overlap == Overlap.Refuse ? Assert.ThrowsAsync<RefusedException>(() => next) : (Task)next);
-            Assert.Equal(overlap != Overlap.Refuse, jobs.Has("db", second));
+            rows.Add($"{first,-11}{string.Concat(await Task.WhenAll(Enum.GetValues<Job>().Select(second => OverlapAsync(first, second))))}");
         }
+
+        Assert.Equal(Expected, string.Join('\n', rows));
+    }
+
+    private static async Task<char> OverlapAsync(Job first, Job second)
+    {
+        var jobs = new VmJobs(new SteppedTime());
+        Task<RunningJob> next;
+        char seen;
+        using (RunningJob running = jobs.Begin("db", first, default))
+        {
+            Assert.NotNull(jobs.TryBegin("other", second, default));
+            next = jobs.BeginAsync("db", second, default);
+            seen = (next.Status, running.Token.IsCancellationRequested) switch
+            {
+                (TaskStatus.RanToCompletion, false) => '.',
+                (TaskStatus.RanToCompletion, true) => 'c',
+                (TaskStatus.Faulted, false) => 'x',
+                (_, false) => 'w',
+                (_, true) => 'r',
+            };
+        }
+
+        await (seen == 'x' ? Assert.ThrowsAsync<RefusedException>(() => next) : (Task)next);
+        Assert.Equal(seen != 'x', jobs.Has("db", second));
+        return seen;
     }
 }
