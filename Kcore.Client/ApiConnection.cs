@@ -151,7 +151,7 @@ public sealed class ApiConnection(ApiEndpoint endpoint, CancellationToken token)
         var request = new HttpRequestMessage(method, new Uri("http://kcored" + path, Verbatim));
         request.Headers.TryAddWithoutValidation("User-Agent", "kctl");
         request.Headers.TryAddWithoutValidation("Connection", protocol is null ? "close" : "Upgrade");
-        request.Headers.TryAddWithoutValidation(protocol is null ? "Accept" : "Upgrade", protocol ?? "application/json");
+        request.Headers.TryAddWithoutValidation(protocol is null ? "Accept" : "Upgrade", protocol ?? "application/json, application/x-ndjson");
         request.Content = content is null ? null : new ByteArrayContent(content) { Headers = { ContentType = new MediaTypeHeaderValue("application/json") } };
         endpoint.Address(request.Headers);
         return request;

@@ -61,5 +61,8 @@ public sealed partial class KcoreClient
     public Reply<AccountReceipt> CreateToken(CreateAccountRequest request) =>
         Post(Routes.Tokens, Body(request, Json.CreateAccountRequest), Json.AccountReceipt);
 
+    public Reply<ChangeReceipt> RenewToken(string name, RenewTokenRequest request) =>
+        Patch(Paths.Named(Routes.Tokens, name), Body(request, Json.RenewTokenRequest), Json.ChangeReceipt);
+
     public Reply<ChangeReceipt> DeleteToken(string name) => Delete(Paths.Named(Routes.Tokens, name));
 }

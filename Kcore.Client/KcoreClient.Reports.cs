@@ -13,6 +13,8 @@ public sealed partial class KcoreClient
 
     public Reply<StatusReport> GetStatus() => Get(Routes.Status, Json.StatusReport);
 
+    public Reply<ImmutableArray<FindingInfo>> ListFindings() => List("/v1/findings", Json.ImmutableArrayFindingInfo);
+
     public Reply<DoctorReport> GetDoctor() => Get(Routes.Doctor, Json.DoctorReport);
 
     public Reply<PlanReport> GetPlan() => Get(Routes.Plan, Json.PlanReport);

@@ -35,8 +35,8 @@ public sealed partial class KcoreClient
     public Reply<VmReceipt> CopyVm(string vm, CopyVmRequest request, Action<VmProgress>? onProgress = null) =>
         FollowVm(Paths.Vm(vm) + Routes.Copy, Body(request, Json.CopyVmRequest), onProgress);
 
-    public Reply<VmReceipt> MoveVm(string vm, MoveVmRequest request, Action<VmProgress>? onProgress = null) =>
-        FollowVm(Paths.Vm(vm) + Routes.Move, Body(request, Json.MoveVmRequest), onProgress);
+    public Reply<VmReceipt> MoveVm(string vm, MoveVmRequest request, Action<VmProgress>? onProgress = null, bool dryRun = false) =>
+        FollowVm((Paths.Vm(vm) + Routes.Move).With("dryRun", dryRun), Body(request, Json.MoveVmRequest), onProgress);
 
     public Reply<VmReceipt> FailOverVm(string vm, bool force = false, bool ownerIsOff = false) =>
         Post((Paths.Vm(vm) + Routes.Failover).With("force", force).With("ownerIsOff", ownerIsOff), [], Json.VmReceipt);

@@ -33,3 +33,10 @@ public sealed record LoginRequest(string Code);
 
 /// <param name="Token">For the header <c>Authorization: Bearer TOKEN</c>.</param>
 public sealed record LoginReply(string Token, DateTimeOffset ExpiresAt);
+
+/// <summary>Gives a token another end.</summary>
+public sealed record RenewTokenRequest
+{
+    /// <summary>From now on. Null means 90 days.</summary>
+    public long? ExpiresAfterSeconds { get; init; }
+}

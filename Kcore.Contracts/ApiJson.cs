@@ -9,6 +9,7 @@ namespace Kcore.Contracts;
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow)]
 [JsonSerializable(typeof(Problem))]
+[JsonSerializable(typeof(ImmutableArray<FindingInfo>))]
 [JsonSerializable(typeof(CreateNetworkRequest))]
 [JsonSerializable(typeof(NetworkPlanRequest))]
 [JsonSerializable(typeof(ChangeNetworkRequest))]
@@ -47,6 +48,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(ImmutableArray<LanNeighbour>))]
 [JsonSerializable(typeof(VersionInfo))]
 [JsonSerializable(typeof(CreateAccountRequest))]
+[JsonSerializable(typeof(RenewTokenRequest))]
 [JsonSerializable(typeof(AccountReceipt))]
 [JsonSerializable(typeof(ImmutableArray<AccountInfo>))]
 [JsonSerializable(typeof(LoginRequest))]

@@ -121,6 +121,9 @@ public sealed record ClusterSettingsRequest
     /// <summary>The TCP port on which all nodes serve HTTPS, or <c>off</c>.</summary>
     public string? Https { get; init; }
 
+    /// <summary>The URL at which users reach the web UI and the API, such as that of a reverse proxy, or <c>off</c>.</summary>
+    public string? Url { get; init; }
+
     /// <summary>A free IPv4 address in the LAN of the hosts, which one live node then has, or <c>off</c>.</summary>
     public string? Address { get; init; }
 

@@ -41,6 +41,9 @@ public sealed record SetDiskRequest
 /// <param name="UsedBytes">Space that the file occupies on the host.</param>
 public sealed record DiskInfo(string Name, string? Vm, string Node, string State, long SizeBytes, long UsedBytes, string Path)
 {
+    /// <summary>The VM that had a kept disk last. Null if that is not known.</summary>
+    public string? FormerVm { get; init; }
+
     /// <summary>Name of the directory in the configuration of the node. Null for the usual one.</summary>
     public string? StorageName { get; init; }
 

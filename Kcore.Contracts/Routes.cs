@@ -1,7 +1,7 @@
 namespace Kcore.Contracts;
 
 /// <summary>Paths of the HTTP API on the Unix socket. The serving node is the node whose kcored receives the request.</summary>
-/// <remarks>The <c>RouteTable</c> of the daemon has the methods, roles, requests and answers.</remarks>
+/// <remarks>The declarations in <c>Api/Endpoints</c> of the daemon have the methods, roles, requests and answers.</remarks>
 public static class Routes
 {
     public const string Status = "/v1/status";

@@ -52,20 +52,6 @@ public sealed record StatusReport
 
 public sealed record VmCount(string State, int Count);
 
-/// <summary>A lasting problem.</summary>
-/// <param name="Check">Name of the check of <c>kctl doctor</c> that reports it.</param>
-/// <param name="Severity"><c>failure</c> or <c>warning</c>.</param>
-/// <param name="Text">The cause.</param>
-/// <param name="Next">One complete command that repairs the problem or shows more about it.</param>
-public sealed record FindingInfo(string Check, string Severity, string Text, string? Next = null)
-{
-    /// <summary>The check of the finding that guests keep a node from becoming a witness.</summary>
-    public const string WitnessCheck = "witness";
-
-    /// <summary>The node that has the problem. Null if it concerns the whole cluster.</summary>
-    public string? Node { get; init; }
-}
-
 public sealed record MemberLine(string Name, string Id, string Address, string Status)
 {
     /// <summary>True if the node is drained, otherwise null.</summary>

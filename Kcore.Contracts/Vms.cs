@@ -246,7 +246,7 @@ public sealed record StopVmRequest
 /// <summary>Request of <c>kctl move vm</c>.</summary>
 public sealed record MoveVmRequest
 {
-    /// <summary>Name or id of the target node. Null chooses the node with the most free memory that can take the VM.</summary>
+    /// <summary>Name or id of the target node. Null chooses the node with the most free capacity that can take the VM.</summary>
     public string? To { get; init; }
 
     /// <summary>If true, shuts the VM down before the move. If it ran, it starts on the target node.</summary>

@@ -4,6 +4,7 @@ using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using Kcore.Daemon;
 using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Founding;
@@ -50,7 +51,7 @@ return await CommandLine.InvokeAsync(args, async (file, flags, _) => await RunAs
 // Every room is one call. Each says what it is for, and which loops it runs.
 static WebApplication Build(DaemonOptions options, NodeData data, DaemonLog log)
 {
-    WebApplicationBuilder builder = ApiServer.NewBuilder();
+    WebApplicationBuilder builder = ApiHost.NewBuilder();
     builder.Services
         .AddHost(options, log)
         .AddStorage(data, options.Node)

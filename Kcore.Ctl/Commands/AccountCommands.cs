@@ -57,7 +57,7 @@ internal sealed class AccountCommands(
                 Name = parsed.Required(name),
                 Role = parsed.GetValue(role),
                 Vms = parsed.GetValue(vms) is { Length: > 0 } patterns ? [.. patterns.SelectMany(p => p.Split(','))] : null,
-                ExpiresAfterSeconds = parsed.GetValue(expires) is { } text ? (long)Durations.Parse(text, TimeSpan.FromDays(3650)).TotalSeconds : null,
+                ExpiresAfterSeconds = parsed.GetValue(expires) is { } text ? SecondsOf(text) : null,
             };
             if (session.Format == OutputFormat.Name)
             {
@@ -65,6 +65,24 @@ internal sealed class AccountCommands(
             }
 
             session.Print(create(session.Client, request), Write, name: null);
+        });
+    }
+
+    public static Command BuildRenewal(Func<ParseResult, Session> open)
+    {
+        Argument<string?> name = NameArgument.Create("the token");
+        var expires = new Option<string?>("--expires") { Description = "end the access after this time, counted from now (required)", HelpName = "DURATION" };
+        var command = new CommandWithExamples("token", "Renew a token. Its secret stays the same.", "kctl set token ci --expires 90d") { name, expires };
+        return command.Does(open, (parsed, session) =>
+        {
+            string token = parsed.Required(name), next = $"kctl set token {token} --expires 90d";
+            string text = GivenText.Of(parsed.GetValue(expires)) ?? throw CommandFailure.Invalid("--expires is required", next);
+
+            // Other durations without a unit are seconds, which would lock the users of the token out.
+            long seconds = char.IsAsciiLetter(text[^1]) && SecondsOf(text) is > 0 and var given
+                ? given
+                : throw CommandFailure.Invalid($"--expires needs a time above 0 with a unit, such as 90d, and not '{text}'", next);
+            session.PrintReceipt(session.Client.RenewToken(token, new RenewTokenRequest { ExpiresAfterSeconds = seconds }));
         });
     }
 
@@ -78,6 +96,8 @@ internal sealed class AccountCommands(
         var command = new CommandWithExamples(kind, $"Delete a {kind}, and end its open connections.", $"kctl delete {kind} {example}") { name };
         return command.Does(open, (parsed, session) => session.PrintReceipt(delete(session.Client, parsed.Required(name))));
     }
+
+    private static long SecondsOf(string text) => (long)Durations.Parse(text, TimeSpan.FromDays(3650), sample: "90d").TotalSeconds;
 
     private static void Write(TextWriter output, AccountReceipt receipt)
     {

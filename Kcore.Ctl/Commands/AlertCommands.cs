@@ -22,15 +22,20 @@ internal static class AlertCommands
             Description = "request this URL once a minute, so that its server notices the loss of all hosts",
             HelpName = "URL",
         };
-        var plain = new Option<bool>("--plain") { Description = "send plain text to the webhook instead of JSON" };
+        var plain = new Option<bool>("--plain") { Description = "the same as --format text" };
+        var format = new Option<string?>("--format")
+        {
+            Description = "slack, mattermost, discord, teams, google-chat, telegram, ntfy, gotify, json or text (default: as the URL suggests, or json)",
+            HelpName = "FORMAT",
+        };
         var command = new CommandWithExamples(
             "alert",
             "Send each problem of the cluster and its end to a webhook or by mail. A test message is sent at once. Mail needs sendmail on every host.",
             Example,
             "kctl create alert mail --to mailto:ops@example.org",
-            "kctl create alert phone --to https://ntfy.example.org/ops --plain --heartbeat https://ping.example.org/abc123")
+            "kctl create alert phone --to https://ntfy.example.org/ops --heartbeat https://ping.example.org/abc123")
         {
-            name, to, heartbeat, plain,
+            name, to, format, heartbeat, plain,
         };
         return command.Does(open, (parsed, session) =>
         {
@@ -38,6 +43,7 @@ internal static class AlertCommands
             {
                 Heartbeat = parsed.GetValue(heartbeat),
                 Plain = parsed.GetValue(plain),
+                Format = parsed.GetValue(format),
             };
             session.PrintReceipt(session.Client.CreateAlert(request));
         });
@@ -80,8 +86,13 @@ internal static class AlertCommands
 
         Table.Write(
             output,
-            [new("NAME"), new("TO"), new("HEARTBEAT"), new("SENDER"), new("OPEN"), new("WAITING")],
-            alerts.Select(a => (ImmutableArray<string>)[a.Name, a.To, a.Heartbeat ?? "-", a.Sender ?? "-", Number(a.Open), Number(a.Waiting)]));
+            [new("NAME"), new("TO"), new("HEARTBEAT"), new("SENDER"), new("OPEN"), new("WAITING"), new("FORMAT")],
+            alerts.Select(a => (ImmutableArray<string>)
+                [a.Name, a.To, a.Heartbeat ?? "-", a.Sender ?? "-", Number(a.Open), Number(a.Waiting), a.Format ?? "-"]));
+        foreach (AlertSummary failing in alerts.Where(a => a.Failure is not null))
+        {
+            output.WriteLine(Printable.Of($"{failing.Name}: {failing.Failure}"));
+        }
     }
 
     private static string Number(int value) => value.ToString(CultureInfo.InvariantCulture);

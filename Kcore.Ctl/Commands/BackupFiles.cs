@@ -22,13 +22,23 @@ internal sealed class BackupFiles
     public static Command BuildList(Func<ParseResult, Session> open)
     {
         var flags = new BackupFiles();
+        var schedule = new Option<string?>("--schedule") { Description = "instead of --from: ask the nodes of this backup schedule", HelpName = "NAME" };
         var command = new CommandWithExamples(
             "list",
             "List the single backups of a directory or a repository.",
             "kctl backup list --from /mnt/backup",
-            "kctl backup list web-01 --from /mnt/backup") { flags._names, flags._from, flags._passwordFile };
+            "kctl backup list web-01 --schedule nightly") { flags._names, flags._from, schedule, flags._passwordFile };
         return command.Does(open, (parsed, session) =>
         {
+            if (ScheduleRestore.NameIn(parsed, schedule, flags._from, flags._passwordFile) is { } scheduled)
+            {
+                string[] names = parsed.GetValue(flags._names) is [_, ..] given
+                    ? given
+                    : throw CommandFailure.Invalid("--schedule needs the name of a VM", $"kctl describe schedule {scheduled}");
+                Print(session, [.. names.SelectMany(vm => session.Client.ListBackups(scheduled, vm.Trim()).Value)]);
+                return;
+            }
+
             (BackupOrigin origin, ImmutableArray<VmIdentity> vms) = flags.Read(parsed, session);
             Print(session, LocalJob.Run(session, new ListJob(origin, vms).Run));
         });

@@ -102,7 +102,7 @@ internal static class CommandLine
         root.Add(new Command("set", "Change a VM, a disk, a network, a NIC, a group, a backup schedule or the cluster.")
         {
             VmCommands.BuildSet(Open), DiskCommands.BuildSet(Open), SetNetwork.Build(Open), GroupCommands.BuildSet(Open), ScheduleCommands.BuildSet(Open),
-            TrunkCommands.BuildSet(Open), SetCluster.Build(Open),
+            TrunkCommands.BuildSet(Open), SetCluster.Build(Open), AccountCommands.BuildRenewal(Open),
         });
         root.Add(new Command("pull", "Download an image.") { ImageCommands.BuildPull(Open) });
         root.Add(new Command("attach", "Attach a NIC (network interface of a guest) to a network, or a disk to a VM.") { NicCommands.BuildAttach(Open), DiskCommands.BuildAttach(Open) });

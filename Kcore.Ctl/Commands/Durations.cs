@@ -13,9 +13,11 @@ internal static class Durations
 
     public static TimeSpan Parse(string text) => Parse(text, TimeSpan.FromHours(24));
 
-    public static TimeSpan Parse(string text, TimeSpan most) => Seconds(text.Trim()) is { } seconds && seconds <= most.TotalSeconds
+    /// <param name="sample">The duration in the command that an error suggests.</param>
+    public static TimeSpan Parse(string text, TimeSpan most, string sample = "30s") => Seconds(text.Trim()) is { } seconds && seconds <= most.TotalSeconds
         ? TimeSpan.FromSeconds(seconds)
-        : throw CommandFailure.Instead($"'{text}' is not a duration between 0 and {most.TotalHours:0}h", text, "30s", "500ms, 30s, 2m, 1h30m and 3d are durations");
+        : throw CommandFailure.Instead(
+            $"'{text}' is not a duration between 0 and {most.TotalHours:0}h", text, sample, "500ms, 30s, 2m, 1h30m and 3d are durations");
 
     /// <returns>Null if the text is not a duration.</returns>
     private static double? Seconds(string text)

@@ -49,7 +49,11 @@ internal static class InventoryCommand
         ImmutableArray<string> entrance = remote.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? [JumpOf(remote)] : [];
         bool reachesGuests = (remote.Length == 0 || !entrance.IsEmpty) && !nodes.Any(n => n.Name == serving && (n.Witness == true || n.VxlanDisabled));
 
+
+        // Viewers and operators have no login on a host.
+        bool isLimited = HttpsEndpoint.IsAddress(remote) && client.WhoAmI().Value.Role != "admin";
         ImmutableArray<string> JumpsTo(VmSummary vm) => jump is not null ? [jump]
+            : isLimited ? []
             : reachesGuests && (vm.Node == serving || vm.Networks is not [var first, ..] || !nat.Contains(first)) ? entrance
             : [.. entrance, .. nodes.Where(n => n.Name == vm.Node).Take(1).Select(n => $"root@{n.Address}")];
 

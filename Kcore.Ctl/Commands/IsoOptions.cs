@@ -30,9 +30,15 @@ internal static class IsoOptions
     public static ImmutableArray<VmDiskRequest> Pull(Session session, string vm, ImmutableArray<VmDiskRequest> isos)
     {
         string node = session.Client.GetVm(vm).Value.Summary.Node;
+        string[] aliases = isos.All(iso => iso.Image!.Contains('/', StringComparison.Ordinal))
+            ? []
+            : [.. session.Client.ListImages(node).Value.Where(i => i.State == "Available").Select(i => i.Name)];
+
+        // Operators may not pull, and need not for a file that the node has.
+        bool IsRemote(string image) => image.Contains('/', StringComparison.Ordinal) || aliases.Contains(image, StringComparer.OrdinalIgnoreCase);
         return
         [
-            .. isos.Select(iso => iso with
+            .. isos.Select(iso => !IsRemote(iso.Image!) ? iso : iso with
             {
                 Sha256 = LongRequest.Run(
                     session,

@@ -13,7 +13,7 @@ internal static class RepositoryOptions
 
     public static Option<string?> From() => new("--from")
     {
-        Description = "the directory of the backups, that of one VM, a file of one backup, or a repository with --password-file (required)",
+        Description = "the directory of the backups, that of one VM, a file of one backup, or a repository with --password-file",
         HelpName = "PATH",
     };
 

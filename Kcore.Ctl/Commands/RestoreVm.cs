@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Formats;
 using Kcore.Transfers.Restores;
 
 namespace Kcore.Ctl.Commands;
@@ -15,6 +16,7 @@ internal static class RestoreVm
         Argument<string[]> names = new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "names of the VMs in the backup" };
         var all = new Option<bool>("--all") { Description = "the VMs that existed last, with the networks, groups and schedules of a lost cluster" };
         Option<string?> from = RepositoryOptions.From(), passwordFile = RepositoryOptions.PasswordFile(), backup = Backup();
+        Option<string?> schedule = ScheduleRestore.Option();
         var limit = new RateOption();
         var other = new Option<string?>("--as") { Description = "restore a copy with this name; it gets other addresses and its own identity", HelpName = "NEW" };
         var stopped = new Option<bool>("--stopped") { Description = "do not start the VM" };
@@ -38,14 +40,31 @@ internal static class RestoreVm
         var command = new CommandWithExamples(
             "vm",
             "Create VMs from backups, with their networks and groups if these are missing.",
-            "kctl restore vm web-01 --from /mnt/backup",
+            "kctl restore vm web-01 --schedule nightly",
             "kctl restore vm web-01 --from /mnt/backup --as test-01 --network lab",
             "kctl restore vm --all --from sftp:backup@far.example:/srv/kcore --password-file /root/restic-password")
         {
-            names, all, from, passwordFile, backup, other, stopped, target, networks, replace, force, otherMachine, ownerIsOff, limit,
+            names, all, from, schedule, passwordFile, backup, other, stopped, target, networks, replace, force, otherMachine, ownerIsOff, limit,
         };
         return command.Does(open, (parsed, session) =>
         {
+            if (ScheduleRestore.NameIn(parsed, schedule, from, passwordFile, all) is { } scheduled)
+            {
+                return ScheduleRestore.Vms(session, scheduled, parsed.GetValue(names), parsed.GetValue(networks), new RestoreBackupRequest
+                {
+                    Vm = "",
+                    As = GivenText.Of(parsed.GetValue(other)),
+                    Backup = GivenText.Of(parsed.GetValue(backup)),
+                    Stopped = parsed.GetValue(stopped) ? true : null,
+                    TargetNode = GivenText.Of(parsed.GetValue(target)),
+                    Limit = ScheduleRestore.TextOf(limit.Read(parsed)),
+                    Replace = parsed.GetValue(replace) ? true : null,
+                    Force = parsed.GetValue(force) ? true : null,
+                    OtherMachine = parsed.GetValue(otherMachine) ? true : null,
+                    OwnerIsOff = parsed.GetValue(ownerIsOff) ? true : null,
+                });
+            }
+
             BackupOrigin origin = RepositoryOptions.Origin(session, parsed.Required(from), parsed.GetValue(passwordFile));
 
             // --all includes the VMs that are named beside it.
@@ -71,6 +90,7 @@ internal static class RestoreVm
     {
         Argument<string?> name = new("VM") { Arity = ArgumentArity.ZeroOrOne, Description = "name of the VM in the backup" };
         Option<string?> from = RepositoryOptions.From(), passwordFile = RepositoryOptions.PasswordFile(), backup = Backup();
+        Option<string?> schedule = ScheduleRestore.Option();
         var limit = new RateOption();
         var disk = new Option<string?>("--disk") { Description = "the disk in the backup (default: disk0, from which the VM boots)", HelpName = "NAME" };
         var to = new Option<string?>("--attach-to") { Description = "the VM that gets the disk (default: the VM of the backup)", HelpName = "VM" };
@@ -78,18 +98,28 @@ internal static class RestoreVm
             "disk",
             "Attach one disk of a backup read-only to a VM, to fetch single files.",
             "kctl restore disk web-01 --from /mnt/backup",
-            "kctl restore disk db-01 --from /mnt/backup --disk data --attach-to rescue") { name, from, passwordFile, backup, disk, to, limit };
+            "kctl restore disk db-01 --from /mnt/backup --disk data --attach-to rescue") { name, from, schedule, passwordFile, backup, disk, to, limit };
         return command.Does(open, (parsed, session) =>
         {
-            BackupOrigin origin = RepositoryOptions.Origin(session, parsed.Required(from), parsed.GetValue(passwordFile));
-            var job = new DiskRestoreJob(origin, GivenText.Of(parsed.GetValue(name)))
-            {
-                Backup = GivenText.Of(parsed.GetValue(backup)),
-                Disk = GivenText.Of(parsed.GetValue(disk)),
-                AttachTo = GivenText.Of(parsed.GetValue(to)),
-                Limit = limit.Read(parsed),
-            };
-            Reply<DiskInfo> attached = LocalJob.Run(session, job.Run);
+            (string? which, string? part, string? vm) =
+                (GivenText.Of(parsed.GetValue(backup)), GivenText.Of(parsed.GetValue(disk)), GivenText.Of(parsed.GetValue(to)));
+            Reply<DiskInfo> attached = ScheduleRestore.NameIn(parsed, schedule, from, passwordFile) is { } scheduled
+                ? ScheduleRestore.Disk(session, scheduled, new RestoreBackupRequest
+                {
+                    Vm = parsed.Required(name),
+                    Backup = which,
+                    Disk = part ?? NbdClient.BootDisk,
+                    AttachTo = vm,
+                    Limit = ScheduleRestore.TextOf(limit.Read(parsed)),
+                })
+                : LocalJob.Run(session, new DiskRestoreJob(
+                    RepositoryOptions.Origin(session, parsed.Required(from), parsed.GetValue(passwordFile)), GivenText.Of(parsed.GetValue(name)))
+                {
+                    Backup = which,
+                    Disk = part,
+                    AttachTo = vm,
+                    Limit = limit.Read(parsed),
+                }.Run);
             DiskCommands.Print(session, attached, DiskText.WriteAttached);
             if (session.IsText)
             {

@@ -16,12 +16,17 @@ internal static class SetCluster
             Description = "a free IPv4 address in the LAN of the hosts, or off. The web UI and forwarded ports answer there, also after a host has failed",
             HelpName = "ADDRESS",
         };
+        var url = new Option<string?>("--url")
+        {
+            Description = "the URL at which users reach the web UI, such as that of a reverse proxy, or off. Login links use it",
+            HelpName = "URL",
+        };
         var command = new CommandWithExamples(
             "cluster",
             "Give the cluster one address, or serve the web UI and the API over HTTPS. kctl cluster set has the settings for networks.",
             "kctl set cluster --https 8443",
             "kctl set cluster --address 192.168.40.50",
-            "kctl set cluster --https off") { https, address };
+            "kctl set cluster --url https://kcore.example.org") { https, address, url };
         return command.Does(open, (parsed, session) =>
         {
             // The address comes first, because it is refused more often. Nothing has changed then.
@@ -31,6 +36,11 @@ internal static class SetCluster
                 changes.Add(("address", session.Client.SetCluster(new ClusterSettingsRequest { Address = given })));
             }
 
+            if (parsed.GetValue(url) is not null)
+            {
+                changes.Add(("url", session.Client.SetCluster(new ClusterSettingsRequest { Url = parsed.Required(url) })));
+            }
+
             if (parsed.GetValue(https) is not null)
             {
                 changes.Add(("https", session.Client.SetCluster(new ClusterSettingsRequest { Https = parsed.Required(https) })));
@@ -38,7 +48,7 @@ internal static class SetCluster
 
             if (changes.Count == 0)
             {
-                throw CommandFailure.Invalid("--https or --address is required", next: "kctl set cluster --https 8443");
+                throw CommandFailure.Invalid("--https, --address or --url is required", next: "kctl set cluster --https 8443");
             }
 
             ClusterReport report = session.Client.GetCluster().Value;

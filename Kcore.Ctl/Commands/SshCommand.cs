@@ -40,5 +40,6 @@ internal static class SshCommand
     }
 
     /// <summary>Returns the user that cloud-init creates. In the images of the catalogue, it has the name of the distribution. For others, ssh decides.</summary>
-    internal static string? UserOf(string? image) => image is not null && !image.Contains('/', StringComparison.Ordinal) && image.IndexOf('-', StringComparison.Ordinal) is > 0 and var end ? image[..end] : null;
+    internal static string? UserOf(string? image) => image?.Split('-') is [var name, _, ..] && !image.Contains('/', StringComparison.Ordinal)
+        && name is "debian" or "ubuntu" or "fedora" or "rocky" or "almalinux" or "alpine" ? name : null;
 }

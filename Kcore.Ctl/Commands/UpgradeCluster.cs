@@ -70,8 +70,11 @@ internal static class UpgradeCluster
         ImmutableArray<NodeUsage> usage = client.Usage().Nodes.OrEmpty();
         NodeOffer OfferOf(UpgradeHost host) => new(
             host,
-            usage.Where(u => u.Node == host.Name).Sum(u => u.MemoryBytes - u.UsedMemoryBytes),
-            [.. client.GetNode(host.Node.Id).Value.Networks.OrEmpty().Select(n => n.Network)]);
+            usage.Where(u => u.Node == host.Name).Sum(NodeCapacity.FreeOf),
+            [.. client.GetNode(host.Node.Id).Value.Networks.OrEmpty().Select(n => n.Network)])
+        {
+            Capacity = usage.Where(u => u.Node == host.Name).Sum(NodeCapacity.Of),
+        };
         var forecast = new DrainForecast(
             [.. hosts.Select(OfferOf)], [.. client.Vms().Where(DrainForecast.IsActive).Select(client.DetailOf)], client.NatNetworks());
         if (drained.SelectMany(forecast.ObstaclesOn).ToArray() is [_, ..] obstacles)

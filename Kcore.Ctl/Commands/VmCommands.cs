@@ -14,6 +14,9 @@ internal static class VmCommands
     /// </summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(120);
 
+    /// <summary>The first feature level whose nodes have a dry run of a move.</summary>
+    private const int DryMoveLevel = 16;
+
     private static readonly TimeSpan UsualStop = TimeSpan.FromSeconds(90);
 
     public static Command BuildStart(Func<ParseResult, Session> open)
@@ -163,19 +166,36 @@ internal static class VmCommands
     public static Command BuildMove(Func<ParseResult, Session> open)
     {
         Argument<string?> name = Name();
-        var to = new Option<string?>("--to") { Description = "the target node (default: a suitable one with the most free memory)", HelpName = "NODE" };
+        var to = new Option<string?>("--to") { Description = "the target node (default: a suitable one with the most free capacity)", HelpName = "NODE" };
         var offline = new Option<bool>("--offline") { Description = "shut the VM down first, and start it on the target node" };
+        var dryRun = new Option<bool>("--dry-run") { Description = "only check whether the VM can move, and name the node that would get it" };
         var limits = new MoveLimitFlags();
         var command = new CommandWithExamples(
             "vm", "Move a VM to another node. A running VM continues, and keeps its addresses and connections.", "kctl move vm web-01", "kctl move vm web-01 --to node-b", "kctl move vm web-01 --offline")
         {
-            name, to, offline, limits.Bandwidth, limits.Timeout,
+            name, to, offline, dryRun, limits.Bandwidth, limits.Timeout,
         };
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
-            VmReceipts.Print(session,
-                Move(session, vm, limits.Read(parsed) with { To = parsed.GetValue(to), Offline = parsed.GetValue(offline) ? true : null }));
+            MoveVmRequest request = limits.Read(parsed) with { To = parsed.GetValue(to), Offline = parsed.GetValue(offline) ? true : null };
+            if (!parsed.GetValue(dryRun))
+            {
+                VmReceipts.Print(session, Move(session, vm, request));
+                return;
+            }
+
+            // Released daemons ignore an unknown parameter, and would move the VM.
+            if (session.Client.Nodes().FirstOrDefault(n => n is { Status: "alive", FeatureLevel: < DryMoveLevel }) is { } older)
+            {
+                throw CommandFailure.Invalid($"node {older.Name} runs version {older.Version}, which has no dry run of a move", "kctl get nodes -o wide");
+            }
+
+            session.Print(
+                session.Client.MoveVm(vm, request, dryRun: true),
+                (output, plan) => output.WriteLine(Printable.Of(
+                    $"VM '{plan.Vm.Name}' would {(plan.Verb == "unchanged" ? "stay on" : "move to")} node {plan.Vm.Node} (dry run)")),
+                plan => plan.Vm.Name);
         });
     }
 

@@ -11,15 +11,15 @@ internal static class StatusText
         ConsensusStatus raft = status.Consensus;
         DataplaneStatus kernel = status.Dataplane;
         ImmutableArray<string> degraded = status.Degraded.OrEmpty();
-        ImmutableArray<string> warnings = [.. (status.Findings ?? []).Where(f => f is { Severity: "warning" }).Select(f => f.Text)];
+        FindingInfo[] findings = [.. (status.Findings ?? []).Where(f => f is not null)];
         ImmutableArray<MemberLine> members = [.. status.Members.OrEmpty().Where(m => m is not null)];
         int width = members.Select(m => (m.Name ?? "").Length).DefaultIfEmpty(0).Max();
         int drained = members.Count(m => m.Drained == true);
 
         Labels lines = new Labels()
             .Add("Health", degraded.IsEmpty ? "ok" : "degraded")
-            .Indent(degraded)
-            .Indent(warnings.Select(w => $"warning: {w}"))
+            .Indent(findings.Any(f => f.Details is not null) ? findings.Where(f => f.Severity != "warning").SelectMany(f => LinesOf(f, "")) : degraded)
+            .Indent(findings.Where(f => f.Severity == "warning").SelectMany(f => LinesOf(f, "warning: ")))
             .Add("Node", $"{status.Node} ({status.NodeId}), kcored {status.Version}")
             .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{(drained == 0 ? "" : $", {drained} drained")}")
             .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {m.Address,-15}  {StateOf(m)}"))
@@ -46,6 +46,9 @@ internal static class StatusText
             .Write(output);
         NextLine.Write(output, status.Next);
     }
+
+    private static IEnumerable<string> LinesOf(FindingInfo finding, string prefix) =>
+        (finding.Details ?? []).Select(line => $"  {line}").Prepend(prefix + finding.Text);
 
     private static string AgesOf(ScheduleStatus schedule, DateTimeOffset now)
     {

@@ -5,7 +5,11 @@ using Kcore.Contracts;
 namespace Kcore.Ctl.Upgrades;
 
 /// <summary>What a node offers to the VMs of other nodes.</summary>
-internal sealed record NodeOffer(UpgradeHost Host, long FreeMemoryBytes, ImmutableArray<string> Networks);
+internal sealed record NodeOffer(UpgradeHost Host, long FreeMemoryBytes, ImmutableArray<string> Networks)
+{
+    /// <summary>See <see cref="NodeCapacity"/>.</summary>
+    public long Capacity { get; init; } = FreeMemoryBytes;
+}
 
 /// <summary>Predicts from the reports of any released version which running VMs a drain could not move. The daemon checks each move again. Pure.</summary>
 internal sealed record DrainForecast(ImmutableArray<NodeOffer> Offers, ImmutableArray<VmDetail> Vms, ImmutableArray<string> NatNetworks)
@@ -21,11 +25,12 @@ internal sealed record DrainForecast(ImmutableArray<NodeOffer> Offers, Immutable
             .. Offers.Where(o => o.Host != host && o.Host is { StaysDrained: false, Node.Witness: not true } && o.Host.Architecture == host.Architecture),
         ];
 
-        // A drain takes the VMs in the order of their names, and gives each to the node with the most free memory.
+        // A drain takes the VMs in the order of their names, and gives each to the node with the most capacity that has enough free memory.
         foreach (VmDetail vm in Vms.Where(v => v.Summary.Node == host.Name).OrderBy(v => v.Summary.Name, StringComparer.Ordinal))
         {
             string[] networks = [.. vm.Nics.OrEmpty().Select(n => n.Network)];
-            NodeOffer? target = others.Where(o => Array.TrueForAll(networks, o.Networks.Contains)).MaxBy(o => o.FreeMemoryBytes);
+            NodeOffer? target = others.Where(o => Array.TrueForAll(networks, o.Networks.Contains))
+                .MaxBy(o => (o.FreeMemoryBytes >= vm.Summary.MemoryBytes, o.Capacity));
             string? reason = Array.Find(networks, NatNetworks.Contains) is { } nat ? $"its network '{nat}' is of type nat"
                 : vm.Spec?.Isos is { IsDefaultOrEmpty: false } ? "its CD drives have ISO files"
                 : vm.Hypervisor.StartsWith("cloud-hypervisor", StringComparison.Ordinal) ? "it runs with Cloud Hypervisor"
@@ -39,7 +44,11 @@ internal sealed record DrainForecast(ImmutableArray<NodeOffer> Offers, Immutable
             }
             else
             {
-                others[others.IndexOf(target!)] = target! with { FreeMemoryBytes = target.FreeMemoryBytes - vm.Summary.MemoryBytes };
+                others[others.IndexOf(target!)] = target! with
+                {
+                    FreeMemoryBytes = target.FreeMemoryBytes - vm.Summary.MemoryBytes,
+                    Capacity = target.Capacity - vm.Summary.MemoryBytes,
+                };
             }
         }
     }

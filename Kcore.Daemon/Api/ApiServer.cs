@@ -1,28 +1,24 @@
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Api;
 
-/// <summary>Serves the routes of <see cref="Routes"/> with HTTP/1.1 and JSON on the Unix socket.</summary>
+/// <summary>Serves the <see cref="RouteTable"/> with HTTP/1.1 and JSON on the Unix socket.</summary>
 internal static partial class ApiServer
 {
     private const long MaxRequestBody = 256 * 1024;
     private const string LogCategory = "Kcore.Daemon.Api";
-
-    /// <summary>How long loops and requests in progress may take to end when the daemon stops. TimeoutStopSec of the systemd unit is longer.</summary>
-    private static readonly TimeSpan StopLimit = TimeSpan.FromSeconds(10);
 
     /// <summary>How long a request may go on after the daemon began to stop.</summary>
     private static readonly TimeSpan RequestGrace = TimeSpan.FromSeconds(1);
@@ -42,35 +38,22 @@ internal static partial class ApiServer
         ILogger logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategory);
         AccessGate access = app.Services.GetRequiredService<AccessGate>();
         app.Use(access.IdentifyAsync);
+        app.Use(new RequestJournal(logger).ServeAsync);
         app.Use((context, next) => EndAsync(context, next, app.Lifetime.ApplicationStopping));
         app.Use((context, next) => AnswerAsync(context, next, logger));
         app.Use(SocketConnections.AnswerAsync);
         app.Use(access.AuthoriseAsync);
         app.Use(ApiQuery.CheckAsync);
+        app.Use(ApiMessage.RefuseBodyAsync);
+        app.Use(SingleAnswer.ServeAsync);
         app.Use(app.Services.GetRequiredService<RequestActors>().ServeAsync);
-        foreach (IApiEndpoints endpoints in app.Services.GetServices<IApiEndpoints>())
+        app.Services.GetRequiredService<RouteTable>().Map(app);
+        foreach (INodeEndpoints endpoints in app.Services.GetServices<INodeEndpoints>())
         {
             endpoints.Map(app);
         }
 
-        app.MapFallback((HttpContext _) => throw NoSuchResource());
-    }
-
-    /// <summary>
-    /// Creates a web host that reads no configuration files. The default builders of ASP.NET Core look for appsettings.json in the working directory and watch
-    /// all directories below it. The working directory of a service is the root of the file system, so they would watch every directory of the host.
-    /// </summary>
-    internal static WebApplicationBuilder NewBuilder()
-    {
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { Args = [] });
-        builder.WebHost.UseKestrelCore();
-        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(LargeBlocks.Pool);
-        builder.Services.AddRoutingCore();
-
-        // The daemon handles signals itself. Without this, each of its web servers would handle them, too.
-        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = StopLimit);
-        return builder;
+        app.MapFallback((HttpContext _) => throw RouteTable.NoSuchResource());
     }
 
     /// <summary>
@@ -78,11 +61,6 @@ internal static partial class ApiServer
     /// </summary>
     internal static async Task AnswerAsync(HttpContext context, RequestDelegate next, ILogger logger)
     {
-        if (!HttpMethods.IsGet(context.Request.Method) && !CopyEndpoints.IsRoutine(context.Request.Path) && ApiCaller.Of(context) is not { IsAnonymous: true })
-        {
-            Log.Change(logger, context.Request.Method, context.Request.Path.ToUriComponent(), ApiCaller.Of(context)?.ToString() ?? "unknown");
-        }
-
         try
         {
             await next(context);
@@ -136,10 +114,9 @@ internal static partial class ApiServer
         }
     }
 
-    internal static RefusedException NoSuchResource() => new(ErrorCode.NotFound, "there is no such resource", [$"GET {Routes.OpenApi} lists the routes"]);
-
     private static async Task WriteAsync(HttpContext context, Problem problem)
     {
+        context.Features.Set(problem);
         if (context.Response.HasStarted)
         {
             context.Abort();
@@ -150,18 +127,8 @@ internal static partial class ApiServer
         await context.Response.WriteAsJsonAsync(problem, ApiJson.Default.Problem, Problem.MediaType);
     }
 
-    private sealed class NoLifetime : IHostLifetime
-    {
-        public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-    }
-
     private static partial class Log
     {
-        [LoggerMessage(1501, LogLevel.Information, "{Method} {Path} by {Peer}")]
-        public static partial void Change(ILogger logger, string method, string path, string peer);
-
         [LoggerMessage(1502, LogLevel.Error, "{Method} {Path} failed")]
         public static partial void Failed(ILogger logger, string method, string path, Exception cause);
 

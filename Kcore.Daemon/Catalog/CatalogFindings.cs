@@ -23,13 +23,16 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
     public IEnumerable<Finding> Findings =>
     [
         .. Finding.ClusterWide(Differing.Select(member =>
-            new Finding("catalog", Severity.Failure, $"the catalog differs from that of {member}") { TextInCheck = $"it differs from that of {member}" })),
-        .. gossip.StorageFault is { } storage ? [new Finding("catalog", Severity.Failure, storage)] : Array.Empty<Finding>(),
+            new Finding(
+                FindingKey.OfNode("catalog", "differs", member.Split(' ')[0]),
+                Severity.Failure,
+                $"the catalog differs from that of {member}") { TextInCheck = $"it differs from that of {member}" })),
+        .. gossip.StorageFault is { } storage ? [new Finding(new("catalog", "not-stored"), Severity.Failure, storage)] : Array.Empty<Finding>(),
         .. (options.DisableVxlan || File.Exists(options.DisableMarker)) && !self.VxlanDisabled
             ?
             [
                 new Finding(
-                    "host",
+                    new("host", "vxlan-still-enabled"),
                     Severity.Warning,
                     "VXLAN is disabled in the configuration, but stays enabled until no NIC of this node uses a vxlan network and kcored was restarted",
                     "kctl get nics"),
@@ -54,7 +57,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
             if (called.Count() > 1)
             {
                 yield return new Finding(
-                    "names",
+                    FindingKey.OfNode("names", "same-name", called.Key),
                     Severity.Warning,
                     $"{called.Count()} nodes are called '{called.Key}' ({string.Join("; ", called.Order().Select(id => NodeNames.TextOf(id, now.Gossip)))})");
             }
@@ -62,20 +65,20 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
 
         foreach (string older in OlderNodes.Of(now))
         {
-            yield return new Finding("versions", Severity.Warning, older);
+            yield return new Finding(FindingKey.OfSubject("versions", "older", older), Severity.Warning, older);
         }
 
         // Many networks can have the same consequence.
         bool isMixed = OlderNodes.Below(FeatureLevel.Current, now) is not null;
         foreach (string missing in (isMixed ? now.View.AllNetworks : []).SelectMany(n => OlderNodes.Ignoring(n.Spec, n.Home, now)).Distinct(StringComparer.Ordinal))
         {
-            yield return new Finding("networks", Severity.Warning, missing, "kctl get nodes -o wide");
+            yield return new Finding(FindingKey.OfSubject("networks", "older-node", missing), Severity.Warning, missing, "kctl get nodes -o wide");
         }
 
         foreach ((NodeId node, NodeFact fact) in now.View.Nodes.Where(n => n.Value.DivergedAt != 0).OrderBy(n => n.Key))
         {
             yield return new Finding(
-                "log",
+                FindingKey.OfNode("log", "diverged", now.NameOf(node)),
                 Severity.Failure,
                 $"the state of node {now.NameOf(node)} was not the leader's at log index {fact.DivergedAt}: addresses it gives out as leader may be wrong; stop kcored there and report this");
         }
@@ -88,7 +91,11 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
             && view.Vms.Where(v => v.Node == self && v.Fact.State is not (VmState.Stopped or VmState.Failed)).ToArray() is [_, ..] running)
         {
             string vms = string.Join(", ", running.Select(v => v.Fact.Name));
-            yield return new Finding("vms", Severity.Warning, $"node {name} is drained, but VMs still run on it: {vms}", $"kctl node drain {name} --move");
+            yield return new Finding(
+                new("vms", "drained-with-vms"), Severity.Warning, $"node {name} is drained, but VMs still run on it: {vms}", $"kctl node drain {name} --move")
+            {
+                Vms = [.. running.Select(v => v.Fact.Name)],
+            };
         }
     }
 
@@ -98,7 +105,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         foreach (Network network in now.View.AllNetworks.Where(n => n.Conflict is not null && (n.Home is null || n.Home == self)))
         {
             yield return new Finding(
-                "networks",
+                FindingKey.OfNetwork("conflict", network.Name),
                 Severity.Failure,
                 $"network {network.Name}: {network.Conflict}; kctl delete network {network.Name}{(network.Home is null ? "" : $" --target-node {name}")}")
             {

@@ -25,7 +25,7 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
             foreach (FloatingAddress twice in addresses.Where(f => f.AssignedTo is not null))
             {
                 yield return new Finding(
-                    Check,
+                    new(Check, "floating-taken", $"address/{twice.Address}"),
                     Severity.Failure,
                     $"network {network.Name}: '{twice.Holder}' uses {twice.Address} as a floating address, but NIC '{twice.AssignedTo}' has got it; "
                     + "give one of them another address",
@@ -38,9 +38,12 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                     + (more.Length == 0 ? "" : $", and {more.Length} more");
                 yield return network.Spec.IsTranslated && GuestRange.Of(network.Spec) is var range
                     ? new Finding(
-                        Check, Severity.Warning, $"{text}; choose one outside of {range.First} - {range.Last}", $"kctl describe network {network.Name}")
+                        new(Check, "floating-unreserved", $"network/{network.Name}"),
+                        Severity.Warning,
+                        $"{text}; choose one outside of {range.First} - {range.Last}",
+                        $"kctl describe network {network.Name}")
                     : new Finding(
-                        Check,
+                        new(Check, "floating-unreserved", $"network/{network.Name}"),
                         Severity.Warning,
                         $"{text}; reserve it, or choose another one if it was assigned before",
                         $"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}");
@@ -51,7 +54,7 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
             if (older is not null && network is { Home: null, Spec.Isolated: false })
             {
                 yield return new Finding(
-                    Check,
+                    new(Check, "floating-not-routed", $"network/{network.Name}"),
                     Severity.Warning,
                     $"network {network.Name}: node {older.Name} runs version {older.Version}, which does not route floating addresses; upgrade kcored there",
                     "kctl get nodes");

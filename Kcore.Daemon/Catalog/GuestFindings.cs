@@ -40,7 +40,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
             if (names.Length > 1 && view.NetworksByUid.TryGetValue(same.Key.Item1, out Network? network))
             {
                 yield return new Finding(
-                    "names",
+                    new("names", "same-but-case", $"nic/{network.Name}/{names[0]}"),
                     Severity.Warning,
                     $"the names of the guests {string.Join(" and ", names)} of network '{network.Name}' differ only in case: clients that use the name reach any of them",
                     $"kctl describe nic {names[^1]} --network {network.Name}");
@@ -54,7 +54,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
         {
             HostedNic last = same.Last();
             yield return new Finding(
-                "names",
+                new("names", "same-mac", $"mac/{same.Key}"),
                 Severity.Warning,
                 $"{string.Join(" and ", same.Select(n => $"NIC '{n.Fact.Name}' on node {(view.Nodes.TryGetValue(n.Node, out NodeFact? node) ? node.Name : n.Node.Short)}"))} have the same MAC {same.Key} in bridge networks: in one LAN, they disturb each other",
                 $"kctl describe nic {last.Fact.Name} --network {view.NetworksByUid[last.Fact.Network].Name}");

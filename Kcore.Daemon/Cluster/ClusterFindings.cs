@@ -19,19 +19,24 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
             MembershipView members = cluster.View.Current.Members;
             return Finding.ClusterWide(
             [
-                .. _sharedAddresses.Of(members).Select(text => new Finding("address", Severity.Failure, text)),
+                .. _sharedAddresses.Of(members).Select(text => new Finding(FindingKey.OfSubject("address", "shared", text), Severity.Failure, text)),
                 .. Membership(state),
                 .. state.Phase == ClusterPhase.Member ? Others(members) : [],
             ]);
         }
     }
 
+    /// <summary>The key of the finding for a member that does not answer.</summary>
+    public static FindingKey KeyOf(Member member) => FindingKey.OfNode("members", member.Status == MemberStatus.Dead ? "dead" : "suspect", member.Name);
+
     /// <summary>The text of the finding for a member that does not answer.</summary>
-    public static string TextOf(string node, MemberStatus status) => $"node {node} is {status.ToString().ToLowerInvariant()}";
+    private static string TextOf(string node, MemberStatus status) => $"node {node} is {status.ToString().ToLowerInvariant()}";
 
     /// <summary>The finding for a member that does not answer. Its command changes nothing, because the host may only be rebooting.</summary>
-    public static Finding Of(Member member) => new("members", Severity.Failure, TextOf(member.Name, member.Status), $"kctl describe node {member.Name}")
+    public static Finding Of(Member member) => new(
+        KeyOf(member), Severity.Failure, TextOf(member.Name, member.Status), $"kctl describe node {member.Name}")
     {
+        Nature = member.Status == MemberStatus.Dead ? FindingNature.Problem : FindingNature.Note,
         TextInCheck = $"{member.Name} ({member.Endpoint.Address}) is {member.Status.ToString().ToLowerInvariant()}",
     };
 
@@ -39,7 +44,8 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
     {
         if (state.Phase != ClusterPhase.Member)
         {
-            yield return new Finding("cluster", Severity.Failure, state.Obstacle is { } obstacle ? $"not in a cluster: {obstacle}" : "not in a cluster yet")
+            yield return new Finding(
+                new("cluster", "not-joined"), Severity.Failure, state.Obstacle is { } obstacle ? $"not in a cluster: {obstacle}" : "not in a cluster yet")
             {
                 TextInCheck = $"this node is {state.Phase.ToString().ToLowerInvariant()}",
             };
@@ -47,7 +53,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
         foreach (string conflict in state.Conflicts)
         {
-            yield return new Finding("cluster", Severity.Failure, $"ClusterConflict: {conflict}") { TextInCheck = "this node is conflict" };
+            yield return new Finding(new("cluster", "conflict"), Severity.Failure, $"ClusterConflict: {conflict}") { TextInCheck = "this node is conflict" };
         }
     }
 
@@ -60,12 +66,12 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
         if (cluster.LockedOut is { } lockedOut)
         {
-            yield return new Finding("members", Severity.Failure, lockedOut);
+            yield return new Finding(new("members", "locked-out"), Severity.Failure, lockedOut);
         }
 
         if (SilentMembers.Of(members, gossip.IsIsolated, underlay.Current.Advertised.Interface) is { } silence)
         {
-            yield return new Finding("members", Severity.Failure, silence);
+            yield return new Finding(new("members", "silence"), Severity.Failure, silence);
         }
     }
 }

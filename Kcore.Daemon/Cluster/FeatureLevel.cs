@@ -33,7 +33,8 @@ namespace Kcore.Daemon.Cluster;
 /// that are given up for a restore.
 /// </description></item>
 /// <item><term>16</term><description>
-/// The address of the cluster; floating addresses of guests; one MTU for overlays; bridge networks on all nodes; changed uplinks; VLAN trunks.
+/// The address of the cluster; floating addresses of guests; one MTU for overlays; bridge networks on all nodes; changed uplinks; VLAN trunks;
+/// formats of alerts; the former VM of a kept disk; dry runs of moves.
 /// </description></item>
 /// </list>
 /// </summary>

@@ -48,7 +48,7 @@ internal sealed class NameServerWatch(ImmutableArray<string> answered)
     {
         (_misses, _silent) = (servers.SequenceEqual(_silent) ? Math.Min(_misses + 1, SilentProbes) : 1, servers);
         Finding = _misses < SilentProbes ? null : new Finding(
-            "networks",
+            new("networks", "name-servers-silent"),
             servers.Any(Answered.Contains) ? Severity.Failure : Severity.Warning,
             $"guests resolve no names outside of the cluster: no name server in {path} answers ({string.Join(", ", servers)})",
             $"cat {path}");

@@ -31,24 +31,25 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
 
             if (ledger.Damage is { } fault)
             {
-                yield return new Finding("log", Severity.Failure, $"this node's log has stopped: {fault}");
+                yield return new Finding(new("log", "stopped"), Severity.Failure, $"this node's log has stopped: {fault}");
             }
 
             if (ledger.Status is { IsStorageStalled: true })
             {
-                yield return new Finding("log", Severity.Failure, "the disk of this node's log does not finish a write; it neither leads nor confirms");
+                yield return new Finding(
+                    new("log", "disk-stalled"), Severity.Failure, "the disk of this node's log does not finish a write; it neither leads nor confirms");
             }
 
             if (ledger.Status is { IsSpaceLow: true })
             {
-                yield return new Finding("log", Severity.Failure, "the disk of this node's log is nearly full; this node does not lead");
+                yield return new Finding(new("log", "space-low"), Severity.Failure, "the disk of this node's log is nearly full; this node does not lead");
             }
         }
     }
 
     /// <summary>Suggests the last step only when no node is missing, because the guests of a missing node may have the blocked addresses.</summary>
     internal static Finding Recovered(CatalogSnapshot now) => new(
-        "log",
+        new("log", "recovered"),
         Severity.Failure,
         "the cluster was recovered, and addresses are blocked: when all remaining nodes have joined, kctl cluster recover-finalize releases them",
         now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? "kctl cluster recover-finalize" : "kctl get nodes")
@@ -64,6 +65,10 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
         string wayOut = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
         string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working{wayOut}";
         string? next = recovery is null || (recovery.HasSuspects && !isIsolated) ? null : recovery.Next;
-        return new Finding("quorum", Severity.Failure, text, next) { TextInCheck = $"no quorum; missing: {missing}{wayOut}", IsClusterWide = true };
+        return new Finding(new("quorum", "lost"), Severity.Failure, text, next)
+        {
+            TextInCheck = $"no quorum; missing: {missing}{wayOut}",
+            IsClusterWide = true,
+        };
     }
 }

@@ -1,14 +1,20 @@
 namespace Kcore.Daemon.Reconciliation;
 
 /// <summary>
-/// A lasting problem. The class that knows the problem creates the finding. <c>kctl status</c>, <c>kctl doctor</c>, metrics, events and the web page show it.
+/// A problem. The class that knows it creates the finding. <c>kctl status</c>, <c>kctl doctor</c>, alerts, metrics, events and the web UI show it.
 /// </summary>
-/// <param name="Check">Name of the check of <c>kctl doctor</c> that reports the problem, such as <c>vms</c>.</param>
 /// <param name="Severity">A failure makes <c>kctl status</c> report the node as degraded. A warning does not.</param>
 /// <param name="Text">The cause, with the names and numbers that it involves.</param>
 /// <param name="Next">One complete command that repairs the problem or shows more about it. Null selects the command of the check.</param>
-internal sealed record Finding(string Check, Severity Severity, string Text, string? Next = null)
+internal sealed record Finding(FindingKey Key, Severity Severity, string Text, string? Next = null)
 {
+    public string Check => Key.Check;
+
+    public FindingNature Nature { get; init; }
+
+    /// <summary>The affected VMs. By default, the VM of the key.</summary>
+    public IReadOnlyList<string> Vms { get => field ?? (Key.Vm is { } vm ? [vm] : []); init; }
+
     /// <summary>The text below the name of the check, which already says what the finding is about. The same as <see cref="Text"/> unless it is set.</summary>
     public string TextInCheck { get => field ?? Text; init; }
 
@@ -25,6 +31,19 @@ internal enum Severity
 {
     Warning,
     Failure,
+}
+
+/// <summary>The numbers are part of the wire format.</summary>
+internal enum FindingNature
+{
+    /// <summary>It lasts until it is solved.</summary>
+    Problem = 0,
+
+    /// <summary>Kcore works as it should, or is repairing it. It causes no alert.</summary>
+    Note = 1,
+
+    /// <summary>It has happened, and is shown for some time. Its alert has no end.</summary>
+    Event = 2,
 }
 
 /// <summary>Knows lasting problems of one kind. Each room registers its sources as services.</summary>

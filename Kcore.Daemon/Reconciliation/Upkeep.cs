@@ -40,8 +40,8 @@ internal abstract partial class Upkeep<TStep>(string subject, TimeProvider time,
     private ImmutableDictionary<string, TimeSpan> _causes = ImmutableDictionary<string, TimeSpan>.Empty;
 
     public virtual IEnumerable<Finding> Findings => Volatile.Read(ref _causes)
-        .Where(c => Now - c.Value >= Lasting)
-        .Select(c => new Finding("upkeep", Severity.Warning, $"{subject}: {c.Key}"));
+        .Where(c => Now - c.Value >= Lasting && !IsFoundElsewhere(c.Key))
+        .Select(c => new Finding(new("upkeep", "stuck", subject), Severity.Warning, $"{subject}: {c.Key}"));
 
     protected TimeSpan Now => time.GetElapsedTime(_started);
 
@@ -105,6 +105,9 @@ internal abstract partial class Upkeep<TStep>(string subject, TimeProvider time,
 
     /// <summary>A rule calls this when it notices a change that may have ended the causes of earlier failures. All failed steps then begin at once.</summary>
     protected void RetryFailed() => _attempts.RemoveFailed();
+
+    /// <summary>Whether another finding names this cause of failed steps already.</summary>
+    protected virtual bool IsFoundElsewhere(string cause) => false;
 
     /// <summary>Identifies a step in later turns, so that it does not run twice at the same time and a failure delays its repetition.</summary>
     protected virtual object KeyOf(TStep step) => step;

@@ -1,11 +1,19 @@
 using System.Net;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Api.Departures;
+using Kcore.Daemon.Api.Drains;
+using Kcore.Daemon.Api.Endpoints;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Metrics;
-using Kcore.Daemon.Api.Tasks;
+using Kcore.Daemon.Api.Networks;
+using Kcore.Daemon.Api.Peers;
+using Kcore.Daemon.Api.Placement;
+using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
@@ -14,6 +22,7 @@ using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
@@ -52,7 +61,12 @@ internal static class ApiRoom
             .AddSingleton<AddressAnswers>()
             .AddSingleton<NodeReports>()
             .AddSingleton<IFindingSource, LogFindings>()
+            .AddSingleton<IFindingSource, KvmCheck>()
+            .AddSingleton<IFindingSource, TokenExpiry>()
+            .AddSingleton<IFindingSource, RecentEvents>()
+            .AddLoop<BootRecord>((record, token) => record.RunAsync(token))
             .AddSingleton<NodeFindings>()
+            .AddSingleton<AllFindings>()
             .AddSingleton<StatusReports>()
             .AddSingleton<ClusterReports>()
             .AddSingleton<PlanReports>()
@@ -69,31 +83,14 @@ internal static class ApiRoom
             .AddSingleton(WorkerProgram.Own)
             .AddSingleton<TransferWorkers>()
             .AddLoop<TaskBoard>((tasks, token) => tasks.RunAsync(token))
-            .AddSingleton<IVmMover, MoveTasks>()
+            .AddSingleton<MoveTasks>()
+            .AddSingleton<IVmMover>(p => p.GetRequiredService<MoveTasks>())
+            .AddSingleton<VmCreation>()
+            .AddSingleton<DiskLists>()
             .AddSingleton<NetworkChanges>()
             .AddSingleton<IVmReferences, VmReferences>()
             .AddSingleton<DrainTasks>()
-            .AddSingleton<IApiEndpoints, TaskEndpoints>()
-            .AddSingleton<ArrivalEndpoints>()
-            .AddSingleton<ConsoleEndpoints>()
-            .AddSingleton<IApiEndpoints, StatusEndpoints>()
-            .AddSingleton<IApiEndpoints, CopyEndpoints>()
-            .AddSingleton<IApiEndpoints, ClusterEndpoints>()
-            .AddSingleton<IApiEndpoints, NodeEndpoints>()
-            .AddSingleton<IApiEndpoints, NetworkEndpoints>()
-            .AddSingleton<IApiEndpoints, NetworkChangeEndpoints>()
-            .AddSingleton<IApiEndpoints, NicEndpoints>()
-            .AddSingleton<IApiEndpoints, ImageEndpoints>()
-            .AddSingleton<IApiEndpoints, VmEndpoints>()
-            .AddSingleton<VmRoutes>()
-            .AddSingleton<IApiEndpoints, SnapshotEndpoints>()
-            .AddSingleton<IApiEndpoints, DiskEndpoints>()
-            .AddSingleton<IApiEndpoints, VmNicEndpoints>()
-            .AddSingleton<IApiEndpoints, BackupEndpoints>()
-            .AddSingleton<IApiEndpoints, FirmwareEndpoints>()
-            .AddSingleton<IApiEndpoints, RestoreEndpoints>()
-            .AddSingleton<IApiEndpoints, CopyVmEndpoints>()
-            .AddSingleton<IApiEndpoints, GroupEndpoints>()
+            .AddEndpoints()
             .AddHostedService<SocketAccess>()
             .Configure<KestrelServerOptions>(kestrel =>
             {
@@ -124,13 +121,40 @@ internal static class ApiRoom
         .AddSingleton<Sendmail>()
         .AddLoop<AlertReview>((review, token) => review.RunAsync(token))
         .AddUpkeep<AlertDelivery>()
-        .AddSingleton<IApiEndpoints, AlertEndpoints>();
+        .AddSingleton<AlertService>();
 
     private static IServiceCollection AddAccess(this IServiceCollection services) => services
         .AddSingleton<RequestActors>()
         .AddSingleton<AccountService>()
         .AddSingleton<AccessGate>()
-        .AddSingleton<IApiEndpoints, AccessEndpoints>();
+        .AddSingleton<NamedObjects>();
+
+    private static IServiceCollection AddEndpoints(this IServiceCollection services) => services
+        .AddSingleton<VmRoutes>()
+        .AddSingleton<RouteTable>()
+        .AddSingleton<IApiEndpoints, VmEndpoints>()
+        .AddSingleton<IApiEndpoints, PowerEndpoints>()
+        .AddSingleton<IApiEndpoints, CloneEndpoints>()
+        .AddSingleton<IApiEndpoints, ConsoleEndpoints>()
+        .AddSingleton<IApiEndpoints, DiskEndpoints>()
+        .AddSingleton<IApiEndpoints, SnapshotEndpoints>()
+        .AddSingleton<IApiEndpoints, ExportEndpoints>()
+        .AddSingleton<IApiEndpoints, TransferEndpoints>()
+        .AddSingleton<IApiEndpoints, ImageEndpoints>()
+        .AddSingleton<IApiEndpoints, BackupEndpoints>()
+        .AddSingleton<IApiEndpoints, GroupEndpoints>()
+        .AddSingleton<IApiEndpoints, NetworkEndpoints>()
+        .AddSingleton<IApiEndpoints, AddressEndpoints>()
+        .AddSingleton<IApiEndpoints, NicEndpoints>()
+        .AddSingleton<IApiEndpoints, NodeEndpoints>()
+        .AddSingleton<IApiEndpoints, ClusterEndpoints>()
+        .AddSingleton<IApiEndpoints, StatusEndpoints>()
+        .AddSingleton<IApiEndpoints, EventEndpoints>()
+        .AddSingleton<IApiEndpoints, AlertEndpoints>()
+        .AddSingleton<IApiEndpoints, TaskEndpoints>()
+        .AddSingleton<IApiEndpoints, AccountEndpoints>()
+        .AddSingleton<INodeEndpoints, ArrivalEndpoints>()
+        .AddSingleton<INodeEndpoints, CopyEndpoints>();
 
     private static NodeProxy Proxy(IServiceProvider p)
     {
@@ -142,6 +166,7 @@ internal static class ApiRoom
     private static TaskBoard Tasks(IServiceProvider p) => new(
         p.GetRequiredService<LocalNode>().Name,
         p.GetRequiredService<EventLog>().Actors,
+        new TaskJournal(p.GetRequiredService<StateDatabase>(), p.GetRequiredService<EventLog>()),
         p.GetRequiredService<TimeProvider>(),
         p.GetRequiredService<ILogger>(),
         p.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);

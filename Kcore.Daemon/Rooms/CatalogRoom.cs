@@ -1,5 +1,5 @@
 using System.Net;
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Groups;

@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;

@@ -1,4 +1,4 @@
-using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
@@ -90,6 +90,7 @@ internal static class VmRoom
                 return writer;
             })
             .AddSingleton<VmService>()
+            .AddSingleton<VmApply>()
             .AddSingleton<VmChanges>()
             .AddSingleton<VmPower>()
             .AddSingleton<VmRename>()

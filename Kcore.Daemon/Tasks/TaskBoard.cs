@@ -22,11 +22,16 @@ internal sealed record TaskPlan(string Kind, string Subject, string Text, Func<D
 
     /// <summary>Whether a running task with the same text is used instead of a new one.</summary>
     public bool IsIdempotent { get; init; }
+
+    /// <summary>Whether the next daemon begins the work again by itself, so that nobody needs to learn of an interruption.</summary>
+    public bool IsRepeated { get; init; }
 }
 
-/// <summary>Runs the long work of this node, independently of the connections of users. The list is not stored.</summary>
+/// <summary>Runs the long work of this node, independently of the connections of users.</summary>
+/// <param name="journal">Lets the tasks that a restart interrupts end as failed ones. Null stores nothing.</param>
 /// <param name="stopping">Cancelled when the daemon begins to stop.</param>
-internal sealed partial class TaskBoard(string node, EventActors actors, TimeProvider time, ILogger logger, CancellationToken stopping)
+internal sealed partial class TaskBoard(
+    string node, EventActors actors, TaskJournal? journal, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
     /// <summary>The first <see cref="FeatureLevel"/> whose nodes have tasks.</summary>
     public const int Level = 12;
@@ -37,7 +42,7 @@ internal sealed partial class TaskBoard(string node, EventActors actors, TimePro
     public const int EndedMax = 50;
 
     private readonly Lock _listing = new();
-    private ImmutableList<DaemonTask> _tasks = [];
+    private ImmutableList<DaemonTask> _tasks = [.. (journal?.TakeInterrupted() ?? []).Select(task => Interrupted(task, time.GetUtcNow()))];
 
     public ImmutableArray<TaskInfo> List() => [.. _tasks.Where(t => !t.IsRefused).Select(t => t.Info)];
 
@@ -85,15 +90,25 @@ internal sealed partial class TaskBoard(string node, EventActors actors, TimePro
         await Task.WhenAll(_tasks.Select(t => t.EndedAsync(CancellationToken.None)));
     }
 
+    private static DaemonTask Interrupted(TaskInfo info, DateTimeOffset now)
+    {
+        var task = new DaemonTask(info, _ => Task.CompletedTask);
+        task.Keep(new VmProgress { State = "Interrupted" });
+        task.End(now, new RefusedException(ErrorCode.Unavailable, "the task was interrupted, because kcored has ended", ["the command can be repeated"]));
+        return task;
+    }
+
     private async Task WorkAsync(DaemonTask task, TaskPlan plan, Task cancelled)
     {
         using IDisposable onBehalf = actors.Begin(EventActors.Current, plan.Subject, plan.Events);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        TaskJournal? stored = plan.IsRepeated ? null : journal;
         Exception? failure = null;
         try
         {
             // The caller holds a lock.
             await Task.Yield();
+            stored?.Begin(task.Info);
             Task work = plan.Work(task, ended.Token);
             await (await Task.WhenAny(work, cancelled) == cancelled ? ended.CancelAsync() : Task.CompletedTask);
             await work;
@@ -111,6 +126,11 @@ internal sealed partial class TaskBoard(string node, EventActors actors, TimePro
             {
                 Log.Failed(logger, plan.Text, e);
             }
+        }
+
+        if (failure is null || !stopping.IsCancellationRequested)
+        {
+            stored?.End(task.Id);
         }
 
         task.End(time.GetUtcNow(), failure);

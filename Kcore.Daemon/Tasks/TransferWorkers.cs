@@ -23,6 +23,9 @@ internal sealed record JobGrant(EventActor? Actor, ImmutableArray<string> Vms)
 
     /// <summary>The user and the group whose permissions apply to the paths in requests.</summary>
     public (uint User, uint Group) Owner { get; init; }
+
+    /// <summary>Whether the new VM gets other networks than its original.</summary>
+    public bool ChangesNetworks { get; init; }
 }
 
 /// <summary>The program that runs a <see cref="TransferWorker"/>.</summary>

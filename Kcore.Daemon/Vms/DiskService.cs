@@ -26,7 +26,7 @@ internal sealed class DiskService(
     public ImmutableArray<DiskInfo> List() =>
     [
         .. table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Phase: not VmPhase.Unreadable }).SelectMany(v => reports.DisksOf(v)),
-        .. _files.Kept.All().Select(Describe),
+        .. _files.Kept.All().Select(kept => Describe(kept) with { FormerVm = FormerVm.Read(kept) }),
     ];
 
     public async Task<DiskInfo> AttachAsync(string name, AttachDiskRequest request, CancellationToken token)

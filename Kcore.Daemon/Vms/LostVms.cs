@@ -42,12 +42,12 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
     /// <param name="files">The hypervisor removes its control socket when it ends.</param>
     private static Finding Describe(string vm, VmFiles files) => Host.Files.Exists(files.Control)
         ? new Finding(
-            "vms",
+            FindingKey.OfVm("unknown", vm),
             Severity.Failure,
             $"a VM '{vm}' runs without its networks, because this node does not know it; after it was stopped, creating it again with its old image continues with the disk",
             $"systemctl stop {VmUnits.NameOf(vm)}")
         : new Finding(
-            "vms",
+            FindingKey.OfVm("unknown", vm),
             Severity.Warning,
             $"this node has the disk of a VM '{vm}', but does not know the VM; creating it again with its old image continues with the disk",
             $"ls -l {files.Directory}");

@@ -134,20 +134,23 @@ internal sealed class ReplicaFailover(
                 string when = vm.IsWanted ? $"starts on node {self.Name} after {StoppingNodes.Grace.TotalMinutes:0} minutes, or"
                     : $"moves to node {self.Name}";
                 return !stopping.Awaits(row.Owner, vm) ? null : new Finding(
-                    "vms", vm.IsWanted ? Severity.Failure : Severity.Warning,
+                    FindingKey.OfVm("stranded", vm.Name), vm.IsWanted ? Severity.Failure : Severity.Warning,
                     $"VM {vm.Name} is off, because node {owner} has stopped; it {when} on request", next);
             }
 
             if (!row.IsComplete && AnsweringAddress(row.Owner) is { } address)
             {
                 string text = $"VM {vm.Name} is not protected: the host {owner} answers, but its kcored does not";
-                return new Finding("vms", Severity.Warning, text, $"ssh root@{address} systemctl start kcored");
+                return new Finding(FindingKey.OfVm("unprotected", vm.Name), Severity.Warning, text, $"ssh root@{address} systemctl start kcored");
             }
 
             // A daemon that stops in order leaves its guests running.
             Severity severity = !vm.IsWanted || stopping.Awaits(row.Owner, vm) ? Severity.Warning : Severity.Failure;
             return store.AgeOf(vm) is not { } age ? null : new Finding(
-                "vms", severity, $"VM {vm.Name} does not fail over by itself, although node {owner} does not answer: {age.Text(vm.Name, self.Name)}", next);
+                FindingKey.OfVm("stranded", vm.Name),
+                severity,
+                $"VM {vm.Name} does not fail over by itself, although node {owner} does not answer: {age.Text(vm.Name, self.Name)}",
+                next);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -10,11 +10,16 @@ internal static class RestoreAdvice
 {
     /// <summary>Returns the command that restores the latest scheduled backup of a VM. Null if no schedule has made one.</summary>
     /// <remarks>The command lacks <c>--owner-is-off</c>, so that its refusal explains the risk first.</remarks>
-    public static string? CommandFor(VmFact vm, CatalogView view) => (
+    public static string? CommandFor(VmFact vm, CatalogView view) =>
+        ScheduleOf(vm, view)?.Spec.To is { } directory ? $"kctl restore vm {vm.Name} --from {KctlCommand.Quoted(directory)}" : null;
+
+    /// <summary>As <see cref="CommandFor"/>, but the cluster does the work, so the command also works for operators and on other computers.</summary>
+    public static string? ScheduleCommandFor(VmFact vm, CatalogView view) =>
+        ScheduleOf(vm, view) is { } schedule ? $"kctl restore vm {vm.Name} --schedule {schedule.Name}" : null;
+
+    private static BackupSchedule? ScheduleOf(VmFact vm, CatalogView view) => (
         from backup in view.Backups
         where backup.Made is not null && (backup.Instance is null || vm.Instance is null ? backup.Vm == vm.Name : backup.Instance == vm.Instance)
         orderby backup.Made descending
-        let directory = BackupSchedule.Find(view, backup.Schedule)?.Spec.To
-        where directory is not null
-        select $"kctl restore vm {vm.Name} --from {KctlCommand.Quoted(directory)}").FirstOrDefault();
+        select BackupSchedule.Find(view, backup.Schedule)).FirstOrDefault(schedule => schedule?.Spec.To is not null);
 }

@@ -28,8 +28,11 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
             return
             [
                 .. vms.Select(v => Trouble(v.Vm, v.Status, now)).OfType<Finding>(),
-                .. directories.Storages.Keys.Prepend<string?>(null).Select(storage => Space(storage, vms)).OfType<string>().Select(space => new Finding("disk", Severity.Warning, space)),
-                .. Memory() is { } memory ? [new Finding("memory", Severity.Warning, memory, "kctl top")] : Array.Empty<Finding>(),
+                .. from storage in directories.Storages.Keys.Prepend<string?>(null)
+                   let space = Space(storage, vms)
+                   where space is not null
+                   select new Finding(new("disk", "nearly-full", storage is null ? "" : $"storage/{storage}"), Severity.Warning, space),
+                .. Memory() is { } memory ? [new Finding(new("memory", "overcommitted"), Severity.Warning, memory, "kctl top")] : Array.Empty<Finding>(),
             ];
         }
     }
@@ -61,7 +64,7 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
         {
             return status.NextStartProblem is { } problem
                 ? new Finding(
-                    "vms",
+                    FindingKey.OfVm("start-not-prepared", vm.Name),
                     Severity.Warning,
                     $"the next start of VM {vm.Name} cannot be prepared{(vm.IsWanted ? ", so a reboot may start it as it was" : "")}: {problem}",
                     $"kctl describe vm {vm.Name}")
@@ -69,7 +72,7 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
         }
 
         string text = $"{vm.Name} is {status.State}: {status.Reason ?? "it should run"}";
-        return new Finding("vms", Severity.Failure, $"VM {text}", $"kctl describe vm {vm.Name}") { TextInCheck = text };
+        return new Finding(FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", $"kctl describe vm {vm.Name}") { TextInCheck = text };
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

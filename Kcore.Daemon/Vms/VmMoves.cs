@@ -12,7 +12,9 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Moves VMs of this node at the request of users. <see cref="VmDeparture"/> does the work, which continues if the user disconnects.</summary>
-internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmDeparture departure, VmReports reports, CopyLimit limit)
+internal sealed class VmMoves(
+    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmDeparture departure, IVmDestination destination, VmReports reports,
+    CopyLimit limit)
 {
     /// <summary>
     /// Starts a move and waits for its end. Idempotent: a repeated call waits for the move in progress. A call that names the current node cancels a move in
@@ -32,13 +34,8 @@ internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, L
             return;
         }
 
-        if (begun is not null && begun.Peer != to)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is being moved to node {now.NameOf(begun.Peer)}", [$"--to {self.Name} cancels that move"], $"kctl move vm {vm.Name} --to {self.Name}");
-        }
-
-        UInt128 attempt = begun?.Attempt ?? Begin(vm, to, request, local.Status.Current, now);
+        CheckTarget(vm, begun, to, now);
+        UInt128 attempt = begun?.Attempt ?? Begin(vm, Planned(vm, to, request, local.Status.Current, now));
         VmStatus status = await local.FollowAsync(s => s.MoveEnd?.Attempt == attempt, p => report(p with { State = nameof(VmState.Moving) }), token);
         VmMoveEnd end = status.MoveEnd!;
         if (end.Problem is { } problem)
@@ -50,6 +47,26 @@ internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, L
         {
             Vm = end.Receipt ?? new VmReceipt("moved", reports.Summarise(vm) with { Node = now.NameOf(to), State = nameof(VmState.Stopped), Reason = null }, [], []),
         });
+    }
+
+    /// <summary>Makes all checks of a move, also those of the other node, and changes nothing.</summary>
+    /// <exception cref="RefusedException">The VM cannot move.</exception>
+    public async Task<VmReceipt> TryAsync(VmRecord vm, NodeId to, MoveVmRequest request, CancellationToken token)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        VmMove? begun = vm.Phase == VmPhase.Leaving ? vm.Move : null;
+        if (to != self.Id)
+        {
+            CheckTarget(vm, begun, to, now);
+        }
+
+        if (to != self.Id && begun is null)
+        {
+            await departure.AnnounceAsync(vm, Planned(vm, to, request, locals.Of(vm).Status.Current, now) with { Attempt = 0 }, token);
+            await destination.ForgetAsync(to, vm.Id, token);
+        }
+
+        return new VmReceipt(to == self.Id ? "unchanged" : "moved", reports.Summarise(vm) with { Node = now.NameOf(to) }, [], []);
     }
 
     /// <summary>Asks a node whether it accepts the VM. Only the node itself knows its processor, its hypervisor and its disk. It forgets the VM if no move follows.</summary>
@@ -76,7 +93,20 @@ internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, L
         return new VmReceipt("moved", reports.Summarise(vm), [], []);
     }
 
-    private UInt128 Begin(VmRecord vm, NodeId to, MoveVmRequest request, VmStatus status, CatalogSnapshot now)
+    private void CheckTarget(VmRecord vm, VmMove? begun, NodeId to, CatalogSnapshot now)
+    {
+        if (begun is not null && begun.Peer != to)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' is being moved to node {now.NameOf(begun.Peer)}",
+                [$"--to {self.Name} cancels that move"],
+                $"kctl move vm {vm.Name} --to {self.Name}");
+        }
+    }
+
+    /// <exception cref="RefusedException">This node knows a reason against the move.</exception>
+    private VmMove Planned(VmRecord vm, NodeId to, MoveVmRequest request, VmStatus status, CatalogSnapshot now)
     {
         bool isLive = request.Offline != true && status.Process is not null;
         if (vm.Phase != VmPhase.Ready || !(vm.IsWanted ? status.State is VmState.Running or VmState.Paused or VmState.Failed : status.State == VmState.Stopped))
@@ -91,12 +121,16 @@ internal sealed class VmMoves(LocalNode self, ICatalog catalog, VmTable table, L
 
         VmPlacement.Check(vm, self.Id, to, now);
         departure.CheckDisks(vm);
-        var move = new VmMove(Uid.NewRandom(), to, MoveStage.Copying)
+        return new VmMove(Uid.NewRandom(), to, MoveStage.Copying)
         {
             IsLive = isLive,
             DrainedFrom = request.Draining == true ? VmPlacement.Origin(vm, self.Id, now) : null,
             Limits = MoveLimits.Of(request with { BytesPerSecond = request.BytesPerSecond ?? limit.BytesPerSecond }),
         };
+    }
+
+    private UInt128 Begin(VmRecord vm, VmMove move)
+    {
         VmRecord leaving = locals.BeginPhase(vm, v => v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
         return leaving.Move == move ? move.Attempt : throw new RefusedException(
             ErrorCode.FailedPrecondition, $"another command has changed VM '{vm.Name}' before its move began", next: $"kctl get vm {vm.Name}");

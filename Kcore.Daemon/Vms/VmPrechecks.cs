@@ -1,8 +1,11 @@
+using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
+using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Images;
@@ -18,11 +21,12 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
     private readonly DiskStore _store = new(directories);
 
     /// <summary>Checks a new VM. A real run needs this only if an earlier VM has left a disk, which a mistyped image must not set aside.</summary>
+    /// <remarks>It also needs it for an operator, because the steps of a creation do not know the user.</remarks>
     /// <param name="isDiskPlanned">Whether the caller copies the disks. It then needs no image, and takes other addresses if these are in use.</param>
     /// <exception cref="RefusedException">The VM cannot be created.</exception>
     public async Task CheckNewAsync(CreateVmRequest body, VmRequest request, bool dryRun, bool isDiskPlanned, CancellationToken token)
     {
-        if (!dryRun && !OwnFiles.HasData(directories.Of(request.Name)))
+        if (!dryRun && !OwnFiles.HasData(directories.Of(request.Name)) && EventActors.Current is not { IsLimited: true })
         {
             return;
         }
@@ -79,11 +83,23 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
         }
     }
 
+    /// <summary>Addresses that rest or are in an emergency reserve may still be assigned.</summary>
+    private static bool IsFull(Network network, CatalogView view) => network.IsOverlay
+        ? view.Pools.GetValueOrDefault(network.Uid) is { Free: 0, Resting: 0, Parked: 0 }
+        : network.Spec.IsTranslated
+            && GuestRange.Of(network.Spec).Free(view.NicsOf(network.Uid).Select(n => n.Fact.Address).OfType<IPAddress>().ToHashSet()) is null;
+
     private void CheckAddresses(string vm, VmNic nic)
     {
         CatalogView view = catalog.Current.Current.View;
         Network network = view.Find(nic.Network, self.Id);
         NicService.CheckAddress(nic.Address, network, view);
+        if (nic.Address is null && view.ReservationOf(network.Uid, vm) is null && IsFull(network, view))
+        {
+            throw new RefusedException(
+                ErrorCode.ResourceExhausted, $"network '{network.Name}' has no address left", next: $"kctl get ips --network {network.Name}");
+        }
+
         if (view.NicsOf(network.Uid).Select(n => n.Fact).FirstOrDefault(n => n.Name != vm && (n.Mac.Equals(nic.Mac) || nic.Address?.Equals(n.Address) == true)) is { } holder)
         {
             throw new RefusedException(

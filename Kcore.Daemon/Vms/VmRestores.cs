@@ -69,7 +69,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
 
             if (keepAs is not null)
             {
-                return _store.Kept.Keep(new DiskFile(keepAs, null, files[0].Pending), _store.Kept.NameFor(name, keepAs));
+                return _store.Kept.Keep(new DiskFile(keepAs, null, files[0].Pending), name, _store.Kept.NameFor(name, keepAs));
             }
 
             Unpack(uefiVariables, snapshot.Firmware.Variables);

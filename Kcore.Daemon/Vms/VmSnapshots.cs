@@ -75,7 +75,7 @@ internal sealed class VmSnapshots(
             // With another name it is no snapshot any more, and the rest is deleted in any case.
             DiskRules.Demand(DiskWarrant.Named, label: null, wasStarted: true, found.Disk);
             Change(vm, () => Host.Files.Move(found.Disk, found.Unfinished));
-            local.Event("VmSnapshotDeleted", $" has lost its snapshot {snapshot}, which a user has deleted");
+            local.Event("VmSnapshotDeleted", $" no longer has the snapshot {snapshot}");
             return Task.FromResult(true);
         }, token);
     }

@@ -10,4 +10,7 @@ public sealed record BackupOrigin(string From)
 
     /// <summary>The file with the secret of the repository, for suggested commands.</summary>
     public string? PasswordFile { get; init; }
+
+    /// <summary>The schedule that the user has named instead of the path, for suggested commands.</summary>
+    public string? Schedule { get; init; }
 }

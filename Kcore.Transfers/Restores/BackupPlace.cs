@@ -15,13 +15,14 @@ internal sealed class BackupPlace : IDisposable
 
     /// <summary>The boot disk of the only backup. Null if the path is a directory.</summary>
     private readonly string? _file;
+    private readonly string? _schedule;
     private readonly RepositoryMirror? _mirror;
     private readonly TransferContext _context;
 
     /// <exception cref="ProblemException">The path does not exist or is another file, or the repository cannot be read.</exception>
     public BackupPlace(TransferContext context, BackupOrigin origin)
     {
-        _context = context;
+        (_context, _schedule) = (context, origin.Schedule);
         if (origin.Repository is { } repository)
         {
             From = $"{ShellWord.Of(repository.Address)} --password-file {ShellWord.Of(origin.PasswordFile ?? "FILE")}";
@@ -61,6 +62,9 @@ internal sealed class BackupPlace : IDisposable
 
     /// <summary>The words after <c>--from</c> in a suggested command.</summary>
     public string From { get; }
+
+    /// <summary>The option that selects this place in a suggested restore, as the user has typed it.</summary>
+    public string Source => _schedule is null ? $"--from {From}" : $"--schedule {_schedule}";
 
     /// <summary>Whether the path names one VM, so that a command needs no name.</summary>
     public bool HasOneVm => _folder is not null;
@@ -107,12 +111,19 @@ internal sealed class BackupPlace : IDisposable
     public string Choose(string folder, string? name) =>
         Of(folder).LastOrDefault(backup => name is null || System.IO.Path.GetFileNameWithoutExtension(backup) == name.Split('.')[0])
         ?? throw new ProblemException(new Problem(
-            ErrorCode.NotFound, $"{Name} has no backup {name} of VM '{folder}'", [], $"kctl backup list {folder} --from {From}"));
+            ErrorCode.NotFound,
+            $"{Name} has no backup {name} of VM '{folder}'",
+            [],
+            _schedule is null ? $"kctl backup list {folder} --from {From}" : $"kctl backup list {folder} --schedule {_schedule}"));
 
     public string DirectoryOf(string folder) => _folder ?? System.IO.Path.Combine(Path, folder);
 
     /// <summary>Returns the words after <c>--from</c> that select one backup.</summary>
     public string FromOf(string backup) => IsRemote ? $"{From} --backup {System.IO.Path.GetFileNameWithoutExtension(backup)}" : ShellWord.Of(backup);
+
+    /// <summary>As <see cref="Source"/>, for one backup.</summary>
+    public string SourceOf(string backup) =>
+        _schedule is null ? $"--from {FromOf(backup)}" : $"{Source} --backup {System.IO.Path.GetFileNameWithoutExtension(backup)}";
 
     /// <summary>
     /// Makes the disks of a folder readable: downloads them, or keeps merges away. Choose the backup afterwards, because this call may wait for a merge.

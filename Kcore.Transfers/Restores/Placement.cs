@@ -11,7 +11,7 @@ internal sealed record UnplacedVm(string Name, long MemoryBytes, string? FormerN
 internal static class Placement
 {
     /// <summary>
-    /// If each node had some of the VMs before, these return to it while they fit. All others go to the node with the most free memory, the largest first.
+    /// If each node had some of the VMs before, these return to it while they fit. All others go to the node with the most capacity, the largest first.
     /// Tied VMs of one former node stay together.
     /// </summary>
     /// <param name="free">For each node, the memory that is not promised to VMs. Not empty.</param>
@@ -37,9 +37,9 @@ internal static class Placement
         return places;
     }
 
-    /// <summary>Returns the nodes that take new VMs, each with the memory that is not promised to VMs.</summary>
+    /// <summary>Returns the nodes that take new VMs, each with its <see cref="NodeCapacity"/>.</summary>
     public static Dictionary<string, long> FreeOf(IEnumerable<NodeSummary> nodes, UsageReport usage) => usage.Nodes.OrEmpty()
         .Where(load => nodes.Any(node => node.Name == load.Node && node is { Status: "alive", Drained: false, Witness: not true }))
         .DistinctBy(load => load.Node)
-        .ToDictionary(load => load.Node, load => load.MemoryBytes - (load.VmMemoryBytes ?? load.UsedMemoryBytes), StringComparer.Ordinal);
+        .ToDictionary(load => load.Node, NodeCapacity.Of, StringComparer.Ordinal);
 }

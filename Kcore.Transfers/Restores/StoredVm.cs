@@ -29,7 +29,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     public IEnumerable<CreateNetworkRequest> AllNetworks => Manifests.OfType<Manifest.Network>().Select(n => n.Request);
 
     /// <param name="folder">Must be held (<see cref="BackupPlace.Hold"/>).</param>
-    /// <param name="instead">Returns the command that uses another backup, for the suggestion in an error. It gets the words after <c>--from</c>.</param>
+    /// <param name="instead">Returns the command that uses another backup, for the suggestion in an error. It gets <see cref="BackupPlace.SourceOf"/>.</param>
     /// <exception cref="ProblemException">A file of the backup is truncated, missing or cannot be read.</exception>
     public static StoredVm Open(BackupPlace place, string folder, string backup, Func<string, string> instead)
     {
@@ -96,7 +96,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
                     ErrorCode.FailedPrecondition,
                     $"the backup of VM '{folder}' is damaged: {found}",
                     [whole is null ? "the directory has no whole backup" : $"the latest whole backup is {Path.GetFileName(whole)}"],
-                    whole is not null ? instead(place.FromOf(whole)) : place.IsRemote ? null : $"ls -lR {own}"));
+                    whole is not null ? instead(place.SourceOf(whole)) : place.IsRemote ? null : $"ls -lR {own}"));
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -78,6 +78,10 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         {
             notes.Warn($"VM '{request.Name}' stays off {obstacle}; to start it: kctl start vm {request.Name}");
         }
+        else if (lost is not null && !wouldRun && !job.IsStopped)
+        {
+            notes.Warn($"VM '{request.Name}' stays off, as it was at its backup; to start it: kctl start vm {request.Name}");
+        }
         else if (wouldRun && isClone && request.Nics!.Value.FirstOrDefault(n => (was.Nics ?? []).Any(w => w.Network == n.Network)) is { } shared)
         {
             notes.Warn($"the copy runs its services and jobs on network '{shared.Network}', as VM '{was.Name}' does; --stopped or --network prevents this");

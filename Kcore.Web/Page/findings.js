@@ -5,7 +5,7 @@ import { count } from "./data.js";
 import { link } from "./parts.js";
 
 /** @import { Data } from "./data.js" */
-/** @typedef {{ text: string, severity?: string, next?: string }} Finding */
+/** @typedef {{ text: string, severity?: string, next?: string, details?: string[] }} Finding */
 
 const NAMES_MAX = 10;
 
@@ -15,8 +15,8 @@ const NAMES_MAX = 10;
  * @returns {Finding[]}
  */
 function findingsOf({ findings = [], degraded }) {
-  const known = new Set(findings.map(f => f.text));
-  return [...findings, ...degraded.filter(text => !known.has(text)).map(text => ({ text }))];
+  const known = new Set(findings.map(f => f.text)), isOlder = findings.every(f => f.kind === undefined);
+  return [...findings, ...degraded.filter(text => isOlder && !known.has(text)).map(text => ({ text }))];
 }
 
 /**
@@ -39,17 +39,6 @@ export const vmLinks = vms => [
 ];
 
 /**
- * Names the VMs of the dead node that a finding is about.
- * @param {Data} data
- * @param {Finding} finding
- */
-function stranded(data, finding) {
-  const node = data.nodes.find(n => n.status !== "alive" && finding.text.startsWith(`node ${n.name} is `));
-  const vms = data.vms.filter(vm => vm.node === node?.name);
-  return vms.length > 0 && h("div", null, "Its VMs: ", vmLinks(vms));
-}
-
-/**
  * Warnings have a list of their own, so that they do not count as problems.
  * @param {Data} data
  */
@@ -59,7 +48,8 @@ export function problems(data) {
   /** @type {(kind: string, tone: string, some: Finding[]) => unknown} */
   const section = (kind, tone, some) => some.length > 0 && h("section", { class: `card problems ${tone}`, id: `${kind}s` },
     h("h2", { class: tone }, count(some.length, kind)),
-    h("ul", null, some.map(f => h("li", null, h("span", null, linked(data, f.text)), f.next && [" → ", h("code", null, f.next)], stranded(data, f)))));
+    h("ul", null, some.map(f => h("li", null, h("span", null, linked(data, f.text)), f.next && [" → ", h("code", null, f.next)],
+      (f.details ?? []).map(line => h("div", null, linked(data, line)))))));
   return [
     found.length === 0 && !data.lost && h("section", { class: "card good", id: "problems" }, "No problems."),
     section("problem", "bad", failures), section("warning", "warn", warnings),

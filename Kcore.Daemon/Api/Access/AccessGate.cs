@@ -1,5 +1,7 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Tasks;
 using Microsoft.AspNetCore.Http;
@@ -11,7 +13,7 @@ namespace Kcore.Daemon.Api.Access;
 /// Checks each request that has a token or comes from the web process. The node that receives a request decides before it forwards anything, and filters the
 /// answer. Other nodes trust it, because a node has the cluster key anyway.
 /// </summary>
-internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode target, NodeProxy proxy, TransferWorkers workers, TimeProvider time)
+internal sealed class AccessGate(CatalogHub catalog, NamedObjects objects, DiskLists disks, TransferWorkers workers, TimeProvider time)
 {
     private const string Scheme = "Bearer";
     private const int LoginBytes = 1024;
@@ -44,16 +46,16 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
             if (caller?.Job is { Actor: { IsLimited: true } actor } job)
             {
                 AccessRules.CheckJob(actor.User, job.Vms, context.Request);
-                if (RouteTable.Find(context)?.Request == typeof(CreateVmRequest))
+                if (ApiRoute.Of(context)?.Request == typeof(CreateVmRequest))
                 {
-                    return CreateForJobAsync(context, actor.User, serve);
+                    return CreateForJobAsync(context, actor.User, job, serve);
                 }
             }
 
             return serve(context);
         }
 
-        ApiRoute? route = RouteTable.Find(context);
+        ApiRoute? route = ApiRoute.Of(context);
         if (route is { Audience: Audience.Anybody })
         {
             context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = LoginBytes;
@@ -67,7 +69,7 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
                 ErrorCode.Unauthenticated, "the request has no valid token", ["it is missing, has expired, or was revoked", "an admin can create a new one"]);
         }
 
-        return ServeAsync(context, grant.Account, route ?? throw ApiServer.NoSuchResource(), serve);
+        return ServeAsync(context, grant.Account, route ?? throw RouteTable.NoSuchResource(), serve);
     }
 
     private static string TokenOf(HttpContext context) =>
@@ -75,18 +77,16 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
             ? header[Scheme.Length..].Trim()
             : "";
 
-    private static async Task CreateForJobAsync(HttpContext context, string user, RequestDelegate serve)
+    private static async Task CreateForJobAsync(HttpContext context, string user, JobGrant job, RequestDelegate serve)
     {
-        AccessRules.CheckJob(user, RequestJson.Parse(await KeepBodyAsync(context), ApiJson.Default.CreateVmRequest));
+        AccessRules.CheckJob(user, RequestJson.Parse(await KeepBodyAsync(context), ApiJson.Default.CreateVmRequest), job.ChangesNetworks);
         await serve(context);
     }
 
     /// <summary>Returns the body of a request, which the handler can then read again.</summary>
     private static async Task<byte[]> KeepBodyAsync(HttpContext context)
     {
-        using var buffer = new MemoryStream();
-        await context.Request.Body.CopyToAsync(buffer, context.RequestAborted);
-        byte[] body = buffer.ToArray();
+        byte[] body = await ApiMessage.BytesAsync(context);
         context.Request.Body = new MemoryStream(body);
         return body;
     }
@@ -101,10 +101,12 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
         {
             if (account.Role != Role.Admin)
             {
-                await CheckAsync(context, new AccessRules(account), route);
+                await CheckAsync(context, account, route);
             }
 
-            await (AnswerFilter.For(account, route.Answer) is { } filter ? FilteredBody.ServeAsync(context, filter, serve) : serve(context));
+            await (account.Role != Role.Admin && route.Filter is { } filter && filter != Shown.All
+                ? AnswerLines.FilterAsync(context, serve, line => filter(new Sight(account, catalog.Current.Current.View), line))
+                : serve(context));
         }
         finally
         {
@@ -114,30 +116,28 @@ internal sealed class AccessGate(CatalogHub catalog, TaskBoard tasks, TargetNode
         }
     }
 
-    private async Task CheckAsync(HttpContext context, AccessRules rules, ApiRoute route)
+    private async Task CheckAsync(HttpContext context, Account account, ApiRoute route)
     {
+        var call = new ApiCall(context);
+        var rules = new AccessRules(account);
         rules.CheckRoute(route, context.Request);
+        object? body = route.Request is { } type ? AccessRules.Parse(type, await KeepBodyAsync(context)) : null;
+        if (body is CreateVmRequest { Name: { } vm } && call.Flag("update") && account.Covers(vm.Trim()))
+        {
+            rules = new AccessRules(account, await objects.FindVmAsync(vm.Trim(), call.Token));
+        }
+
+        rules.Check(body);
         if (route.Path == Routes.Tasks + "/{id}")
         {
-            rules.CheckTask(await FindTaskAsync(ApiMessage.Value(context, "id"), context.RequestAborted));
+            rules.CheckTask(await objects.FindTaskAsync(call.Value("id"), call.Token));
         }
 
-        if (route.Request is { } type)
+        string? kept = route.Path == Routes.KeptDisks + "/{disk}" ? call.Value("disk") : (body as AttachDiskRequest)?.From;
+        if (account.Vms is not null && !string.IsNullOrWhiteSpace(kept))
         {
-            rules.CheckBody(type, await KeepBodyAsync(context));
+            rules.CheckKeptDisk(kept, await disks.KeptAsync(kept, call.Caller, call.Token));
         }
-    }
-
-    private async Task<TaskInfo> FindTaskAsync(string id, CancellationToken token)
-    {
-        if (target.Other(TaskBoard.NodeIn(id)) is not { } node)
-        {
-            return tasks.Find(id).Info;
-        }
-
-        TaskReport report = await proxy.SendAsync(node, HttpMethod.Get, Routes.Tasks + "?local=true", null, ApiJson.Default.TaskReport, null, token);
-        return report.Tasks.FirstOrDefault(t => string.Equals(t.Id, id, StringComparison.OrdinalIgnoreCase))
-            ?? throw new RefusedException(ErrorCode.NotFound, $"task '{id}' does not exist", next: "kctl get tasks");
     }
 
     private async Task AbortWhenInvalidAsync(HttpContext context, CancellationToken served)

@@ -1,5 +1,8 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Microsoft.AspNetCore.Http;
@@ -7,11 +10,9 @@ using Microsoft.AspNetCore.Http;
 namespace Kcore.Daemon.Api.Access;
 
 /// <summary>Decides what a viewer or an operator may request. Each check throws a <see cref="RefusedException"/>.</summary>
-internal sealed class AccessRules(Account account)
+/// <param name="present">The VM that the request changes to match. What it has already needs no further rights.</param>
+internal sealed class AccessRules(Account account, VmDetail? present = null)
 {
-    /// <summary>Whether the subject of such a task is a VM.</summary>
-    public static bool IsVmTask(string? kind) => kind is "move" or "copy" or "snapshot" or "rollback" or "restore";
-
     /// <summary>Limits the worker of an operator's job to the VMs of this job. A restore would also bring back networks, ports and groups.</summary>
     public static void CheckJob(string user, ImmutableArray<string> vms, HttpRequest request)
     {
@@ -32,8 +33,17 @@ internal sealed class AccessRules(Account account)
     /// <summary>
     /// Checks a VM that the worker of an operator's job creates. A clone would be a further trunk, and a backup can have VLANs that an admin has taken away.
     /// </summary>
-    public static void CheckJob(string user, CreateVmRequest? request)
+    /// <param name="changesNetworks">An admin has allowed spoofing only on the networks of the original.</param>
+    public static void CheckJob(string user, CreateVmRequest? request, bool changesNetworks)
     {
+        if (changesNetworks && (request?.Nics ?? []).FirstOrDefault(nic => nic.AllowSpoofing == true) is { } spoofing)
+        {
+            throw new RefusedException(
+                ErrorCode.PermissionDenied,
+                $"'{user}' may not create VM '{request!.Name}' with a NIC that can spoof on network '{spoofing.Network}'",
+                ["this needs the role admin", "on the networks of its original, the VM keeps this permission"]);
+        }
+
         if ((request?.Nics ?? []).FirstOrDefault(nic => GivesVlans(nic.Vlans)) is { } trunk)
         {
             throw new RefusedException(
@@ -51,7 +61,7 @@ internal sealed class AccessRules(Account account)
             throw Denied($"use {route.Method} {route.Path}", route.Requirement);
         }
 
-        if (route.Path.StartsWith(Routes.Vms + "/", StringComparison.Ordinal))
+        if (route.NamesVm)
         {
             Vm((string?)request.RouteValues["name"] ?? "");
         }
@@ -67,18 +77,28 @@ internal sealed class AccessRules(Account account)
         }
     }
 
+    /// <summary>The name does not prove the owner: shop-db-data can be the disk db-data of the VM shop.</summary>
+    /// <param name="found">The kept disks of all nodes that have this name.</param>
+    public void CheckKeptDisk(string name, DiskInfo[] found)
+    {
+        if (found.Length == 0 || !found.All(disk => account.Covers(disk.FormerVm)))
+        {
+            throw Denied($"use the kept disk '{name}'", "a pattern that matches the VM that had the disk");
+        }
+    }
+
     public void CheckTask(TaskInfo task)
     {
-        OnlyAdmins(!IsVmTask(task.Kind), $"follow or cancel a task of the kind {task.Kind}");
+        OnlyAdmins(!Sight.IsVmTask(task.Kind), $"follow or cancel a task of the kind {task.Kind}");
         Vm(task.Subject);
     }
 
     /// <summary>Uses the parser of the handlers, so that both see the same request. An empty body names nothing.</summary>
-    public void CheckBody(Type type, ReadOnlySpan<byte> body)
+    public static object? Parse(Type type, ReadOnlySpan<byte> body)
     {
         try
         {
-            Check(body.IsEmpty ? null : RequestJson.Parse(body, ApiJson.Default.Options.GetTypeInfo(type)));
+            return body.IsEmpty ? null : RequestJson.Parse(body, ApiJson.Default.Options.GetTypeInfo(type));
         }
         catch (FormatException e)
         {
@@ -97,7 +117,7 @@ internal sealed class AccessRules(Account account)
         }
     }
 
-    private void Check(object? request)
+    public void Check(object? request)
     {
         switch (request)
         {
@@ -124,10 +144,6 @@ internal sealed class AccessRules(Account account)
                 OnlyAdmins(copy.AllowSpoofing == true, "allow spoofing");
                 Check(copy.Settings);
                 break;
-            case AttachDiskRequest disk:
-                // The name does not prove the owner: shop-db-data can be the disk db-data of the VM shop.
-                OnlyWithAllVms(!string.IsNullOrWhiteSpace(disk.From), "use a kept disk");
-                break;
             case RunBackupRequest run:
                 OnlyWithAllVms(run.Vms is not { Length: > 0 }, "back up all VMs of a schedule");
                 foreach (string vm in run.Vms ?? [])
@@ -142,7 +158,7 @@ internal sealed class AccessRules(Account account)
                 OptionalVm(restore.AttachTo);
                 PlainName(restore.Disk, "disk");
                 break;
-            case null or StopVmRequest or MoveVmRequest or SnapshotRequest or RollbackRequest or SetDiskRequest or CreateGroupRequest:
+            case null or StopVmRequest or MoveVmRequest or SnapshotRequest or RollbackRequest or AttachDiskRequest or SetDiskRequest or CreateGroupRequest:
                 break;
             default:
                 throw Denied("send this request", "the role admin");
@@ -152,19 +168,36 @@ internal sealed class AccessRules(Account account)
     private void Creation(CreateVmRequest request)
     {
         Vm(request.Name);
-        OptionalVm(request.After);
-        Images(request.Disks);
-        Images(request.Isos);
-        OnlyAdmins(request.Hardware is not null, "choose the emulated hardware");
+        OptionalVm(request.After == present?.Spec?.After ? null : request.After);
+        Images(request.Disks, present?.Spec?.Disks);
+        Images(request.Isos, present?.Spec?.Isos);
+        OnlyAdmins(request.Hardware is not null && HardwareOf(request) != HardwareOf(present?.Spec), "choose the emulated hardware");
         foreach (VmNicRequest nic in request.Nics ?? [])
         {
-            Check(nic);
+            Check(ChangesOf(nic));
         }
     }
 
+    private static string HardwareOf(CreateVmRequest? request) =>
+        JsonSerializer.Serialize(new CreateVmRequest { Name = "", Hardware = request?.Hardware }, ApiJson.Default.CreateVmRequest);
+
+    /// <summary>Leaves out what the present NIC on this network has already.</summary>
+    private VmNicRequest ChangesOf(VmNicRequest nic)
+    {
+        VmNicRequest? before = present?.Spec?.Nics?.FirstOrDefault(n => n.Network == nic.Network);
+        string? mac = present?.Nics.FirstOrDefault(n => n.Network == nic.Network)?.Mac;
+        return nic with
+        {
+            AllowSpoofing = before?.AllowSpoofing == true ? null : nic.AllowSpoofing,
+            Vlans = before?.Vlans == nic.Vlans ? null : nic.Vlans,
+            MacAddress = string.Equals(mac, nic.MacAddress?.Trim(), StringComparison.OrdinalIgnoreCase) ? null : nic.MacAddress,
+        };
+    }
+
     /// <summary>A path reads a file of the host, and a URL reaches whatever the host reaches. Both contain a slash, and no name of an image does.</summary>
-    private void Images(ImmutableArray<VmDiskRequest>? disks) =>
-        OnlyAdmins((disks ?? []).Any(d => d.Image?.Contains('/', StringComparison.Ordinal) == true), "use a path or a URL as image or ISO file");
+    private void Images(ImmutableArray<VmDiskRequest>? disks, ImmutableArray<VmDiskRequest>? before = null) => OnlyAdmins(
+        (disks ?? []).Any(d => d.Image?.Contains('/', StringComparison.Ordinal) == true && !(before ?? []).Any(b => b.Image == d.Image)),
+        "use a path or a URL as image or ISO file");
 
     private void OptionalVm(string? text)
     {

@@ -1,12 +1,13 @@
 using System.Collections.Immutable;
-using System.Net;
+using System.Globalization;
 using System.Text.Json;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Founding;
-using Kcore.Daemon.Dataplane.ClusterAddresses;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
@@ -25,9 +26,6 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
     /// <summary>A further link ends the oldest link of the user, and its login.</summary>
     public const int LinksMax = 8;
 
-    /// <summary>Nodes with a lower feature level would run the restore of an operator with the rights of root.</summary>
-    private const int Level = 13;
-
     private static readonly TimeSpan LinkLife = TimeSpan.FromDays(1), LoginLife = TimeSpan.FromDays(30), TokenLife = TimeSpan.FromDays(90);
 
     /// <summary>How long a login waits until this node knows the token that another one has issued.</summary>
@@ -45,6 +43,21 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public Task<ChangeReceipt> DeleteAsync(AccountKind kind, string name, CancellationToken token) => InTurnAsync(() => RemoveAsync(kind, name), token);
+
+    /// <summary>Gives a token another end, also after it has expired.</summary>
+    /// <exception cref="RefusedException">NotFound, InvalidArgument or PermissionDenied.</exception>
+    public Task<ChangeReceipt> RenewAsync(string name, RenewTokenRequest request, ApiCaller? caller, CancellationToken token) => InTurnAsync(
+        async () =>
+        {
+            Account account = Find(AccountKind.Token, name);
+            CheckCreation(account, caller);
+            DateTimeOffset end = Account.EndOf(request.ExpiresAfterSeconds, time.GetUtcNow()) ?? time.GetUtcNow() + TokenLife;
+            await SetAsync(StoredAccounts.SettingOf(account.Name), JsonSerializer.Serialize(account with { ExpiresAt = end }, AccountJson.Default.Account));
+            string text = string.Create(CultureInfo.InvariantCulture, $"token '{account.Name}' works until {end.UtcDateTime:u}");
+            events.Add("TokenRenewed", text, self.Id.ToString());
+            return new ChangeReceipt("renewed", nameof(AccountKind.Token), account.Name, self.Name) { Warnings = [text] };
+        },
+        token);
 
     /// <summary>Exchanges the code of a link for a token. Only the node that created the link does this, so two nodes never both accept a code.</summary>
     /// <exception cref="RefusedException">Unauthenticated, or Unavailable if that node cannot be reached.</exception>
@@ -122,7 +135,7 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
                 ErrorCode.PermissionDenied, "only root and admins can give the role admin, because it includes the rights of root", ["it works with sudo"]);
         }
 
-        if (OlderNodes.Below(Level, catalog.Current.Current) is { } older)
+        if (OlderNodes.Below(Account.Level, catalog.Current.Current) is { } older)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
@@ -137,15 +150,17 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         CatalogSnapshot now = catalog.Current.Current;
         return HttpsSetting.PortOf(now) is { } port
             && now.Gossip.Members.Find(self.Id) is { } member
-                ? $"https://{new IPEndPoint(AddressElection.Answering(now) ?? member.Endpoint.Address, port)}/login"
+                ? $"{HttpsSetting.UrlOf(now, member.Endpoint.Address, port)}/login"
                 : throw new RefusedException(
                     ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl set cluster --https 8443");
     }
 
+    private Account Find(AccountKind kind, string name) => Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw new RefusedException(
+        ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist", next: kind == AccountKind.User ? "kctl get users" : "kctl get tokens");
+
     private async Task<ChangeReceipt> RemoveAsync(AccountKind kind, string name)
     {
-        Account account = Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw new RefusedException(
-            ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist", next: kind == AccountKind.User ? "kctl get users" : "kctl get tokens");
+        Account account = Find(kind, name);
         await SetAsync(StoredAccounts.SettingOf(account.Name), "");
         events.Add($"{kind}Deleted", $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
         ImmutableArray<string> late =

@@ -1,5 +1,8 @@
+using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Api.Alerts;
 
@@ -11,8 +14,8 @@ internal sealed record Alert(string Id, CreateAlertRequest Spec, string Home)
     /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes send alerts.</summary>
     public const int Level = 13;
 
-    /// <summary>Begins the text of the finding that the receiver accepts no messages.</summary>
-    public string Undeliverable() => $"alert '{Spec.Name}' cannot be delivered";
+    /// <summary>The key of the finding that the receiver accepts no messages.</summary>
+    public FindingKey Undeliverable() => new("alerts", "undeliverable", $"alert/{Spec.Name}");
 }
 
 /// <summary>One occurrence of a problem, and what the receiver of one alert knows of it.</summary>
@@ -23,8 +26,20 @@ internal sealed record Incident(string Id, string Alert, FindingInfo Finding, Da
 
     public Delivered Delivered { get; init; }
 
-    /// <summary>Further lines for the first message.</summary>
+    /// <summary>Further lines for the messages before the end.</summary>
     public string? Details { get; init; }
+
+    /// <summary>The number of VMs in each state. <see cref="Finding"/> may lack some of them.</summary>
+    public ImmutableSortedDictionary<string, int>? States { get; init; }
+
+    /// <summary>Counts the changes that the receiver should learn of.</summary>
+    public int Revision { get; init; }
+
+    /// <summary>When the last of these changes was found.</summary>
+    public DateTimeOffset? Revised { get; init; }
+
+    /// <summary>The revision that the receiver has got.</summary>
+    public int Told { get; init; }
 
     /// <summary>The same problem had ended shortly before.</summary>
     public bool IsRecurring { get; init; }
@@ -32,9 +47,23 @@ internal sealed record Incident(string Id, string Alert, FindingInfo Finding, Da
     /// <summary>The sender saw less than half of the nodes, so the cause may have been its own link.</summary>
     public bool IsFromMinority { get; init; }
 
+    /// <summary>True if the dead node of the problem has not returned, but was removed.</summary>
+    public bool? IsRemoved { get; init; }
+
     /// <summary>Number of messages that are not delivered yet.</summary>
     [JsonIgnore]
-    public int Waiting => (Ended is null ? Delivered.Beginning : Delivered.End) - Delivered;
+    public int Waiting => (Ended is null ? Delivered.Beginning : Delivered.End) - Delivered + (HasUpdate ? 1 : 0);
+
+    /// <summary>The end makes an update unnecessary.</summary>
+    [JsonIgnore]
+    public bool HasUpdate => this is { Delivered: Delivered.Beginning, Ended: null } && Revision > Told;
+
+    /// <summary>Returns the incident after the receiver has accepted the message for an earlier state of it.</summary>
+    public Incident After(Incident sent)
+    {
+        Delivered delivered = sent.HasUpdate ? Delivered : sent.Delivered + 1;
+        return this with { Delivered = Finding.Nature == FindingInfos.Event && Ended is not null ? Delivered.End : delivered, Told = sent.Revision };
+    }
 }
 
 /// <summary>The last message of an incident that the receiver has accepted. The numbers are stored.</summary>

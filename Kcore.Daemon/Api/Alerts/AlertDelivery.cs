@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
@@ -14,35 +15,49 @@ internal sealed class AlertDelivery(LocalNode self, AlertStore store, Webhook we
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromMinutes(1);
 
+    /// <summary>A shorter failure is no finding.</summary>
+    private static readonly TimeSpan Lasting = TimeSpan.FromSeconds(15);
+
     /// <summary>When the following heartbeat is due, by the name of the alert.</summary>
     private readonly ConcurrentDictionary<string, TimeSpan> _heartbeats = new(StringComparer.Ordinal);
 
-    public override IEnumerable<Finding> Findings => base.Findings.Select(f => f with { Check = "alerts", Next = "kctl get alerts" }).Concat(
-        from alert in store.Current.Alerts
-        where AlertRequest.RecipientsOf(alert.Spec.To) is not null && !Sendmail.IsInstalled
-        select new Finding("alerts", Severity.Warning, $"{Sendmail.Missing}, so it could not send alert '{alert.Spec.Name}'", "apt-get install msmtp-mta"));
+    /// <summary>The messages and the heartbeats that fail at present, by the id of their alert.</summary>
+    private readonly ConcurrentDictionary<(string Alert, bool IsHeartbeat), Trouble> _troubles = [];
+
+    public override IEnumerable<Finding> Findings => store.Current.Alerts.SelectMany(FindingsOf);
 
     protected override int AtOnce => int.MaxValue;
 
     /// <summary>Chat services limit the rate of their webhooks.</summary>
     protected override TimeSpan Settling => TimeSpan.FromSeconds(1);
 
+    /// <summary>Returns why this node cannot deliver the messages of an alert now, or null.</summary>
+    public DeliveryFailure? FailureOf(Alert alert) => _troubles.GetValueOrDefault((alert.Id, false))?.Failure;
+
     /// <summary>Returns why the receiver has not accepted the message, or null.</summary>
-    public Task<string?> SendAsync(Alert alert, AlertMessage message, CancellationToken token) => AlertRequest.RecipientsOf(alert.Spec.To) is { } recipients
-        ? sendmail.SendAsync(message.ToMail(recipients), token)
-        : webhook.PostAsync(new Uri(alert.Spec.To), message, alert.Spec.Plain == true, token);
+    public async Task<DeliveryFailure?> SendAsync(Alert alert, AlertMessage message, CancellationToken token) =>
+        AlertRequest.RecipientsOf(alert.Spec.To) is not { } recipients
+            ? await webhook.PostAsync(new Uri(alert.Spec.To), message, AlertFormat.Of(alert.Spec), token)
+            : await sendmail.SendAsync(message.ToMail(recipients), token) is { } reason ? new DeliveryFailure(reason) : null;
 
     protected override IEnumerable<DeliveryStep> Due(Watch read)
     {
         // Each review replaces this snapshot, so new incidents and due heartbeats need no signal of their own.
         foreach (Alert alert in read.Read(store.Sending).Where(a => store.Current.Alerts.Contains(a)))
         {
-            if (AlertRules.FirstWaiting(store.Current.Incidents[alert.Id]) is { } incident)
+            Trouble? trouble = _troubles.GetValueOrDefault((alert.Id, false));
+            Incident? incident = AlertRules.FirstWaiting(store.Current.Incidents[alert.Id], i => trouble?.Refusals.GetValueOrDefault(i.Id) ?? 0);
+            if (incident is null)
+            {
+                _troubles.TryRemove((alert.Id, false), out _);
+            }
+            else if (!(Now < trouble?.NotBefore))
             {
                 yield return new DeliveryStep(alert, incident);
             }
 
-            if (alert.Spec.Heartbeat is not null && Now >= _heartbeats.GetValueOrDefault(alert.Spec.Name))
+            // The server of the heartbeat is the only one that can still warn people if messages do not arrive.
+            if (alert.Spec.Heartbeat is not null && trouble is null && Now >= _heartbeats.GetValueOrDefault(alert.Spec.Name))
             {
                 yield return new DeliveryStep(alert, null);
             }
@@ -51,28 +66,67 @@ internal sealed class AlertDelivery(LocalNode self, AlertStore store, Webhook we
 
     protected override object KeyOf(DeliveryStep step) => (step.Alert.Id, step.Incident is null);
 
-    protected override Task<StepFailure?> DoAsync(DeliveryStep step, CancellationToken token) =>
-        step.Incident is { } incident ? DeliverAsync(step.Alert, incident, token) : BeatAsync(step.Alert, token);
-
-    private async Task<StepFailure?> DeliverAsync(Alert alert, Incident incident, CancellationToken token)
+    protected override async Task<StepFailure?> DoAsync(DeliveryStep step, CancellationToken token)
     {
-        if (await SendAsync(alert, AlertMessage.Of(incident, alert.Spec.Name, self.Name), token) is { } failure)
+        (Alert alert, Incident? incident) = step;
+        (string, bool) key = (alert.Id, incident is null);
+        if (await (incident is null ? BeatAsync(alert, token) : DeliverAsync(alert, incident, token)) is not { } failure)
         {
-            return new StepFailure($"{alert.Undeliverable()} to {AlertRequest.Redacted(alert.Spec.To)}: {failure}");
+            _troubles.TryRemove(key, out _);
+            return null;
         }
 
-        await store.UpdateAsync(alert, all => all.Where(i => i.Id == incident.Id).Select(i => i with { Delivered = incident.Delivered + 1 }), token);
+        Trouble before = _troubles.GetValueOrDefault(key) ?? new Trouble(Now, failure, null, []);
+        ImmutableDictionary<string, int> refusals = incident is not null && failure.IsAboutContent
+            ? before.Refusals.SetItem(incident.Id, before.Refusals.GetValueOrDefault(incident.Id) + 1)
+            : before.Refusals;
+        _troubles[key] = new Trouble(before.Since, failure, Now + failure.RetryAfter, refusals);
+        return new StepFailure(TextOf(alert, incident is null, failure));
+    }
+
+    private static string TextOf(Alert alert, bool isHeartbeat, DeliveryFailure failure) => isHeartbeat
+        ? $"the heartbeat of alert '{alert.Spec.Name}' fails: {failure.Reason}"
+        : $"alert '{alert.Spec.Name}' cannot be delivered to {AlertRequest.Redacted(alert.Spec.To)}: {failure.Reason}";
+
+    private IEnumerable<Finding> FindingsOf(Alert alert)
+    {
+        foreach (bool isHeartbeat in (bool[])[false, true])
+        {
+            if (_troubles.GetValueOrDefault((alert.Id, isHeartbeat)) is { } trouble && Now - trouble.Since >= Lasting && store.SenderOf(alert)?.Id == self.Id)
+            {
+                FindingKey key = isHeartbeat ? alert.Undeliverable() with { Kind = "heartbeat-fails" } : alert.Undeliverable();
+                yield return new Finding(key, Severity.Warning, TextOf(alert, isHeartbeat, trouble.Failure), "kctl get alerts");
+            }
+        }
+
+        if (AlertRequest.RecipientsOf(alert.Spec.To) is not null && !Sendmail.IsInstalled)
+        {
+            string text = $"{Sendmail.Missing}, so it could not send alert '{alert.Spec.Name}'";
+            yield return new Finding(alert.Undeliverable() with { Kind = "no-sendmail" }, Severity.Warning, text, "apt-get install msmtp-mta");
+        }
+    }
+
+    private async Task<DeliveryFailure?> DeliverAsync(Alert alert, Incident incident, CancellationToken token)
+    {
+        var message = AlertMessage.Of(incident, alert.Spec.Name, self.Name);
+        if (await SendAsync(alert, message, token) is { } failure
+            && (!failure.IsAboutContent || await SendAsync(alert, message.Substitute(), token) is not null))
+        {
+            return failure;
+        }
+
+        await store.UpdateAsync(alert, all => all.Where(i => i.Id == incident.Id).Select(i => i.After(incident)), token);
         return null;
     }
 
-    private async Task<StepFailure?> BeatAsync(Alert alert, CancellationToken token)
+    private async Task<DeliveryFailure?> BeatAsync(Alert alert, CancellationToken token)
     {
-        if (await webhook.GetAsync(new Uri(alert.Spec.Heartbeat!), token) is { } failure)
-        {
-            return new StepFailure($"the heartbeat of alert '{alert.Spec.Name}' fails: {failure}");
-        }
-
-        _heartbeats[alert.Spec.Name] = Now + HeartbeatInterval;
-        return null;
+        DeliveryFailure? failure = await webhook.GetAsync(new Uri(alert.Spec.Heartbeat!), token);
+        _heartbeats[alert.Spec.Name] = Now + (failure is null ? HeartbeatInterval : failure.RetryAfter ?? TimeSpan.Zero);
+        return failure;
     }
+
+    /// <param name="NotBefore">The end of the pause that the receiver has asked for.</param>
+    /// <param name="Refusals">How often the receiver has refused the message of each incident.</param>
+    private sealed record Trouble(TimeSpan Since, DeliveryFailure Failure, TimeSpan? NotBefore, ImmutableDictionary<string, int> Refusals);
 }

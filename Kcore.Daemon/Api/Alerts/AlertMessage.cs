@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Api.Alerts;
@@ -23,18 +24,25 @@ internal sealed record AlertMessage(string Id, string Type, string Alert, string
     public static AlertMessage Of(Incident incident, string alert, string sender)
     {
         FindingInfo finding = incident.Finding;
-        bool isEnd = incident.Delivered != Delivered.Nothing;
+        bool isEnd = incident is { Delivered: not Delivered.Nothing, HasUpdate: false };
         DateTimeOffset time = AlertRules.WaitingSince(incident);
-        string headline = OneLine($"Kcore {(isEnd ? "solved" : finding.Severity)}: {finding.Text}");
-        string?[] lines = isEnd ? [] :
+        string headline = OneLine($"Kcore {(isEnd ? "solved" : incident.HasUpdate ? "update" : finding.Severity)}: {finding.Text}");
+        string?[] lines = isEnd ? [incident.IsRemoved == true ? "The node was removed from the cluster, with the VMs that were not restored." : null] :
         [
             incident.Details,
             incident.IsRecurring ? $"This problem has returned. Its end is reported when it has been gone for {AlertRules.Calm.TotalMinutes:0} min." : null,
             OneLine($"Next: {finding.Next ?? "kctl status"}"),
         ];
         string text = string.Join('\n', lines.OfType<string>().Prepend(headline).Append(Footer(alert, sender, time)));
-        string type = isEnd ? FindingEvents.Solved : FindingEvents.Found;
+        string type = isEnd ? FindingEvents.Solved : incident.HasUpdate ? "ProblemChanged" : FindingEvents.Found;
         return new AlertMessage(incident.Id, type, alert, sender, time, FactText.Shortened(headline, TitleBytes)!, text, finding);
+    }
+
+    /// <summary>Returns a message that no receiver should refuse for its content.</summary>
+    public AlertMessage Substitute()
+    {
+        const string Headline = "Kcore: the receiver has refused a message";
+        return this with { Title = Headline, Text = $"{Headline}\nNext: kctl status\n{Footer(Alert, Sender, Time)}", Finding = null };
     }
 
     /// <summary>Keeps a text from adding lines of its own, such as a header or another command.</summary>

@@ -21,9 +21,18 @@ internal static class AlertRequest
         string? heartbeat = string.IsNullOrWhiteSpace(request.Heartbeat)
             ? null
             : Url(request.Heartbeat.Trim(), "the heartbeat is not a URL that begins with https:// or http://");
-        return to.Length > LengthMax || heartbeat?.Length > LengthMax
-            ? throw Invalid($"the receiver and the heartbeat may each have at most {LengthMax} characters")
-            : new CreateAlertRequest(name, to) { Heartbeat = heartbeat, Plain = request.Plain == true && mail is null ? true : null };
+        string? format = FormatOf(request, mail is null ? new Uri(to) : null);
+        return name.Length > AlertSettings.NameMax ? throw Invalid($"the name is longer than {AlertSettings.NameMax} characters")
+            : to.Length > LengthMax || heartbeat?.Length > LengthMax
+                ? throw Invalid($"the receiver and the heartbeat may each have at most {LengthMax} characters")
+            : new CreateAlertRequest(name, to)
+            {
+                Heartbeat = heartbeat,
+
+                // Older versions know these two formats, in this way.
+                Plain = format == AlertFormat.Text ? true : null,
+                Format = format is AlertFormat.Text or AlertFormat.Json ? null : format,
+            };
     }
 
     /// <summary>Returns the addresses of a receiver of mail, or null for a webhook.</summary>
@@ -32,6 +41,20 @@ internal static class AlertRequest
     /// <summary>Returns a receiver without the parts that may be secret.</summary>
     public static string Redacted(string to) =>
         RecipientsOf(to) is null && Uri.TryCreate(to, UriKind.Absolute, out Uri? url) ? $"{url.Scheme}://{url.Authority}" : to;
+
+    /// <param name="url">Null for mail, which has no format.</param>
+    private static string? FormatOf(CreateAlertRequest request, Uri? url)
+    {
+        string? named = string.IsNullOrWhiteSpace(request.Format) ? null : request.Format.Trim().ToLowerInvariant().Replace(' ', '-').Replace('_', '-');
+        return (named, url) switch
+        {
+            (null, null) => null,
+            (_, null) => throw Invalid("a format is for webhooks, not for mail"),
+            (null, _) => request.Plain == true ? AlertFormat.Text : AlertFormat.All.First(f => f.Recognises(url)).Name,
+            (not AlertFormat.Text, _) when request.Plain == true => throw Invalid("plain is the format text, so it excludes another format"),
+            _ => AlertFormat.Find(named)?.Name ?? throw Invalid($"the formats are {string.Join(", ", AlertFormat.All.Select(f => f.Name))}, not '{named}'"),
+        };
+    }
 
     private static string Url(string text, string error) =>
         !text.Any(char.IsControl) && Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https"

@@ -1,4 +1,4 @@
-using Kcore.Contracts;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 namespace Kcore.Daemon.Api.Alerts;
 
 /// <summary>Turns findings into incidents, for the alerts whose sender is this node. Without an alert, it only waits for one.</summary>
-internal sealed class AlertReview(LocalNode self, ICatalog catalog, AlertStore store, NodeFindings findings, TimeProvider time, ILogger logger)
+internal sealed class AlertReview(LocalNode self, ICatalog catalog, AlertStore store, AllFindings findings, TimeProvider time, ILogger logger)
     : HostUpkeep("the incidents of alerts", time, logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
@@ -26,7 +26,7 @@ internal sealed class AlertReview(LocalNode self, ICatalog catalog, AlertStore s
         _rules = store.Current.Alerts.Where(a => store.SenderOf(a)?.Id == self.Id)
             .ToDictionary(a => a, a => _rules.GetValueOrDefault(a) ?? new AlertRules(a, AlertStore.NewId));
         var situation = new AlertSituation(
-            _rules.Count == 0 ? [] : [.. FindingsOf(now).Select(AlertSettings.Limited)],
+            _rules.Count == 0 ? new FindingReport([], []) : findings.ReadShared(),
             [.. now.Members.Where(m => m.Status != MemberStatus.Left)],
             Now,
             Time.GetUtcNow());
@@ -38,10 +38,4 @@ internal sealed class AlertReview(LocalNode self, ICatalog catalog, AlertStore s
         store.Sending.Replace([.. _rules.Where(r => r.Value.IsSettled(situation)).Select(r => r.Key)]);
         await store.PruneAsync(situation.Clock, token);
     }
-
-    /// <summary>Reads the findings of this node from the catalog too, so that the next sender sees the same texts.</summary>
-    private IEnumerable<FindingInfo> FindingsOf(CatalogSnapshot now) => findings.Current
-        .Where(f => f.IsClusterWide)
-        .Select(f => new FindingInfo(f.Check, f.Severity.ToString().ToLowerInvariant(), f.Text, Checks.NextOf(f)))
-        .Concat(RemoteFindings.Of(now, self: default));
 }

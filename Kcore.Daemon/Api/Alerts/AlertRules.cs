@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Cluster;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 
@@ -10,7 +10,7 @@ namespace Kcore.Daemon.Api.Alerts;
 /// <param name="Findings">The findings of all nodes, in words that do not depend on the sender.</param>
 /// <param name="Members">All members that have not left.</param>
 /// <param name="Now">Monotonic time.</param>
-internal sealed record AlertSituation(ImmutableArray<FindingInfo> Findings, ImmutableArray<Member> Members, TimeSpan Now, DateTimeOffset Clock);
+internal sealed record AlertSituation(FindingReport Findings, ImmutableArray<Member> Members, TimeSpan Now, DateTimeOffset Clock);
 
 /// <summary>Decides when the incidents of one alert begin and end. Pure: the caller passes the time and the source of ids.</summary>
 internal sealed class AlertRules(Alert alert, Func<string> newId)
@@ -27,7 +27,11 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     /// <summary>After a change of the members, the sender waits this long for the catalog, which shows what another sender has delivered.</summary>
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(10);
 
-    private readonly HoldingSince<FindingKey> _present = new();
+    /// <summary>How long an update waits for failovers that are in progress, so that one message tells of all VMs.</summary>
+    private static readonly TimeSpan Failovers = TimeSpan.FromMinutes(3);
+
+    private readonly HoldingSince<(string?, FindingKey)> _present = new();
+    private readonly HoldingSince<string> _worse = new();
     private readonly HoldingSince<string> _absent = new();
     private readonly HoldingSince<NodeId> _active = new();
 
@@ -36,10 +40,12 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         capable.Where(m => m.IsActive).OrderBy(m => m.Name != alert.Home).ThenBy(m => m.Name, StringComparer.Ordinal).ThenBy(m => m.Id).FirstOrDefault();
 
     /// <summary>Returns the incident with the oldest message that is not delivered, or null.</summary>
-    public static Incident? FirstWaiting(IEnumerable<Incident> incidents) => incidents.Where(i => i.Waiting > 0).MinBy(WaitingSince);
+    /// <param name="refusals">How often the receiver has refused the message of an incident. Such a message goes behind the others.</param>
+    public static Incident? FirstWaiting(IEnumerable<Incident> incidents, Func<Incident, int> refusals) =>
+        incidents.Where(i => i.Waiting > 0).MinBy(i => (refusals(i), WaitingSince(i)));
 
     public static DateTimeOffset WaitingSince(Incident incident) =>
-        incident is { Delivered: not Delivered.Nothing, Ended: { } ended } ? ended : incident.Began;
+        incident is { Delivered: not Delivered.Nothing, Ended: { } ended } ? ended : incident.Revised ?? incident.Began;
 
     public static bool IsExpired(Incident incident, DateTimeOffset clock) =>
         incident.Delivered == Delivered.End && (clock - incident.Ended)?.Duration() >= Retention;
@@ -51,15 +57,20 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     public ImmutableArray<Incident> Review(AlertSituation now, IReadOnlyCollection<Incident> incidents)
     {
         Member[] down = [.. now.Members.Where(m => m.Status != MemberStatus.Alive)];
-        FindingInfo[] causes =
-            [.. now.Findings.Where(f => !down.Any(node => Follows(f, node)) && !f.Text.Contains(alert.Undeliverable(), StringComparison.Ordinal))];
-        HashSet<FindingKey> present = [.. now.Findings.Select(KeyOf)];
         Incident[] open = [.. incidents.Where(i => i.Ended is null)];
+        FindingInfo[] fresh = [.. now.Findings.Causes.Where(f => IsNews(f, incidents) && !open.Any(i => FindingInfos.AreSame(i.Finding, f)))];
 
         // The findings of a node that is down are unknown, not solved.
-        Incident[] absent = [.. open.Where(i => !present.Contains(KeyOf(i.Finding)) && !down.Any(m => m.Name == i.Finding.Node || IsDeath(i.Finding, m)))];
-        _present.Update(causes.Select(KeyOf), now.Now);
+        Incident[] absent =
+        [
+            .. open.Where(i => !now.Findings.All.Any(f => FindingInfos.AreSame(i.Finding, f)))
+                .Where(i => !down.Any(m => m.Name == i.Finding.Node || IsDeathOf(m.Name, i.Finding))),
+        ];
+        (Incident Incident, FindingInfo Finding)[] worse =
+            [.. from i in open from f in now.Findings.Causes where FindingInfos.AreSame(i.Finding, f) && IsWorse(f, i) select (i, f)];
+        _present.Update(fresh.Select(FindingInfos.KeyOf), now.Now);
         _absent.Update(absent.Select(i => i.Id), now.Now);
+        _worse.Update(worse.Select(w => w.Incident.Id), now.Now);
         _active.Update(now.Members.Where(m => m.IsActive).Select(m => m.Id), now.Now);
         if (!IsSettled(now))
         {
@@ -70,40 +81,55 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         return
         [
             .. absent.Select(i => End(i, now)).OfType<Incident>(),
-            .. causes.ExceptBy(open.Select(i => KeyOf(i.Finding)), KeyOf)
-                .Where(f => _present.IsFor(KeyOf(f), FindingChanges.Lasting, now.Now))
+            .. from change in worse.DistinctBy(w => w.Incident.Id)
+               let isInProgress = (change.Finding.Vms ?? []).Any(vm => vm.State == VmFates.FailingOver)
+               where _worse.IsFor(change.Incident.Id, isInProgress ? Failovers : FindingChanges.Lasting, now.Now)
+               select Showing(change.Incident, change.Finding) with { Revision = change.Incident.Revision + 1, Revised = now.Clock },
+            .. fresh.DistinctBy(FindingInfos.KeyOf)
+                .Where(f => _present.IsFor(FindingInfos.KeyOf(f), FindingChanges.Lasting, now.Now))
                 .OrderBy(IsWarning)
                 .TakeWhile((f, index) => used + index < (IsWarning(f) ? Capacity / 2 : Capacity))
-                .Select(f => new Incident(newId(), alert.Id, f, now.Clock)
+                .Select(f => Showing(new Incident(newId(), alert.Id, f, now.Clock), f) with
                 {
-                    Details = down.FirstOrDefault(m => IsDeath(f, m)) is { } dead ? Consequences(dead, now) : null,
-                    IsRecurring = incidents.Any(i => now.Clock - i.Ended < Retention && KeyOf(i.Finding) == KeyOf(f)),
+                    IsRecurring = f.Nature is null && incidents.Any(i => now.Clock - i.Ended < Retention && FindingInfos.AreSame(i.Finding, f)),
                     IsFromMinority = f.Node is null && 2 * down.Length > now.Members.Length,
                 }),
         ];
     }
 
+    private static Incident Showing(Incident incident, FindingInfo finding) => incident with
+    {
+        Finding = AlertSettings.Limited(finding),
+        Details = finding.Details is { } lines ? string.Join('\n', lines.Select(AlertMessage.OneLine)) : null,
+        States = finding.Vms?.CountBy(vm => vm.State).ToImmutableSortedDictionary(StringComparer.Ordinal),
+    };
+
+    /// <summary>Whether a warning has become a failure, or a failure has reached further VMs. VMs that have got back their replica are no news.</summary>
+    private static bool IsWorse(FindingInfo finding, Incident incident) => !IsWarning(finding) && incident.Finding.Kind is not null
+        && (IsWarning(incident.Finding) || (finding.Vms ?? []).CountBy(vm => vm.State)
+            .Any(s => s.Key is not (VmFates.FailingOver or "unprotected") && s.Value > (incident.States?.GetValueOrDefault(s.Key) ?? 0)));
+
+    /// <summary>Older versions have stored no key.</summary>
+    private static bool IsDeathOf(string node, FindingInfo finding) =>
+        finding.Kind is null ? finding.Text == $"node {node} is dead" : finding.Kind == "dead" && finding.Object == FindingKey.ObjectOfNode(node);
+
+    private static bool IsWarning(FindingInfo finding) => finding.Severity == FindingInfos.Warning;
+
+    /// <summary>The message about a dead node has told of its failovers, and explains its unclean start.</summary>
+    private bool IsNews(FindingInfo finding, IReadOnlyCollection<Incident> incidents) => finding.Nature switch
+    {
+        FindingInfos.Note => false,
+        FindingInfos.Event => !incidents.Any(i => i is { Finding.Kind: "dead", IsFromMinority: false } && i.Finding.Object == finding.Object),
+        _ => FindingInfos.KeyOf(finding).Key != alert.Undeliverable(),
+    };
+
     private Incident? End(Incident incident, AlertSituation now) => incident switch
     {
         // A sender that reached neither the other nodes nor the receiver was cut off itself. The others have reported that.
         { IsFromMinority: true, Delivered: Delivered.Nothing } => incident with { Ended = now.Clock, Delivered = Delivered.End },
-        _ when _absent.IsFor(incident.Id, incident.IsRecurring ? Calm : FindingChanges.Lasting, now.Now) => incident with { Ended = now.Clock },
-        _ => null,
+        _ when !_absent.IsFor(incident.Id, incident.IsRecurring ? Calm : FindingChanges.Lasting, now.Now) => null,
+        { Finding.Nature: FindingInfos.Event, Delivered: Delivered.Beginning } => incident with { Ended = now.Clock, Delivered = Delivered.End },
+        { Finding.Kind: "dead" } when !now.Members.Any(m => IsDeathOf(m.Name, incident.Finding)) => incident with { Ended = now.Clock, IsRemoved = true },
+        _ => incident with { Ended = now.Clock },
     };
-
-    private static string? Consequences(Member dead, AlertSituation now) =>
-        now.Findings.Where(f => Follows(f, dead)).Select(f => AlertMessage.OneLine($"Also: {f.Text}")).ToArray() is [_, ..] lines
-            ? string.Join('\n', lines)
-            : null;
-
-    /// <summary>Whether a finding only repeats that a node is down. Failures of VMs and the loss of the quorum are news of their own.</summary>
-    private static bool Follows(FindingInfo finding, Member node) => !IsDeath(finding, node)
-        && (IsWarning(finding) || finding.Check is "members" or "catalog" or "paths")
-        && finding.Text.Split([' ', ',', ':', ';', '(', ')']).Contains(node.Name, StringComparer.Ordinal);
-
-    private static bool IsDeath(FindingInfo finding, Member node) => finding.Text == ClusterFindings.TextOf(node.Name, MemberStatus.Dead);
-
-    private static bool IsWarning(FindingInfo finding) => finding.Severity == "warning";
-
-    private static FindingKey KeyOf(FindingInfo finding) => FindingKey.Of($"{finding.Check}/{finding.Severity}/{finding.Node}", finding.Text);
 }

@@ -16,6 +16,9 @@ namespace Kcore.Daemon.Api.Alerts;
 /// </summary>
 internal sealed class AlertSettings(ImmutableSortedDictionary<string, SettingFact> settings)
 {
+    /// <summary>The name is part of the name of a setting, which has at most 63 bytes.</summary>
+    public const int NameMax = 48;
+
     private const string Prefix = "alert/";
     private const string AlertPrefix = Prefix + "receiver/";
     private const string IncidentPrefix = Prefix + "incident/";
@@ -41,20 +44,28 @@ internal sealed class AlertSettings(ImmutableSortedDictionary<string, SettingFac
 
     public static string ValueOf(Alert alert) => Json(alert, AlertJson.Default.Alert);
 
-    /// <summary>Shortens the details until the value fits. The finding must be <see cref="Limited"/>.</summary>
+    /// <summary>Drops VMs of the finding, and then shortens the details, until the value fits. The finding must be <see cref="Limited"/>.</summary>
     public static string ValueOf(Incident incident)
     {
         string value = Json(incident, AlertJson.Default.Incident);
-        return Encoding.UTF8.GetByteCount(value) > SettingFact.ValueBytesMax && incident.Details is { } details
-            ? ValueOf(incident with { Details = details.Length < TextBytes ? null : FactText.Shortened(details, details.Length / 2) })
-            : value;
+        return incident switch
+        {
+            _ when Encoding.UTF8.GetByteCount(value) <= SettingFact.ValueBytesMax => value,
+            { Finding.Vms: { Length: > 0 } vms } => ValueOf(incident with { Finding = incident.Finding with { Vms = vms[..(vms.Length * 3 / 4)] } }),
+            { Details: { } details } =>
+                ValueOf(incident with { Details = details.Length < TextBytes ? null : FactText.Shortened(details, details.Length * 3 / 4) }),
+            _ => value,
+        };
     }
 
-    /// <summary>A command that is too long is omitted, because a part of it could do harm.</summary>
+    /// <summary>Returns the part of a finding that is stored. A command that is too long is omitted, because a part of it could do harm.</summary>
     public static FindingInfo Limited(FindingInfo finding) => finding with
     {
         Text = FactText.Shortened(AlertMessage.OneLine(finding.Text), TextBytes)!,
         Next = finding.Next is { } command && Encoding.UTF8.GetByteCount(command) <= CommandBytes && !command.Any(char.IsControl) ? finding.Next : null,
+        Vms = finding.Vms is { } vms ? [.. vms.Select(vm => vm with { Text = null, Action = null })] : null,
+        Details = null,
+        Action = null,
     };
 
     /// <summary>Returns the facts that a node withdraws: replaced ones, expired incidents, and incidents of deleted alerts.</summary>

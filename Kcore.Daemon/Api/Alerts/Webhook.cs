@@ -1,29 +1,76 @@
+using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Api.Alerts;
 
-/// <summary>Sends HTTP requests. Each method returns the reason of a failure, or null. A reason quotes neither the URL nor the answer.</summary>
+/// <summary>Why a receiver has not accepted a message.</summary>
+/// <param name="Reason">It quotes neither the URL nor the answer, so every user may see it.</param>
+internal sealed record DeliveryFailure(string Reason)
+{
+    /// <summary>The beginning of the answer. It may repeat the secret of the URL, so only admins see it.</summary>
+    public string? Answer { get; init; }
+
+    /// <summary>How long the receiver wants no further message.</summary>
+    public TimeSpan? RetryAfter { get; init; }
+
+    /// <summary>Whether the receiver may accept a message with other content.</summary>
+    public bool IsAboutContent { get; init; }
+
+    public string ForAdmin => Answer is null ? Reason : $"{Reason}: {Answer}";
+}
+
+/// <summary>Sends HTTP requests. Each method returns null on success.</summary>
 internal sealed class Webhook(TimeProvider time)
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
+    private const int AnswerBytes = 200;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15), RetryAfterMax = TimeSpan.FromHours(1);
 
-    public async Task<string?> PostAsync(Uri url, AlertMessage message, bool isPlain, CancellationToken token)
+    public async Task<DeliveryFailure?> PostAsync(Uri url, AlertMessage message, AlertFormat format, CancellationToken token)
     {
-        string body = isPlain ? message.Text : JsonSerializer.Serialize(message, AlertJson.Default.AlertMessage);
-        using var content = new StringContent(body, Encoding.UTF8, isPlain ? "text/plain" : "application/json");
-        return await SendAsync(HttpMethod.Post, url, content, token);
+        JsonNode body = format.Body(message);
+        using StringContent content = body is JsonValue text
+            ? new StringContent((string)text!, Encoding.UTF8, "text/plain")
+            : new StringContent(body.ToJsonString(), Encoding.UTF8, "application/json");
+        return await SendAsync(HttpMethod.Post, url, content, format.Confirms, token);
     }
 
-    public Task<string?> GetAsync(Uri url, CancellationToken token) => SendAsync(HttpMethod.Get, url, null, token);
+    /// <summary>Sends a heartbeat. For an unknown id, Healthchecks answers 200 with "OK (not found)" (https://healthchecks.io/docs/http_api/).</summary>
+    public Task<DeliveryFailure?> GetAsync(Uri url, CancellationToken token) =>
+        SendAsync(HttpMethod.Get, url, null, answer => answer != "OK (not found)", token);
 
-    private async Task<string?> SendAsync(HttpMethod method, Uri url, HttpContent? content, CancellationToken token)
+    private async Task<DeliveryFailure?> FailureOfAsync(HttpResponseMessage response, Func<string, bool> confirms, CancellationToken token)
+    {
+        byte[] beginning = new byte[AnswerBytes];
+        int length = 0;
+        try
+        {
+            await using Stream body = await response.Content.ReadAsStreamAsync(token);
+            length = await body.ReadAtLeastAsync(beginning, beginning.Length, throwOnEndOfStream: false, token);
+        }
+        catch (IOException)
+        {
+            // The status decides.
+        }
+
+        string answer = AlertMessage.OneLine(Encoding.UTF8.GetString(beginning, 0, length)).Trim();
+        TimeSpan? wait = response.Headers.RetryAfter is { } retry ? retry.Delta ?? (retry.Date - time.GetUtcNow()) : null;
+        string reason = response.IsSuccessStatusCode ? "the server does not confirm it" : $"the server answers with status {response.StatusCode:D}";
+        return response.IsSuccessStatusCode && confirms(answer) ? null : new DeliveryFailure(reason)
+        {
+            Answer = answer is "" ? null : answer,
+            RetryAfter = wait > RetryAfterMax ? RetryAfterMax : wait,
+            IsAboutContent = response.StatusCode is HttpStatusCode.BadRequest or HttpStatusCode.RequestEntityTooLarge or HttpStatusCode.UnprocessableEntity,
+        };
+    }
+
+    private async Task<DeliveryFailure?> SendAsync(HttpMethod method, Uri url, HttpContent? content, Func<string, bool> confirms, CancellationToken token)
     {
         using var request = new HttpRequestMessage(method, url) { Content = content };
         request.Headers.UserAgent.Add(new ProductInfoHeaderValue("kcored", null));
@@ -43,15 +90,16 @@ internal sealed class Webhook(TimeProvider time)
         try
         {
             using HttpResponseMessage response = await client.SendAsync(request, limit.Token);
-            return response.IsSuccessStatusCode ? null : $"the server answers with status {response.StatusCode:D}";
+            return await FailureOfAsync(response, confirms, limit.Token);
         }
         catch (HttpRequestException e)
         {
-            return e.InnerException is SocketException or AuthenticationException ? e.InnerException.Message : $"the request failed ({e.HttpRequestError})";
+            bool hasCause = e.InnerException is SocketException or AuthenticationException;
+            return new(hasCause ? e.InnerException!.Message : $"the request failed ({e.HttpRequestError})");
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            return $"no answer within {Timeout.TotalSeconds:0} s";
+            return new($"no answer within {Timeout.TotalSeconds:0} s");
         }
         finally
         {

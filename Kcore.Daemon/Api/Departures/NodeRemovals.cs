@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Ledger;

@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Cluster.Streams;
 using Microsoft.AspNetCore.Connections;
 

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Threading.Channels;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;

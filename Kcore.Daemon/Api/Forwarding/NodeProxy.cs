@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Gossip;
@@ -37,9 +38,8 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     public async Task ForwardAsync(HttpContext context, NodeId target, string subject)
     {
         // The body has at most 256 KiB, as for every request. Read all of it before forwarding, so that a client that disconnects halfway changes nothing.
-        using var body = new MemoryStream();
-        await context.Request.Body.CopyToAsync(body, context.RequestAborted);
-        await ForwardAsync(context, target, subject, body.Length == 0 ? null : ContentOf(body.ToArray(), context.Request.ContentType));
+        byte[] body = await ApiMessage.BytesAsync(context);
+        await ForwardAsync(context, target, subject, body.Length == 0 ? null : ContentOf(body, context.Request.ContentType));
     }
 
     /// <summary>Forwards a request whose body had to be read to find the target node.</summary>

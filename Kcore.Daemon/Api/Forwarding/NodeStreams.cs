@@ -1,5 +1,6 @@
 using System.Net;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
@@ -56,7 +57,7 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         return OpenAsync(target, new StreamFrame(StreamKind.Api, Last: true, request.Encode()), _places, token);
     }
 
-    /// <summary>Opens a stream to <see cref="ReplicaStreams"/>. The other node limits their number.</summary>
+    /// <summary>Opens a stream to <c>ReplicaStreams</c>. The other node limits their number.</summary>
     /// <exception cref="RefusedException">Unavailable.</exception>
     public Task<NodeStream> OpenReplicaAsync(NodeId target, byte[] request, CancellationToken token) =>
         OpenAsync(target, new StreamFrame(StreamKind.Replica, Last: true, request), places: null, token);

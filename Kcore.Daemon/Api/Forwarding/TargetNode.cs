@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Gossip;
 using Microsoft.AspNetCore.Http;
@@ -8,11 +9,10 @@ namespace Kcore.Daemon.Api.Forwarding;
 /// <summary>Finds the node that a request names, so that it can be forwarded there.</summary>
 internal sealed class TargetNode(CatalogHub catalog, LocalNode self, NodeProxy proxy)
 {
-    /// <summary>Returns a handler that forwards a request whose query names another node.</summary>
+    /// <summary>Returns a step for <see cref="ApiRoute.Through"/> that forwards a request whose query names another node.</summary>
     /// <param name="subject">The object of the request for error messages, such as <c>this NIC</c>.</param>
-    /// <param name="serve">Serves the other requests.</param>
-    public RequestDelegate Serve(string subject, RequestDelegate serve) =>
-        context => Other(context.Request.Query["targetNode"]) is { } other ? proxy.ForwardAsync(context, other, subject) : serve(context);
+    public Func<HttpContext, RequestDelegate, Task> Named(string subject) =>
+        (context, serve) => Other(context.Request.Query["targetNode"]) is { } other ? proxy.ForwardAsync(context, other, subject) : serve(context);
 
     /// <returns>Null if the request names no node or this one.</returns>
     /// <exception cref="RefusedException">NotFound: no node has this name or id.</exception>

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -32,7 +33,7 @@ internal sealed partial class MetricsServer(IPEndPoint listen, Func<string> page
     private string? _obstacle;
 
     public IEnumerable<Finding> Findings => _obstacle is { } obstacle
-        ? [new Finding("metrics", Severity.Warning, $"no metrics are served at {listen}: {obstacle}", "ss -lntp")]
+        ? [new Finding(new("metrics", "not-served"), Severity.Warning, $"no metrics are served at {listen}: {obstacle}", "ss -lntp")]
         : [];
 
     public async Task RunAsync(CancellationToken token)
@@ -62,7 +63,7 @@ internal sealed partial class MetricsServer(IPEndPoint listen, Func<string> page
 
     private WebApplication Build()
     {
-        WebApplicationBuilder builder = ApiServer.NewBuilder();
+        WebApplicationBuilder builder = ApiHost.NewBuilder();
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.Limits.MaxRequestBodySize = 0;

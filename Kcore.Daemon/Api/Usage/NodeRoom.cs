@@ -4,7 +4,7 @@ using Kcore.Daemon.Catalog.Facts;
 
 namespace Kcore.Daemon.Api.Usage;
 
-/// <summary>Computes how much memory a node has left for further VMs. Pure.</summary>
+/// <summary>Completes the figures that <see cref="NodeCapacity"/> needs. Pure.</summary>
 internal static class NodeRoom
 {
     /// <summary>
@@ -16,8 +16,4 @@ internal static class NodeRoom
             .Where(v => v.Fact.State is not (VmState.Stopped or VmState.Failed or VmState.Deleting) && now.NameOf(v.Node) == node.Node)
             .Sum(v => v.Fact.UntilRestart?.MemoryBytes ?? v.Fact.MemoryBytes),
     };
-
-    /// <summary>Returns the bytes that stay free if all VMs use their whole memory. A guest that has just started uses only a small part of it.</summary>
-    public static long Of(NodeUsage node) =>
-        node.MemoryBytes - node.UsedMemoryBytes - Math.Max(0, (node.VmMemoryBytes ?? 0) - node.Guests.Sum(g => g.MemoryBytes ?? 0));
 }

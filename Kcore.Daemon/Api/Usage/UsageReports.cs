@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Paths;
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Http.Json;
@@ -5,6 +6,7 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Web;
 using Microsoft.AspNetCore.Http;
@@ -34,10 +36,11 @@ internal sealed class DaemonProxy(string socket) : IDisposable
         MaxResponseDrainSize = 0,
     });
 
-    public static Task RefuseAsync(HttpContext context, ErrorCode code, string message)
+    public static Task RefuseAsync(HttpContext context, ErrorCode code, string message, params ImmutableArray<string> details)
     {
         context.Response.StatusCode = Problem.StatusOf(code);
-        return context.Response.WriteAsJsonAsync(new Problem(code, message, [], null), ApiJson.Default.Problem, Problem.MediaType, context.RequestAborted);
+        return context.Response.WriteAsJsonAsync(
+            new Problem(code, message, details, null), ApiJson.Default.Problem, Problem.MediaType, context.RequestAborted);
     }
 
     public async Task ServeAsync(HttpContext context)
@@ -72,6 +75,9 @@ internal sealed class DaemonProxy(string socket) : IDisposable
 
         // Events say whether a change came from the page, from kctl or from another program.
         request.Headers.TryAddWithoutValidation("User-Agent", given.Origin.Count > 0 ? "kctl-ui" : given.UserAgent == "kctl" ? "kctl" : "api");
+        request.Headers.TryAddWithoutValidation("Accept", given.Accept.ToString());
+        IPAddress? remote = context.Connection.RemoteIpAddress, client = remote is { IsIPv4MappedToIPv6: true } ? remote.MapToIPv4() : remote;
+        request.Headers.TryAddWithoutValidation(WebConnection.AddressHeader, $"{given[WebConnection.AddressHeader]},{client}");
         if (protocol is not null)
         {
             request.Headers.Connection.Add("Upgrade");
@@ -117,6 +123,8 @@ internal sealed class DaemonProxy(string socket) : IDisposable
             return;
         }
 
+        // Otherwise nginx holds back progress and events until its buffer is full.
+        context.Response.Headers["X-Accel-Buffering"] = "no";
         context.Response.StatusCode = (int)answer.StatusCode;
         await context.Response.Body.FlushAsync(token);
         await body.CopyToAsync(context.Response.Body, token);

@@ -12,7 +12,7 @@ using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Api.Web;
 
-/// <summary>The port on which all nodes serve HTTPS.</summary>
+/// <summary>The port on which all nodes serve HTTPS, and the URL at which users reach it.</summary>
 internal sealed class HttpsSetting(
     LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, Published<Underlay> underlay, EventLog events, TimeProvider time)
 {
@@ -21,8 +21,10 @@ internal sealed class HttpsSetting(
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);
 
-    /// <summary>The address for links and bookmarks.</summary>
-    private IPAddress Address => AddressElection.Answering(catalog.Current.Current) ?? underlay.Current.Advertised.Address;
+    /// <summary>Returns the URL for links and bookmarks, without a final slash.</summary>
+    /// <param name="own">The address of this node.</param>
+    public static string UrlOf(CatalogSnapshot now, IPAddress own, int port) =>
+        PublicUrl.Of(now) ?? $"https://{new IPEndPoint(AddressElection.Answering(now) ?? own, port)}";
 
     /// <returns>Null if HTTPS is off.</returns>
     public static int? PortOf(CatalogSnapshot now) => Number(now.View.Settings.GetValueOrDefault(Name)?.Value);
@@ -34,7 +36,7 @@ internal sealed class HttpsSetting(
 
     /// <returns>Null if HTTPS is off.</returns>
     public HttpsInfo? Report() => web.Status.Current is { Port: { } port } now
-        ? new HttpsInfo($"https://{new IPEndPoint(Address, port)}", now.Certificate?.Source, now.Certificate?.Pin, now.Obstacle)
+        ? new HttpsInfo(UrlOf(catalog.Current.Current, underlay.Current.Advertised.Address, port), now.Certificate?.Source, now.Certificate?.Pin, now.Obstacle)
         : null;
 
     /// <summary>Changes the setting, and waits until this node has applied it.</summary>
@@ -56,6 +58,21 @@ internal sealed class HttpsSetting(
 
         await web.Status.WhenAsync(status => status.Port == port, Patience, time, token);
         return new ChangeReceipt(port == before ? "unchanged" : "set", "Https", value, self.Name);
+    }
+
+    /// <summary>Changes the <see cref="PublicUrl"/>, and waits until this node has applied it.</summary>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public async Task<ChangeReceipt> SetUrlAsync(string text, CancellationToken token)
+    {
+        string? url = PublicUrl.Parse(text), before = PublicUrl.Of(catalog.Current.Current);
+        if (url != before)
+        {
+            await ClusterSetting.SetAsync(self, cluster, catalog, PublicUrl.Setting, url ?? "", token);
+            events.Add("ClusterSettingChanged", $"public URL: {before ?? Off} -> {url ?? Off}", self.Id.ToString(), PublicUrl.Setting, ("value", url ?? Off));
+        }
+
+        await web.Status.WhenAsync(status => status.Url == url, Patience, time, token);
+        return new ChangeReceipt(url == before ? "unchanged" : "set", "Url", url ?? Off, self.Name);
     }
 
     private static int? Number(string? text) =>

@@ -9,6 +9,9 @@ internal sealed record WebDirectory(string Root)
     /// <summary>The chain of certificates and the private key, in PEM format.</summary>
     public string Certificate => Path.Combine(Root, "https.pem");
 
+    /// <summary>The <see cref="PublicUrl"/>. Empty if there is none.</summary>
+    public string Url => Path.Combine(Root, "url");
+
     /// <summary>The output of the process on a host without systemd.</summary>
     public string Log => Path.Combine(Root, "log");
 

@@ -18,7 +18,11 @@ namespace Kcore.Daemon.Api.Web;
 /// <param name="Port">The setting at that time. Null if HTTPS is off.</param>
 /// <param name="Certificate">Null if no process serves.</param>
 /// <param name="Obstacle">Why the process is not as it should be.</param>
-internal sealed record WebStatus(int? Port, WebCertificate? Certificate, string? Obstacle);
+internal sealed record WebStatus(int? Port, WebCertificate? Certificate, string? Obstacle)
+{
+    /// <summary>The <see cref="PublicUrl"/> at that time.</summary>
+    public string? Url { get; init; }
+}
 
 /// <summary>
 /// Runs the web process while HTTPS is on. Each start of the daemon replaces the process, so that both have the same version after an upgrade.
@@ -41,16 +45,20 @@ internal sealed class WebLoop(
 
     public override IEnumerable<Finding> Findings => Status.Current switch
     {
-        { Obstacle: { } obstacle } => [new Finding("https", Severity.Warning, $"HTTPS: {obstacle}", "kctl cluster status")],
+        { Obstacle: { } obstacle } => [new Finding(new("https", "not-served"), Severity.Warning, $"HTTPS: {obstacle}", "kctl cluster status")],
         { Certificate: { } used } when used.Expires - Time.GetUtcNow() < ExpiryNotice =>
-            [new Finding("https", Severity.Warning, $"HTTPS: the certificate {used.Source} is valid only until {used.Expires:u}", "kctl cluster status")],
+            [new Finding(
+                new("https", "certificate-expires"),
+                Severity.Warning,
+                $"HTTPS: the certificate {used.Source} is valid only until {used.Expires:u}",
+                "kctl cluster status")],
         _ => base.Findings,
     };
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
         int? wanted = HttpsSetting.PortOf(read.Read(catalog.Current, HttpsSetting.PortOf));
-        string? obstacle = null;
+        string? url = PublicUrl.Of(read.Read(catalog.Current, PublicUrl.Of)), obstacle = null;
         try
         {
             if (_serving is null || _serving.Port != wanted || _serving.Ended.IsCompleted)
@@ -58,11 +66,16 @@ internal sealed class WebLoop(
                 await StopAsync(token);
             }
 
+            if (_serving is not null && _serving.Url != url)
+            {
+                Write(_directory.Url, url ?? "", _serving.User);
+                _serving = _serving with { Url = url };
+            }
+
             // If the user's file is invalid, for example in the middle of its renewal, the process continues with the former certificate.
             if (wanted is { } port && Certificate(read) is var certificate && certificate != _serving?.Certificate)
             {
-                await StopAsync(token);
-                _serving = new Serving(port, certificate, (await StartAsync(port, certificate, token)).EndedAsync());
+                _serving = _serving is null ? await StartAsync(port, certificate, url, token) : Renew(_serving, certificate);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or SocketException)
@@ -70,7 +83,7 @@ internal sealed class WebLoop(
             obstacle = e.Message;
         }
 
-        Status.Replace(new WebStatus(wanted, _serving?.Certificate, obstacle));
+        Status.Replace(new WebStatus(wanted, _serving?.Certificate, obstacle) { Url = url });
         if (_serving is not null)
         {
             read.Until(_serving.Ended);
@@ -110,8 +123,21 @@ internal sealed class WebLoop(
 
     private ProgramDescription Describe(int port, string user) => WebProgram.Describe(Environment.ProcessPath ?? "/usr/sbin/kcored", _directory, port, user);
 
-    /// <summary>Returns the process when it listens.</summary>
-    private async Task<RunningProcess> StartAsync(int port, WebCertificate certificate, CancellationToken token)
+    private static void Write(string path, string text, SystemUser user)
+    {
+        DurableFile.Write(path, Encoding.UTF8.GetBytes(text), GroupReads);
+        user.Share(path);
+    }
+
+    /// <summary>The process reads the file for each new connection, so a renewal ends none.</summary>
+    private Serving Renew(Serving serving, WebCertificate certificate)
+    {
+        Write(_directory.Certificate, certificate.Pem, serving.User);
+        return serving with { Certificate = certificate };
+    }
+
+    /// <summary>Returns when the process listens.</summary>
+    private async Task<Serving> StartAsync(int port, WebCertificate certificate, string? url, CancellationToken token)
     {
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
         {
@@ -123,11 +149,11 @@ internal sealed class WebLoop(
         SystemUser user = SystemUser.Find(name) ?? throw new IOException($"kcored cannot start a process as the user {WebProgram.User}");
         Directory.CreateDirectory(_directory.Root);
         File.SetUnixFileMode(_directory.Root, GroupReads | UnixFileMode.UserExecute | UnixFileMode.GroupExecute);
-        DurableFile.Write(_directory.Certificate, Encoding.UTF8.GetBytes(certificate.Pem), GroupReads);
+        Write(_directory.Certificate, certificate.Pem, user);
+        Write(_directory.Url, url ?? "", user);
         await requests.OpenAsync(_directory.Socket, token);
         File.SetUnixFileMode(_directory.Socket, GroupReads | UnixFileMode.GroupWrite);
         user.Share(_directory.Socket);
-        user.Share(_directory.Certificate);
         user.Share(_directory.Root);
 
         ProgramDescription program = Describe(port, name);
@@ -141,7 +167,7 @@ internal sealed class WebLoop(
         {
             if (await ListensAsync(port, token))
             {
-                return process;
+                return new Serving(port, user, certificate, url, process.EndedAsync());
             }
         }
 
@@ -168,5 +194,5 @@ internal sealed class WebLoop(
         }
     }
 
-    private sealed record Serving(int Port, WebCertificate Certificate, Task Ended);
+    private sealed record Serving(int Port, SystemUser User, WebCertificate Certificate, string? Url, Task Ended);
 }

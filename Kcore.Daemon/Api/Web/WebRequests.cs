@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;

@@ -30,6 +30,9 @@ internal static class WebServer
     /// <summary>The limit for the TLS handshake, and for the headers of a request.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
+    /// <summary>Keeps an idle console open behind a proxy.</summary>
+    private static readonly TimeSpan SignsOfLife = TimeSpan.FromSeconds(20);
+
     /// <summary>Serves until SIGTERM.</summary>
     /// <returns>The exit code.</returns>
     public static async Task<int> RunAsync(WebDirectory directory, int port)
@@ -38,7 +41,8 @@ internal static class WebServer
         using var daemon = new DaemonProxy(directory.Socket);
         try
         {
-            SslStreamCertificateContext certificate = Load(await File.ReadAllTextAsync(directory.Certificate));
+            var certificate = new ChangingFile<SslStreamCertificateContext>(directory.Certificate, Load);
+            var url = new ChangingFile<string>(directory.Url, text => text);
             WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { Args = [] });
             builder.Logging.AddProvider(log.Provider);
             builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(1));
@@ -46,8 +50,8 @@ internal static class WebServer
                 .UseSockets(sockets => sockets.MaxReadBufferSize = BufferBytes)
                 .ConfigureKestrel(kestrel => Listen(kestrel, port, certificate));
             await using WebApplication server = builder.Build();
-            server.UseWebSockets();
-            server.Run(context => ServeAsync(context, daemon));
+            server.UseWebSockets(new WebSocketOptions { KeepAliveInterval = SignsOfLife });
+            server.Run(context => ServeAsync(context, daemon, url));
             await server.RunAsync();
             return 0;
         }
@@ -65,7 +69,7 @@ internal static class WebServer
         return SslStreamCertificateContext.Create(X509Certificate2.CreateFromPem(pem, pem), chain, offline: true);
     }
 
-    private static void Listen(KestrelServerOptions kestrel, int port, SslStreamCertificateContext certificate)
+    private static void Listen(KestrelServerOptions kestrel, int port, ChangingFile<SslStreamCertificateContext> certificate)
     {
         var places = new Places<IPAddress>(ConnectionsPerAddress, Connections);
         kestrel.AddServerHeader = false;
@@ -80,7 +84,7 @@ internal static class WebServer
             listen.UseHttps(new TlsHandshakeCallbackOptions
             {
                 HandshakeTimeout = Patience,
-                OnConnection = _ => ValueTask.FromResult(new SslServerAuthenticationOptions { ServerCertificateContext = certificate }),
+                OnConnection = _ => ValueTask.FromResult(new SslServerAuthenticationOptions { ServerCertificateContext = certificate.Read() }),
             });
         });
     }
@@ -111,7 +115,7 @@ internal static class WebServer
         }
     }
 
-    private static Task ServeAsync(HttpContext context, DaemonProxy daemon)
+    private static Task ServeAsync(HttpContext context, DaemonProxy daemon, ChangingFile<string> url)
     {
         foreach ((string name, string value) in PageFiles.Headers)
         {
@@ -120,9 +124,14 @@ internal static class WebServer
 
         // Browsers add Origin to each request to another site that could carry a token or change something.
         HttpRequest request = context.Request;
-        if (request.Headers.Origin is { Count: > 0 } origin && !string.Equals(origin, $"https://{request.Headers.Host}", StringComparison.OrdinalIgnoreCase))
+        if (request.Headers.Origin is { Count: > 0 } origin && !string.Equals(origin, $"https://{request.Headers.Host}", StringComparison.OrdinalIgnoreCase)
+            && (url.Read() is not { Length: > 0 } known || origin != known))
         {
-            return DaemonProxy.RefuseAsync(context, ErrorCode.PermissionDenied, "the request comes from another site");
+            return DaemonProxy.RefuseAsync(
+                context,
+                ErrorCode.PermissionDenied,
+                "the request comes from another site",
+                "behind a proxy, an admin names its URL with kctl set cluster --url");
         }
 
         return context.WebSockets.IsWebSocketRequest || request.Path.StartsWithSegments("/v1", StringComparison.Ordinal) || request.Path == Routes.Metrics

@@ -229,7 +229,13 @@ internal static partial class FactCodec
         f.Text(2, v?.Check),
         f.Flag(3, v?.Severity == Severity.Failure) ? Severity.Failure : Severity.Warning,
         f.Text(4, v?.Text, FindingFact.TextBytes),
-        f.OptionalText(5, v?.Remedy, FindingFact.RemedyBytes));
+        f.OptionalText(5, v?.Remedy, FindingFact.RemedyBytes))
+    {
+        Kind = f.OptionalText(6, v?.Kind, FindingFact.PartBytes),
+        Object = f.OptionalText(7, v?.Object, FindingFact.PartBytes),
+        Vms = f.OptionalText(8, v?.Vms, FindingFact.PartBytes),
+        Nature = (FindingNature)f.OptionalNumber(9, (ulong?)v?.Nature, byte.MaxValue),
+    };
 
     private static ClusterAddressFact ClusterAddress(ref MapFields f, ClusterAddressFact? v) =>
         new(f.Address(1, v?.Address), f.Number(2, v?.Term, long.MaxValue), f.Flag(3, v?.Holds), f.OptionalText(4, v?.Obstacle));

@@ -12,8 +12,23 @@ internal sealed record FindingFact(int Slot, string Check, Severity Severity, st
 
     public const int Slots = 20;
 
-    /// <summary>With <see cref="RemedyBytes"/>, a fact fits into one datagram.</summary>
+    /// <summary>With <see cref="RemedyBytes"/>, a fact fits into one datagram. The writer counts kind, object and VMs as part of the text.</summary>
     public const int TextBytes = 640;
 
     public const int RemedyBytes = 240;
+
+    /// <summary>The limit for <see cref="Kind"/>, for <see cref="Object"/> and for <see cref="Vms"/>.</summary>
+    public const int PartBytes = 160;
+
+    /// <summary>Null from older versions.</summary>
+    public string? Kind { get; init; }
+
+    public string? Object { get; init; }
+
+    /// <summary>The names of the first VMs, separated by spaces.</summary>
+    public string? Vms { get; init; }
+
+    public FindingNature Nature { get; init; }
+
+    public FindingKey Key() => Kind is null ? FindingKey.OfOlder(Check, Text) : new FindingKey(Check, Kind, Object ?? "");
 }

@@ -72,7 +72,8 @@ internal sealed partial class NetworkService
             (decision.Spec?.Ports.Rules ?? []).Except(decision.Existing?.Spec.Ports.Rules ?? []).Select(r => r.Nic).OfType<string>(),
             decision.Existing is { Uid: var uid }
                 ? now.View.NicsOf(uid).Select(n => n.Fact.Name).Concat(now.View.FloatingOf(uid).Select(f => f.Address.ToString()))
-                : []),
+                : [],
+            StringComparer.Ordinal.Equals),
     };
 
     /// <summary>Makes the same checks as <see cref="CreateAsync"/> and changes nothing. Each request is checked as if those before it had been executed.</summary>

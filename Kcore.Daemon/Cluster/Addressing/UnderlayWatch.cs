@@ -81,19 +81,21 @@ internal sealed partial class UnderlayWatch : HostUpkeep
     {
         if (underlay.Obstacle is { } obstacle)
         {
-            yield return new Finding("address", Severity.Failure, $"this node waits for an address to advertise: {obstacle}");
+            yield return new Finding(new("address", "missing"), Severity.Failure, $"this node waits for an address to advertise: {obstacle}");
         }
 
         if (underlay.DeadDevice is { } dead)
         {
             yield return new Finding(
-                "address", Severity.Failure, $"{dead}, which leads to the other nodes, is switched off or has no carrier: check the cable; ip link set {dead} up");
+                new("address", "no-carrier"),
+                Severity.Failure,
+                $"{dead}, which leads to the other nodes, is switched off or has no carrier: check the cable; ip link set {dead} up");
         }
 
         if (underlay.DeadGateway is { } gateway)
         {
             yield return new Finding(
-                "address",
+                new("address", "gateway-silent"),
                 Severity.Failure,
                 $"the default gateway {gateway.Address} does not answer ARP on {gateway.Device}, so this host and its guests do not reach the outside: check that router; ping -c 3 {gateway.Address}");
         }

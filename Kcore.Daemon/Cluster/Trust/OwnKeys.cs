@@ -19,7 +19,11 @@ internal sealed partial class OwnKeys(string path, RingContent content, KeyRing 
     public RingContent Content => Status.Current.Content;
 
     public IEnumerable<Finding> Findings => Status.Current.Fault is { } fault
-        ? [new Finding("keys", Severity.Failure, $"the cluster keys could not be stored in {path}, so a key rotation cannot continue: {fault}", "kctl cluster keys")]
+        ? [new Finding(
+            new("keys", "not-stored"),
+            Severity.Failure,
+            $"the cluster keys could not be stored in {path}, so a key rotation cannot continue: {fault}",
+            "kctl cluster keys")]
         : [];
 
     /// <summary>

@@ -63,23 +63,39 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
     {
         if (!now.View.Groups.IsEmpty && OlderNodes.Below(Group.Level, now) is { } older)
         {
-            yield return new Finding("groups", Severity.Failure, $"node {older.Name} runs version {older.Version}, which does not apply the rules of groups: its guests accept every connection", "kctl get nodes -o wide");
+            yield return new Finding(
+                new("groups", "older-node"),
+                Severity.Failure,
+                $"node {older.Name} runs version {older.Version}, which does not apply the rules of groups: its guests accept every connection",
+                "kctl get nodes -o wide");
         }
         else if (now.View.Groups.Any(g => g.IsLimited) && OlderNodes.Below(Group.OutgoingLevel, now) is { } old)
         {
-            yield return new Finding("groups", Severity.Failure, $"node {old.Name} runs version {old.Version}, which does not apply groups with outgoing rules", "kctl get nodes -o wide");
+            yield return new Finding(
+                new("groups", "older-node"),
+                Severity.Failure,
+                $"node {old.Name} runs version {old.Version}, which does not apply groups with outgoing rules",
+                "kctl get nodes -o wide");
         }
 
         foreach (Group group in now.View.Groups)
         {
             foreach (string source in group.Rules.Select(r => r.Group).OfType<string>().Distinct(StringComparer.Ordinal).Where(s => now.View.Groups.All(g => g.Name != s)))
             {
-                yield return new Finding("groups", Severity.Warning, $"group {group.Name} allows connections from group {source}, which does not exist", $"kctl create group {source} --member '{source}-*'");
+                yield return new Finding(
+                    new("groups", "missing-group", $"group/{source}"),
+                    Severity.Warning,
+                    $"group {group.Name} allows connections from group {source}, which does not exist",
+                    $"kctl create group {source} --member '{source}-*'");
             }
 
             foreach (string target in group.Outgoing.Select(r => r.Group).OfType<string>().Distinct(StringComparer.Ordinal).Where(s => now.View.Groups.All(g => g.Name != s)))
             {
-                yield return new Finding("groups", Severity.Warning, $"group {group.Name} allows connections to group {target}, which does not exist", $"kctl create group {target} --member '{target}-*'");
+                yield return new Finding(
+                    new("groups", "missing-group", $"group/{target}"),
+                    Severity.Warning,
+                    $"group {group.Name} allows connections to group {target}, which does not exist",
+                    $"kctl create group {target} --member '{target}-*'");
             }
         }
     }
@@ -90,8 +106,9 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         {
             // The numbers are not part of the text, because each new text is an event.
             string who = refused.IsOutgoing == true ? $"{refused.From} may not connect to {refused.At}, {refused.Port}" : $"{refused.From} was refused at {refused.At}, {refused.Port}", why = $"no rule of group {refused.Group} allows it";
-            yield return new Finding("groups", Severity.Warning, $"{who}: {why}", $"kctl describe group {refused.Group}")
+            yield return new Finding(new("groups", "refused", who), Severity.Warning, $"{who}: {why}", $"kctl describe group {refused.Group}")
             {
+                Nature = FindingNature.Note,
                 TextInCheck = string.Create(CultureInfo.InvariantCulture, $"{who} ({refused.Times} times, last {refused.Last.ToLocalTime():HH:mm}): {why}. If it should: {refused.Next}"),
             };
         }

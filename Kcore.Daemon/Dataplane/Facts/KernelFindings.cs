@@ -14,13 +14,21 @@ internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceS
             ReconcileStatus pass = kernel.Status.Current;
             return
             [
-                .. pass.Error is { } error ? [new Finding("drift", Severity.Failure, $"data plane: {error}", "kctl status") { TextInCheck = error }] : Array.Empty<Finding>(),
-                .. pass.Blocks.Select(b => new Finding("firewall", Severity.Failure, $"HostFirewallBlocks: {b}", b.Next) { TextInCheck = b.ToString() }),
-                .. kernel.Fights.Select(f => new Finding("fights", Severity.Failure, $"DriftFight: {f}") { TextInCheck = f.ToString() }),
-                .. Networks(pass, services.Current, mesh.Current).Select(text => new Finding("networks", Severity.Failure, text)),
-                .. pass.Networks.Where(n => n.Value.IsPending).Select(n => new Finding("networks", Severity.Warning, $"network {n.Key}: {n.Value.Failure}")),
+                .. pass.Error is { } error ? [new Finding(
+                    new("drift", "pass-failed"), Severity.Failure, $"data plane: {error}", "kctl status") { TextInCheck = error }] : Array.Empty<Finding>(),
+                .. pass.Blocks.Select(b => new Finding(
+                    new("firewall", "blocks", $"{b.Traffic} {b.Bridge}".Trim()),
+                    Severity.Failure,
+                    $"HostFirewallBlocks: {b}",
+                    b.Next) { TextInCheck = b.ToString() }),
+                .. kernel.Fights.Select(f => new Finding(
+                    new("fights", "changed-back", f.Object), Severity.Failure, $"DriftFight: {f}") { TextInCheck = f.ToString() }),
+                .. Networks(pass, services.Current, mesh.Current).Select(text => new Finding(
+                    FindingKey.OfSubject("networks", "not-working", text), Severity.Failure, text)),
+                .. pass.Networks.Where(n => n.Value.IsPending).Select(n => new Finding(
+                    FindingKey.OfNetwork("pending", n.Key), Severity.Warning, $"network {n.Key}: {n.Value.Failure}")),
                 .. Spoofing(pass, [.. kernel.RecentDrops]),
-                .. pass.Advisories.Select(text => new Finding("host", Severity.Warning, text)),
+                .. pass.Advisories.Select(text => new Finding(FindingKey.OfSubject("host", "advisory", text), Severity.Warning, text)),
             ];
         }
     }
@@ -64,8 +72,9 @@ internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceS
     internal static IEnumerable<Finding> Spoofing(ReconcileStatus pass, HashSet<(string Device, DropReason Reason)> recent) => pass.Drops.Select(drop =>
     {
         string count = $"NIC {drop.Nic} on {drop.Network}: {drop.Count.Packets} frames dropped ({drop.Reason.ToString().ToLowerInvariant()})";
-        return !recent.Contains((drop.Device, drop.Reason)) ? new Finding("spoofing", Severity.Warning, count) : new Finding(
-            "spoofing",
+        var key = new FindingKey("spoofing", $"dropped-{drop.Reason.ToString().ToLowerInvariant()}", $"nic/{drop.Network}/{drop.Nic}");
+        return !recent.Contains((drop.Device, drop.Reason)) ? new Finding(key, Severity.Warning, count) : new Finding(
+            key,
             Severity.Failure,
             $"NIC {drop.Nic} on {drop.Network} sends {SpoofingEvents.Describe(drop.Reason)}, and these frames are dropped: "
                 + $"kctl get nics --network {drop.Network} shows the MAC and the address that the guest must use")

@@ -90,6 +90,10 @@ internal sealed class Claimant
                 $"the floating address {surplus.Address} of '{nic}' is not routed: a NIC has at most {AddressesMax}, and a node {FloatingFact.Slots}");
         }
 
-        Finding Warning(string text) => new(FloatingFindings.Check, Severity.Warning, $"network {network}: {text}", $"kctl describe network {network}");
+        Finding Warning(string text) => new(
+            new(FloatingFindings.Check, "floating-claims", $"nic/{network}/{nic}"),
+            Severity.Warning,
+            $"network {network}: {text}",
+            $"kctl describe network {network}");
     }
 }

@@ -47,12 +47,15 @@ internal sealed partial class LanBridgeLoop(
     [
         .. base.Findings,
         .. records.All.Where(b => b.Failure is not null).Select(b => new Finding(
-            "networks",
+            FindingKey.OfNetwork("not-connected", b.Network),
             Severity.Failure,
             $"network {b.Network} is not connected: the address of the host moved back from {b.Bridge} to {b.Card}, because {b.Failure}",
             "kctl node retry-bridge")),
         .. Volatile.Read(ref _obstacles).Select(o => new Finding(
-            "networks", Severity.Failure, $"network {o.Key} is not connected: {o.Value.Obstacle.Cause}; {o.Value.Obstacle.WayOut}", o.Value.Obstacle.Next)),
+            FindingKey.OfNetwork("not-connected", o.Key),
+            Severity.Failure,
+            $"network {o.Key} is not connected: {o.Value.Obstacle.Cause}; {o.Value.Obstacle.WayOut}",
+            o.Value.Obstacle.Next)),
     ];
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)

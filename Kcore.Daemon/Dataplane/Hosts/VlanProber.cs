@@ -84,7 +84,7 @@ internal sealed class VlanProber(Published<IntendedState> intended, HomeNamespac
 
         // A VLAN without a router may have no other machine yet.
         return new Finding(
-            "networks",
+            FindingKey.OfNetwork("vlan-silent", network.Name),
             router is null ? Severity.Warning : Severity.Failure,
             $"network {network.Name}: {silence}; {cause}",
             $"kctl describe network {network.Name}");

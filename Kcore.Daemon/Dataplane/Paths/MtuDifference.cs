@@ -24,6 +24,9 @@ internal static class MtuDifference
         return local.Mtu >= mtu
             ? null
             : new Finding(
-                "address", Severity.Failure, $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}", next);
+                new("address", "mtu-too-small"),
+                Severity.Failure,
+                $"{difference}: large frames of guests do not arrive here; {raise}{MtuAdvice.Alternative(next)}",
+                next);
     }
 }

@@ -33,17 +33,23 @@ internal sealed class PathFindings(
             if (paths.Current.Select(p => p.Obstacle).FirstOrDefault(o => o is not null) is { } obstacle)
             {
                 yield return new Finding(
-                    "paths", Severity.Warning, $"{obstacle}: the service needs the capability CAP_NET_RAW, and an IPv4 address to advertise", "systemctl status kcored");
+                    new("paths", "not-probed"),
+                    Severity.Warning,
+                    $"{obstacle}: the service needs the capability CAP_NET_RAW, and an IPv4 address to advertise",
+                    "systemctl status kcored");
             }
 
             if (hosts.Current.Obstacle is { } unasked)
             {
-                yield return new Finding("paths", Severity.Warning, unasked, "systemctl status kcored");
+                yield return new Finding(new("paths", "hosts-not-pinged"), Severity.Warning, unasked, "systemctl status kcored");
             }
 
-            foreach (PathFinding finding in sights.Select(p => PathFinding.Of(now.NameOf(p.Key), p.Value, local, narrowest)).OfType<PathFinding>())
+            foreach ((NodeId peer, PathObservation sight) in sights)
             {
-                yield return new Finding("paths", Severity.Failure, finding.ToString(), finding.Next);
+                if (PathFinding.Of(now.NameOf(peer), sight, local, narrowest) is { } finding)
+                {
+                    yield return new Finding(FindingKey.OfNode("paths", "broken", now.NameOf(peer)), Severity.Failure, finding.ToString(), finding.Next);
+                }
             }
         }
     }

@@ -31,7 +31,7 @@ internal sealed class TransitRangeLoop(LocalNode self, CatalogHub catalog, Netwo
         Finding[] findings = router is null || taken?.Contains(router) != true ? [] :
         [
             new(
-                "networks",
+                new("networks", "transit-range-taken"),
                 Severity.Failure,
                 $"this host is a VM, and its own hosts use the same range {taken} for routing ({router}), so they cannot reach it",
                 "kctl cluster set transit-range 172.30.0.0/18"),

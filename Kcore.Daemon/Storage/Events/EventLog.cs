@@ -29,11 +29,12 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
 
     private readonly Channel<bool> _urged = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly Lock _storing = new();
+    private ImmutableArray<Action<EventInfo>> _observers = [];
     private int _followers;
     private string? _fault;
 
     public IEnumerable<Finding> Findings => _fault is { } fault
-        ? [new Finding("events", Severity.Warning, $"events cannot be stored, so kctl events lacks the latest ones: {fault}", "df")]
+        ? [new Finding(new("events", "not-stored"), Severity.Warning, $"events cannot be stored, so kctl events lacks the latest ones: {fault}", "df")]
         : [];
 
     /// <summary>Type of the latest stored event. It is replaced after each batch, which wakes readers that follow the events.</summary>
@@ -66,6 +67,9 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
         return new Follower(this);
     }
 
+    /// <summary>Passes each further event to a function, before it is stored. The function must not block.</summary>
+    public void Observe(Action<EventInfo> observer) => ImmutableInterlocked.Update(ref _observers, all => all.Add(observer));
+
     private void Enqueue(string type, string message, string? node, string? network, ReadOnlySpan<(string Key, string Value)> details)
     {
         ImmutableSortedDictionary<string, string>.Builder more = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
@@ -86,7 +90,12 @@ internal sealed partial class EventLog(StateDatabase database, TimeProvider time
         // The API shows times in RFC 3339 with microseconds, so cut off smaller units.
         DateTimeOffset now = time.GetUtcNow();
         now = new DateTimeOffset(now.Ticks - (now.Ticks % TimeSpan.TicksPerMicrosecond), TimeSpan.Zero);
-        _queue.Writer.TryWrite(new EventInfo(0, now, type, node, reporter, network, message, more.ToImmutable()));
+        var item = new EventInfo(0, now, type, node, reporter, network, message, more.ToImmutable());
+        _queue.Writer.TryWrite(item);
+        foreach (Action<EventInfo> observer in _observers)
+        {
+            observer(item);
+        }
     }
 
     public async Task RunAsync(CancellationToken stoppingToken)

@@ -28,7 +28,8 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
                        where note is not null
                        orderby disk.Name
                        group disk.Name by (note.Vm, note.Reason) into kept
-                       select new Finding("vms", Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}", "kctl get disks"),
+                       select new Finding(
+                           FindingKey.OfVm("kept-disk", kept.Key.Vm), Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}", "kctl get disks"),
                 ];
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -62,11 +62,13 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
     /// <summary>Makes a disk of a VM a kept one.</summary>
     /// <param name="name">The wanted name. A later kept disk may have taken it meanwhile.</param>
     /// <returns>The name that it got.</returns>
-    public string Keep(DiskFile disk, string name)
+    public string Keep(DiskFile disk, string vm, string name)
     {
         string folder = KeptIn(disk.Storage), free = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? name : $"{name}-{i}").First(n => All().All(k => k.Name != n));
         Host.Files.CreateDirectory(folder, Owner);
-        Move(disk.Path, Path.Combine(folder, free + DiskStore.Extension));
+        var kept = new DiskFile(free, disk.Storage, Path.Combine(folder, free + DiskStore.Extension));
+        FormerVm.Write(kept, vm);
+        Move(disk.Path, kept.Path);
         return free;
     }
 
@@ -75,7 +77,7 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
     {
         foreach (DiskFile disk in store.Of(vm))
         {
-            Keep(disk, NameFor(vm, disk.Name));
+            Keep(disk, vm, NameFor(vm, disk.Name));
         }
 
         foreach (string? storage in store.Storages.Where(s => s is not null))

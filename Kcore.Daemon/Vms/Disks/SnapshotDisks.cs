@@ -103,7 +103,7 @@ internal sealed class SnapshotDisks(VmDirectories directories)
     {
         foreach (VmDisk disk in Readable(snapshot).Where(d => Host.Files.Exists(PathOf(snapshot, d))))
         {
-            _files.Kept.Keep(new DiskFile(disk.Name, disk.Storage, PathOf(snapshot, disk)), $"{name}-{disk.Name}");
+            _files.Kept.Keep(new DiskFile(disk.Name, disk.Storage, PathOf(snapshot, disk)), snapshot.Vm.Name, $"{name}-{disk.Name}");
         }
     }
 
@@ -166,7 +166,7 @@ internal sealed class SnapshotDisks(VmDirectories directories)
 
             if (disk.IsLeaving || (present is null && Host.Files.Exists(path)))
             {
-                _files.Kept.Keep(new DiskFile(disk.Name, disk.Storage, pending), disk.KeptAs ?? $"{before.Vm.Name}-{disk.Name}");
+                _files.Kept.Keep(new DiskFile(disk.Name, disk.Storage, pending), before.Vm.Name, disk.KeptAs ?? $"{before.Vm.Name}-{disk.Name}");
                 continue;
             }
 

@@ -40,8 +40,8 @@ internal static partial class OwnFiles
         Array.ForEach([.. FirmwareFiles.Beside(disk.Path).All], Host.Files.Delete);
     }
 
-    /// <summary>Deletes the note beside a kept disk. Does nothing if there is none.</summary>
-    public static void DeleteNote(DiskFile disk) => Host.Files.Delete(KeptNote.PathOf(disk));
+    /// <summary>Deletes the notes beside a kept disk. Does nothing if there are none.</summary>
+    public static void DeleteNote(DiskFile disk) => Array.ForEach([KeptNote.PathOf(disk), FormerVm.PathOf(disk)], Host.Files.Delete);
 
     /// <summary>Deletes a file of a snapshot that is deleted. Does nothing if it does not exist.</summary>
     /// <exception cref="InvalidOperationException">The file is not part of a snapshot.</exception>

@@ -39,7 +39,11 @@ internal sealed class ImageCatalogue(string shipped, string additions) : IFindin
     }
 
     public IEnumerable<Finding> Findings =>
-        Invalid.Select(file => new Finding("images", Severity.Warning, $"the catalogue of images has an error: {file.Path}: {file.Reason}", "kctl get images -o wide"));
+        Invalid.Select(file => new Finding(
+            new("images", "invalid-catalogue", file.Path),
+            Severity.Warning,
+            $"the catalogue of images has an error: {file.Path}: {file.Reason}",
+            "kctl get images -o wide"));
 
     /// <summary>Returns all aliases for the architecture of this host, by name. Names are case-insensitive.</summary>
     /// <exception cref="RefusedException">A file cannot be read or parsed.</exception>

@@ -111,7 +111,7 @@ internal sealed partial class ImageFolder : IDisposable
                 File.Move(disk, DiskOf(image.Sha256), overwrite: true);
             }
 
-            image = image.With(name);
+            image = image.With(image.NameOf(name.Name) is { IsOffered: true } ? name with { IsPrivate = false } : name);
             Write(image);
             if (before is not null)
             {

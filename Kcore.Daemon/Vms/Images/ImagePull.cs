@@ -257,7 +257,10 @@ internal sealed class ImagePull(
 
     private ImageName NameIn(string sha256) => new(
         source is not ImageSource.Alias && isAlias(source.Name) ? ImageFolder.Distinct(source.Name, sha256) : source.Name,
-        source.Place);
+        source.Place)
+    {
+        IsPrivate = source is not ImageSource.Alias,
+    };
 
     private RefusedException Mismatch(ImageDigest expected, FileDigests found) => Mismatch(expected, found.TextLike(expected));
 

@@ -32,7 +32,17 @@ internal sealed record ImageRecord
 }
 
 /// <param name="Source">URL or path from which the image was read under this name.</param>
-internal sealed record ImageName(string Name, string Source);
+internal sealed record ImageName(string Name, string Source)
+{
+    /// <summary>
+    /// True if the image is in the cache only because a VM was created from its path or URL. It may be the disk of another team. Null from older versions.
+    /// </summary>
+    public bool? IsPrivate { get; init; }
+
+    /// <summary>Whether operators may use the image.</summary>
+    [JsonIgnore]
+    public bool IsOffered => !(IsPrivate ?? Source.Contains("/kept/", StringComparison.Ordinal));
+}
 
 /// <summary>Information for continuing an interrupted download, stored beside the temporary file.</summary>
 /// <param name="Validator">Value for If-Range (RFC 9110, section 13.1.5): the modification time, or a strong entity tag.</param>

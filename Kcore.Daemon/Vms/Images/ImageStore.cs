@@ -29,7 +29,7 @@ internal sealed partial class ImageStore(
     /// <exception cref="RefusedException">The image does not exist, or cannot be pulled or used.</exception>
     public async Task<CachedImage> EnsureAsync(ImageRequest request, Action<TransferProgress>? progress, CancellationToken token)
     {
-        ImageQuery query = ImageQuery.Check(request);
+        ImageQuery query = Checked(request);
         ImageFolder folder = Folder();
 
         // Look in the cache before reading the catalogue, so that a mistake in the catalogue does not affect cached images.
@@ -73,7 +73,7 @@ internal sealed partial class ImageStore(
     /// <exception cref="RefusedException">The image does not exist, or no disk can be made from it.</exception>
     public async Task<bool?> CheckAsync(ImageRequest request, long? diskBytes, CancellationToken token)
     {
-        ImageQuery query = ImageQuery.Check(request);
+        ImageQuery query = Checked(request);
         bool isName = !query.Image.Contains('/', StringComparison.Ordinal);
         ImmutableSortedDictionary<string, CatalogueImage> aliases = isName ? Aliases() : ImmutableSortedDictionary<string, CatalogueImage>.Empty;
         if (isName && Directory.Exists(_directory) && Folder().Find(query.Image) is { } cached)
@@ -106,19 +106,34 @@ internal sealed partial class ImageStore(
 
     /// <summary>Lists the images in the cache, those being pulled, aliases that could be pulled, and invalid files of the catalogue, by name.</summary>
     /// <exception cref="RefusedException">The cache cannot be read.</exception>
-    public ImmutableArray<ImageInfo> List()
+    /// <param name="onlyOffered">Leaves out what operators may not use.</param>
+    public ImmutableArray<ImageInfo> List(bool onlyOffered = false)
     {
         List<ImageInfo> rows = [];
         if (Directory.Exists(_directory))
         {
-            rows.AddRange(Folder().Images.SelectMany(i => i.Names.Select(n => new ImageInfo(n.Name, i.Sha256, "Ready", i.SizeBytes, n.Source, node, i.PulledAt))));
+            rows.AddRange(
+                from image in Folder().Images
+                from name in image.Names
+                where name.IsOffered || !onlyOffered
+                select new ImageInfo(name.Name, image.Sha256, "Ready", image.SizeBytes, name.Source, node, image.PulledAt));
         }
 
-        rows.AddRange(_pulls.Running.Select(p => new ImageInfo(p.Name, "", "Pulling", 0, p.Source, node, null) { Progress = p.Progress }));
+        rows.AddRange(_pulls.Running.Where(p => !onlyOffered || IsAlias(p.Name))
+            .Select(p => new ImageInfo(p.Name, "", "Pulling", 0, p.Source, node, null) { Progress = p.Progress }));
         var named = rows.Select(r => r.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
         rows.AddRange(Aliases().Values.Where(a => !named.Contains(a.Name)).Select(a => new ImageInfo(a.Name, "", "Available", 0, a.Url.AbsoluteUri, node, null)));
         rows.AddRange(catalogue.Invalid.Select(f => new ImageInfo(f.Path, "", "Invalid", 0, f.Reason, node, null)));
         return [.. rows.OrderBy(r => r.Name, StringComparer.OrdinalIgnoreCase).ThenBy(r => r.State, StringComparer.Ordinal)];
+    }
+
+    /// <summary>Lets operators use an image.</summary>
+    public void Offer(CachedImage image)
+    {
+        if (Folder().Find(image.Name) is ({ } record, { IsOffered: false } name) && record.Sha256 == image.Sha256)
+        {
+            Folder().Publish(record, name with { IsPrivate = false }, mayReplace: false, disk: null);
+        }
     }
 
     /// <summary>Deletes an image, or the rest of an interrupted download. VMs keep their disks.</summary>
@@ -189,6 +204,22 @@ internal sealed partial class ImageStore(
                 [$"the smallest possible size is {(imageBytes + (1L << 30) - 1) >> 30}G"],
                 "kctl create vm --help");
         }
+    }
+
+    /// <exception cref="RefusedException">The request is invalid, or an operator names an image that is not offered, by its name or by its digest.</exception>
+    private ImageQuery Checked(ImageRequest request)
+    {
+        ImageQuery query = ImageQuery.Check(request);
+        ImageRecord?[] named = EventActors.Current is { IsLimited: true } && request.Caller is null && Directory.Exists(_directory)
+            ? [Folder().Find(query.Image)?.Image, query.Sha256 is { } digest ? Folder().Find(digest) : null]
+            : [];
+        return named.Any(image => image?.Names.Any(n => n.IsOffered) == false)
+            ? throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                $"there is no image '{query.Image}' for operators",
+                ["an admin can offer one with kctl pull image"],
+                "kctl get images")
+            : query;
     }
 
     private bool IsAlias(string name) => Aliases().ContainsKey(name);

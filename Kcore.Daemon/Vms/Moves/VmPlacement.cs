@@ -14,25 +14,26 @@ namespace Kcore.Daemon.Vms.Moves;
 internal sealed record RefusingNode(string Name, Problem Problem);
 
 /// <summary>Finds the nodes to which a VM can move, as far as this node knows. Pure.</summary>
-/// <param name="Nodes">The node with the most free memory comes first.</param>
+/// <param name="Nodes">The node with the most <see cref="NodeCapacity"/> comes first.</param>
 /// <param name="Refusing">All other nodes except witnesses, ordered by name.</param>
 internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<RefusingNode> Refusing)
 {
     /// <param name="vm">A VM of the node <paramref name="self"/>.</param>
     /// <param name="self">The present node of the VM.</param>
-    /// <param name="freeMemory">Number of free bytes of each node that has reported them, by name.</param>
+    /// <param name="usage">The nodes that have reported their memory.</param>
     /// <param name="now">The catalog to check against.</param>
-    public static VmPlacement Of(VmRecord vm, NodeId self, IReadOnlyDictionary<string, long> freeMemory, CatalogSnapshot now)
+    public static VmPlacement Of(VmRecord vm, NodeId self, IEnumerable<NodeUsage> usage, CatalogSnapshot now)
     {
+        var byName = usage.DistinctBy(n => n.Node).ToDictionary(n => n.Node, StringComparer.Ordinal);
         var nodes = now.Gossip.Members.Members.Where(m => m.Id != self && m.Status != MemberStatus.Left && !now.IsWitness(m.Id))
-            .Select(m => (m.Id, m.Name, Free: freeMemory.GetValueOrDefault(m.Name), Problem: ProblemOf(m, freeMemory)))
+            .Select(m => (m.Id, m.Name, Problem: ProblemOf(m, byName.TryGetValue(m.Name, out NodeUsage? used) ? NodeCapacity.FreeOf(used) : null)))
             .OrderBy(n => n.Name, StringComparer.Ordinal)
             .ToList();
         return new VmPlacement(
-            [.. nodes.Where(n => n.Problem is null).OrderByDescending(n => n.Free).Select(n => n.Id)],
+            [.. nodes.Where(n => n.Problem is null).OrderByDescending(n => NodeCapacity.Of(byName[n.Name])).Select(n => n.Id)],
             [.. nodes.Where(n => n.Problem is not null).Select(n => new RefusingNode(n.Name, n.Problem!))]);
 
-        Problem? ProblemOf(Member node, IReadOnlyDictionary<string, long> free)
+        Problem? ProblemOf(Member node, long? free)
         {
             try
             {
@@ -43,7 +44,8 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 return e.Problem;
             }
 
-            return !free.TryGetValue(node.Name, out long bytes) ? new Problem(ErrorCode.Unavailable, $"node {node.Name} does not report its free memory", [], $"kctl describe node {node.Name}")
+            return free is not { } bytes
+                ? new Problem(ErrorCode.Unavailable, $"node {node.Name} does not report its free memory", [], $"kctl describe node {node.Name}")
                 : bytes >= vm.MemoryBytes ? null
                 : new Problem(
                     ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {node.Name} has {DiskSpace.Text(bytes)} free", [], "kctl top nodes");

@@ -120,7 +120,7 @@ internal sealed class CopyIntake(
         // These belong to an earlier VM of this name.
         foreach (DiskFile other in _store.Of(copy.Name).Where(f => copy.Disks.Except(kept).Any(d => (d.Name, d.Storage) == (f.Name, f.Storage))))
         {
-            _store.Kept.Keep(other, _store.Kept.NameFor(copy.Name, other.Name));
+            _store.Kept.Keep(other, copy.Name, _store.Kept.NameFor(copy.Name, other.Name));
         }
 
         // The label comes before the files, so that an empty file never has the base of an earlier one.

@@ -67,6 +67,10 @@ internal sealed class ProtectionLoop(
 
     protected override int AtOnce => int.MaxValue;
 
+    /// <summary>The finding of the unprotected VM names the problem.</summary>
+    protected override bool IsFoundElsewhere(string cause) => table.Current.Current.Records.Values
+        .Any(vm => vm is { IsHere: true, Protection.IsAlone: true } && vms.Of(vm).Problem is { } problem && cause.Contains(problem, StringComparison.Ordinal));
+
     protected override object KeyOf(ProtectionStep step) => step.Key;
 
     protected override IEnumerable<ProtectionStep> Due(Watch read)

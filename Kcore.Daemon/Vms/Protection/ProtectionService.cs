@@ -153,14 +153,18 @@ internal sealed class ProtectionService(
     }
 
     private Finding? CopyFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : new Finding(
-        "vms",
+        FindingKey.OfVm("unprotected", vm.Name),
         Severity.Warning,
         $"VM {vm.Name} is not protected: {copy.Reason ?? "its copy is not complete yet"}",
-        copy.Reason == ProtectionVerdict.WithoutRow ? $"kctl set vm {vm.Name} --protect=false" : $"kctl describe vm {vm.Name}");
+        copy.Reason == ProtectionVerdict.WithoutRow ? $"kctl set vm {vm.Name} --protect=false" : $"kctl describe vm {vm.Name}")
+    {
+        // A replica that is being made needs nobody.
+        Nature = copy.Progress is null ? FindingNature.Problem : FindingNature.Note,
+    };
 
     private Finding? DelayFinding(VmRecord vm) => vm.Protection is not { IsAlone: false, Peer: { } peer } || !(vms.Of(vm).Disk?.LongestDelay >= Slow) ? null
         : new Finding(
-            "vms",
+            FindingKey.OfVm("slowed-down", vm.Name),
             Severity.Warning,
             $"VM {vm.Name} is slowed down: its writes wait more than {Slow.TotalSeconds:0} s for the replica on node {catalog.Current.Current.NameOf(peer)}",
             "kctl top nodes");
@@ -172,7 +176,7 @@ internal sealed class ProtectionService(
         bool isFailing = known.Failures is { Count: > 0, Hypervisor.IsAlive: true };
         string? fault = known.DiskFault ?? (isFailing ? $"{known.Failures.Count} requests of its guest to its disks have failed" : null);
         return fault is null || vm.Protection?.Peer is not { } peer ? null : new Finding(
-            "vms",
+            FindingKey.OfVm("disk-failing", vm.Name),
             Severity.Failure,
             $"VM {vm.Name}: {fault}; it can continue with its copy on node {catalog.Current.Current.NameOf(peer)} (kctl failover vm {vm.Name})",
             $"kctl failover vm {vm.Name}");

@@ -206,8 +206,10 @@ internal sealed class VmStandby(
         _claims.TryRemove(vm.Id, out _);
         local.Report(s => s with { State = VmState.Starting, Reason = null });
         string what = role == DiskRole.Disk ? "its own" : "the copy of its";
+        string former = confirmed.Snapshot.NameOf(row.Copy);
         local.Event("VmTakenOver", $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
-            + (role == DiskRole.Disk ? ", because the cluster's log names this node" : $", instead of node {confirmed.Snapshot.NameOf(row.Copy)}"));
+            + (role == DiskRole.Disk ? ", because the cluster's log names this node" : $", instead of node {former}"),
+            role == DiskRole.Disk ? [] : [("from", former)]);
         return TimeSpan.Zero;
     }
 

@@ -76,7 +76,9 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
             {
                 IEnumerable<string> names = vendor.Where(node => !ModelsOf(node).Contains(next)).Select(node => node.Name).Order(StringComparer.Ordinal);
                 yield return new Finding(
-                    "processors", Severity.Warning, $"new VMs get the processor {common}, because {string.Join(", ", names)} cannot run {next}");
+                    new("processors", "unequal", vendor.Key),
+                    Severity.Warning,
+                    $"new VMs get the processor {common}, because {string.Join(", ", names)} cannot run {next}");
             }
         }
     }

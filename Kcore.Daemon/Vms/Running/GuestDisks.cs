@@ -150,7 +150,7 @@ internal sealed class GuestDisks(LocalVm local, VmTable table, DiskStore files, 
     private void Release(VmRecord vm, VmDisk disk)
     {
         DiskFile? file = files.Of(vm.Name).FirstOrDefault(f => (f.Name, f.Storage) == (disk.Name, disk.Storage));
-        string end = file is null ? "whose file is missing" : $"which is kept as {files.Kept.Keep(file, disk.KeptAs!)}";
+        string end = file is null ? "whose file is missing" : $"which is kept as {files.Kept.Keep(file, local.First.Name, disk.KeptAs!)}";
         table.Change(vm, v => v with { Disks = [.. v.Disks.Where(d => d.Port != disk.Port || !d.IsLeaving)] });
         local.Event("VmDiskDetached", $" has lost its disk {disk.Name}, {end}");
     }

@@ -38,6 +38,7 @@ internal sealed partial class VmSupervision(
     private readonly long _begun = time.GetTimestamp();
     private readonly StartBudget _budget = new();
     private readonly StartDelay _delay = new(local, ping, time);
+    private readonly CrashWatch _crashes = new(local);
     private readonly GuestDisks _disks = new(local, table, new DiskStore(directories), time);
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
 
@@ -71,11 +72,7 @@ internal sealed partial class VmSupervision(
             return await KeepOffAsync(vm, token);
         }
 
-        if (run.Process is not null && vm.IsWanted)
-        {
-            _startsSeen = vm.Starts;
-        }
-
+        _startsSeen = run.Process is not null && vm.IsWanted ? vm.Starts : _startsSeen;
         VmStep step = VmRules.Next(vm, run, isAsked: vm.Starts != _startsSeen);
         if (step != VmStep.Start)
         {
@@ -219,6 +216,7 @@ internal sealed partial class VmSupervision(
         }
 
         (_run, _lookAt) = (run, Now + FullLook);
+        _crashes.Look(vm, before, run, _stopping is null ? _lastEnd : GuestEnd.Stopped);
         if (run.Process is null && before?.Process is not null && vm.Protection is not null)
         {
             // Before the VM is reported as stopped, because a user may change its disks by hand from then on.

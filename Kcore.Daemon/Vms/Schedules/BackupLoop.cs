@@ -66,7 +66,10 @@ internal sealed class BackupLoop(
         switch (step)
         {
             case BackupStep.BackUp({ Name: var name, Spec.To: var to } schedule):
-                var run = new TaskPlan("backup", name, $"back up the VMs of schedule {name} to {to}", (task, t) => backups.RunAsync(name, task, t));
+                var run = new TaskPlan("backup", name, $"back up the VMs of schedule {name} to {to}", (task, t) => backups.RunAsync(name, task, t))
+                {
+                    IsRepeated = true,
+                };
                 if (await IsCancelledAsync(run, schedule, s => s.Spec.To, token))
                 {
                     await backups.SkipAsync(name, token);
@@ -74,7 +77,10 @@ internal sealed class BackupLoop(
 
                 break;
             case BackupStep.Copy({ Name: var name, Spec.CopyTo: var to } schedule):
-                var copy = new TaskPlan("offsite", name, $"copy the backups of schedule {name} to {to}", (task, t) => copies.RunAsync(name, task, t));
+                var copy = new TaskPlan("offsite", name, $"copy the backups of schedule {name} to {to}", (task, t) => copies.RunAsync(name, task, t))
+                {
+                    IsRepeated = true,
+                };
                 if (await IsCancelledAsync(copy, schedule, s => (s.Spec.To, s.Spec.CopyTo), token))
                 {
                     await copies.PostponeAsync(name, token);

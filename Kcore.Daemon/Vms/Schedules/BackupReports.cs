@@ -32,15 +32,19 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             BackupFact first = node.MinBy(f => f.Vm, StringComparer.Ordinal)!;
             string others = node.Count() == 1 ? "" : $" and {node.Count() - 1} more";
             yield return new Finding(
-                "backups",
+                new("backups", "failed", $"schedule/{name}@{node.Key}"),
                 state.Vms.Any(v => v.Missing is not null && node.Any(f => f.Vm == v.Vm)) ? Severity.Failure : Severity.Warning,
                 $"schedule '{name}': the backup of VM '{first.Vm}'{others} failed on node {node.Key}: {first.Failure}",
-                node.Key == self && first is { Remedy: { } next } ? next : $"kctl describe schedule {name}");
+                node.Key == self && first is { Remedy: { } next } ? next : $"kctl describe schedule {name}")
+            {
+                Vms = [.. node.Select(f => f.Vm).Order(StringComparer.Ordinal)],
+            };
         }
 
         if (!state.HasNode)
         {
             yield return Warning(
+                "no-node",
                 $"schedule '{name}' makes no backups, because none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}",
                 next: $"kctl set schedule {name} --node {self}");
         }
@@ -49,24 +53,31 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
         {
             string age = oldest.Latest?.Made is { } made ? $"whose latest backup is of {TextOf(made)}" : "which has no backup";
             yield return Warning(
+                "late",
                 $"schedule '{name}' is late for {late.Length} of {state.Vms.Count(v => v.Exists)} VMs, such as '{oldest.Vm}', {age}",
-                next: $"kctl describe schedule {name}");
+                next: $"kctl describe schedule {name}") with
+            {
+                Vms = [.. late.Select(v => v.Vm)],
+            };
         }
 
         if (state.Schedule.Spec.Vms is { } named && !state.Vms.Any(v => v.Exists && named.Contains(v.Vm)) && now - state.Schedule.Since > Late)
         {
-            yield return Warning($"schedule '{name}' backs nothing up, because none of its VMs exists", next: $"kctl describe schedule {name}");
+            yield return Warning("no-vms", $"schedule '{name}' backs nothing up, because none of its VMs exists", next: $"kctl describe schedule {name}");
         }
 
         if (state.Schedule.Spec.TimeZone is { } zone && state.Schedule.Nodes.Contains(self) && HostZone.Find(zone) is null)
         {
-            yield return Warning($"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}", next: "apt-get install tzdata");
+            yield return Warning(
+                "unknown-zone", $"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}", next: "apt-get install tzdata");
         }
 
         if (CopyFindingOf(state, now) is { } copy)
         {
-            yield return Warning($"schedule '{name}': {copy}", next: $"kctl describe schedule {name}");
+            yield return Warning("copy-missing", $"schedule '{name}': {copy}", next: $"kctl describe schedule {name}");
         }
+
+        Finding Warning(string kind, string text, string next) => new(new("backups", kind, $"schedule/{name}"), Severity.Warning, text, next);
     }
 
     private static string? CopyFindingOf(ScheduleState state, DateTimeOffset now)
@@ -77,8 +88,6 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             : state.Vms.Any(v => now - v.Copy.Missing > 2 * Late) ? $"the copy to {state.Schedule.Spec.CopyTo} is late, and {age}"
             : null;
     }
-
-    private static Finding Warning(string text, string next) => new("backups", Severity.Warning, text, next);
 
     private static string TextOf(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd HH:mm 'UTC'", CultureInfo.InvariantCulture);
 

@@ -14,9 +14,9 @@ internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, Transfe
 {
     /// <summary>Checks a request, and returns its job.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
-    public static WorkerOrder OrderOf(string directory, RestoreBackupRequest request)
+    public static WorkerOrder OrderOf(BackupOrigin origin, RestoreBackupRequest request)
     {
-        (string vm, BackupOrigin origin) = (ObjectName.Check(request.Vm, "VM"), new BackupOrigin(directory));
+        string vm = ObjectName.Check(request.Vm, "VM");
         string? backup = Name(request.Backup, "backup"), clone = Name(request.As, "VM"), disk = Name(request.Disk, "disk");
         string? node = Text(request.TargetNode), network = Text(request.Network), attachTo = Name(request.AttachTo, "VM");
         long? limit = Text(request.Limit) is not { } text ? null : TransferRate.Read(text) is >= ByteSize.MiB and var rate ? rate
@@ -58,12 +58,12 @@ internal sealed class BackupRestore(CatalogHub catalog, TaskBoard tasks, Transfe
 
     /// <summary>Begins to restore a VM or a disk, on behalf of <see cref="EventActors.Current"/>.</summary>
     /// <exception cref="RefusedException">InvalidArgument or ResourceExhausted.</exception>
-    public DaemonTask Start(string directory, RestoreBackupRequest request)
+    public DaemonTask Start(BackupOrigin origin, RestoreBackupRequest request)
     {
-        WorkerOrder order = OrderOf(directory, request);
+        WorkerOrder order = OrderOf(origin, request);
         string vm = request.Vm.Trim(), target = order.Restore?.As ?? order.DiskRestore?.AttachTo ?? vm;
         string text = order.DiskRestore is { Disk: var disk } ? $"restore disk {disk} of VM {vm}" : $"restore VM {vm}{(target == vm ? "" : $" as {target}")}";
-        var grant = new JobGrant(EventActors.Current, [target]);
+        var grant = new JobGrant(EventActors.Current, [target]) { ChangesNetworks = Text(request.Network) is not null };
         return tasks.Start(new TaskPlan("restore", target, text, async (task, token) =>
         {
             task.Keep(new VmProgress { State = "Restoring" });

@@ -27,7 +27,8 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
     public DateTimeOffset? LastCopy => Present.Any(v => v.Copy.Copied is null) ? null : Present.Min(v => v.Copy.Copied);
 
     /// <summary>The VMs that should have a backup.</summary>
-    public IEnumerable<VmBackupState> Present => Vms.Where(v => v.Exists && (v.Latest is not null || v.Missing is not null || v.Overdue is not null));
+    public IEnumerable<VmBackupState> Present =>
+        Vms.Where(v => v is { Exists: true, IsScheduled: true } && (v.Latest is not null || v.Missing is not null || v.Overdue is not null));
 
     /// <param name="live">Names of the nodes that are up and know schedules.</param>
     /// <param name="zone">The time zone of this host.</param>
@@ -82,6 +83,7 @@ internal sealed record ScheduleState(BackupSchedule Schedule, DateTimeOffset Nex
             return new VmBackupState(vm, Exists: true, made, isWanted ? due : null, worker)
             {
                 Instance = machine.Instance,
+                IsScheduled = scheduled.Contains(vm),
                 IsByHand = isWanted && !IsMissing(regular),
                 Overdue = IsMissing(regular) ? FirstAfter(made?.Made ?? creation, regular!.Value) : null,
                 Copy = CopyOf(vm, made, creation),
@@ -124,6 +126,9 @@ internal sealed record VmBackupState(string Vm, bool Exists, BackupFact? Latest,
 {
     /// <inheritdoc cref="VmFact.Instance"/>
     public string? Instance { get; init; }
+
+    /// <summary>False if the schedule does not include the VM, so that it has only the backups that a user has requested.</summary>
+    public bool IsScheduled { get; init; } = true;
 
     /// <summary>Whether the backup is missing only because a user has requested it.</summary>
     public bool IsByHand { get; init; }

@@ -21,7 +21,7 @@ public sealed partial class NextCommandTests
     /// <summary>Other programs whose commands errors may suggest.</summary>
     private static readonly ImmutableHashSet<string> Programs =
     [
-        "7z", "apt-get", "bunzip2", "cat", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls",
+        "7z", "apt-get", "bunzip2", "cat", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls", "lscpu",
         "mkdir", "mount", "mv", "nft", "nmcli", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar", "timedatectl", "ufw", "unzip",
     ];
 

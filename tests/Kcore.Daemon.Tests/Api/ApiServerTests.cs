@@ -1,4 +1,4 @@
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Configuration;
 
@@ -10,7 +10,7 @@ public class ApiServerTests
     [Fact]
     public void The_api_takes_no_settings_from_files_in_the_working_directory()
     {
-        WebApplicationBuilder builder = ApiServer.NewBuilder();
+        WebApplicationBuilder builder = ApiHost.NewBuilder();
         Assert.Empty(((IConfigurationRoot)builder.Configuration).Providers.OfType<FileConfigurationProvider>());
     }
 }

@@ -1,6 +1,4 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 
@@ -74,28 +72,16 @@ public sealed class ReleasedRoutesTests
     [Fact]
     public async Task Every_released_route_still_exists()
     {
-        await using WebApplication app = ApiServer.NewBuilder().Build();
-        foreach (Type type in typeof(IApiEndpoints).Assembly.GetTypes().Where(t => t.IsClass && t.IsAssignableTo(typeof(IApiEndpoints))))
+        await using WebApplication app = ApiHost.NewBuilder().Build();
+        foreach (INodeEndpoints endpoints in DeclaredRoutes.Endpoints<INodeEndpoints>())
         {
-            ((IApiEndpoints)WithoutServices(type)).Map(app);
+            endpoints.Map(app);
         }
 
-        IEnumerable<string> now =
+        IEnumerable<string> betweenNodes =
             from endpoint in ((IEndpointRouteBuilder)app).DataSources.SelectMany(s => s.Endpoints).OfType<RouteEndpoint>()
             from method in endpoint.Metadata.GetRequiredMetadata<IHttpMethodMetadata>().HttpMethods
             select $"{method} {endpoint.RoutePattern.RawText}";
-        Assert.Empty(Released.Split('\n').Except(now));
-    }
-
-    /// <summary>Only answering a request needs the services of the endpoints.</summary>
-    private static object WithoutServices(Type type)
-    {
-        object endpoints = RuntimeHelpers.GetUninitializedObject(type);
-        foreach (FieldInfo field in type.GetFields(BindingFlags.NonPublic | BindingFlags.Instance).Where(f => f.FieldType is { IsClass: true, IsAbstract: false } && f.FieldType != typeof(string)))
-        {
-            field.SetValue(endpoints, field.FieldType.Name.EndsWith("Endpoints", StringComparison.Ordinal) ? WithoutServices(field.FieldType) : RuntimeHelpers.GetUninitializedObject(field.FieldType));
-        }
-
-        return endpoints;
+        Assert.Empty(Released.Split('\n').Except(betweenNodes).Except(DeclaredRoutes.All.Select(r => $"{r.Method} {r.Path}")));
     }
 }

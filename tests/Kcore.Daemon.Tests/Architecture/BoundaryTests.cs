@@ -1,6 +1,6 @@
 using System.Reflection;
 using Kcore.Client;
-using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Tests.Api;
 using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Architecture;
@@ -28,7 +28,7 @@ public sealed class BoundaryTests
     public void The_scan_sees_a_use() => Assert.NotEmpty(UsesOf("Kcore.Client", "Socket"));
 
     [Fact]
-    public void Every_route_has_a_method_of_the_client() => Assert.Empty(RouteTable.All
+    public void Every_route_has_a_method_of_the_client() => Assert.Empty(DeclaredRoutes.All
         .Select(route => SharedMethods.GetValueOrDefault(route.Id, route.Id))
         .Select(id => char.ToUpperInvariant(id[0]) + id[1..])
         .Except(typeof(KcoreClient).GetMethods().Select(method => method.Name), StringComparer.Ordinal));
@@ -36,7 +36,7 @@ public sealed class BoundaryTests
     // These files have the name as a User-Agent, or in a command that an error suggests.
     [Fact]
     public void The_daemon_does_not_start_kctl() => Assert.Equal(
-        ["DaemonProxy.cs", "KctlCommand.cs", "RequestActors.cs"],
+        ["DaemonProxy.cs", "KctlCommand.cs", "RequestActors.cs", "SingleAnswer.cs"],
         Repository.Sources("Kcore.Daemon").Concat(Repository.Sources("Kcore.Transfers"))
             .Where(path => Repository.Read(path).Replace('/', '"').Contains("\"kctl\"", StringComparison.Ordinal))
             .Select(Path.GetFileName)

@@ -1,4 +1,4 @@
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;

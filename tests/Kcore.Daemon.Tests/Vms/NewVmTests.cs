@@ -1,5 +1,5 @@
 using Kcore.Contracts;
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Placement;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -31,7 +31,7 @@ public sealed class NewVmTests
     [Fact]
     public async Task The_node_with_the_most_room_that_accepts_the_VM_is_chosen()
     {
-        Assert.Equal([5 * GiB, 4 * GiB, 7 * GiB], Report.Nodes.Select(NodeRoom.Of));
+        Assert.Equal([5 * GiB, 4 * GiB, 7 * GiB], Report.Nodes.Select(NodeCapacity.Of));
         Assert.Equal(C, await ChooseAsync(_ => null));
         Assert.Equal(A, await ChooseAsync(node => node == C ? "it is drained" : null));
     }

@@ -94,7 +94,7 @@ public sealed class SnapshotFilesTests : IDisposable
             () => File.Move(_further.PathOf("web-01", log), _disks.PathOf(before, log)),
             () => File.Move(next[2], _further.PathOf("web-01", log)),
             () => File.Move(next[3], _further.PathOf("web-01", back)),
-            () => _further.Kept.Keep(new DiskFile("other", null, next[4]), "web-01-other"),
+            () => _further.Kept.Keep(new DiskFile("other", null, next[4]), "web-01", "web-01-other"),
         ];
         Array.ForEach(steps[..done], step => step());
 

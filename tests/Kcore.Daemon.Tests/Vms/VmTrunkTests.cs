@@ -113,7 +113,7 @@ public sealed class VmTrunkTests
     {
         var request = new CreateVmRequest { Name = "shop-2", Nics = [new() { Network = "private" }, new() { Network = "lan", Vlans = vlans }] };
 
-        Assert.Equal(isRefused, Record.Exception(() => AccessRules.CheckJob("shop", request)) is RefusedException);
+        Assert.Equal(isRefused, Record.Exception(() => AccessRules.CheckJob("shop", request, changesNetworks: false)) is RefusedException);
     }
 
     private static CatalogEntry Lan(string name, UInt128 uid) => Claim(Created(A, name, 1, uid, Bridge with { AllNodes = true }));

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;

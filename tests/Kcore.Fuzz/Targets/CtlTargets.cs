@@ -6,7 +6,7 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Containers;
 using Kcore.Ctl.Docker;
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Peers;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Vms.Copies;

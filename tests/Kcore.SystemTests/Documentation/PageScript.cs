@@ -123,7 +123,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
                 ("(umask", "the hosts have a key already"),
             ],
         },
-        new("docs/https.md"),
+        new("docs/https.md") { After = "kctl set cluster --url off" },
         new("docs/iso.md") { Skipped = [("kctl create vm", "IsoTests does it"), ("kctl console vm", Interactive), ("kctl set vm", "IsoTests does it"), ("kctl restart vm", "IsoTests does it")] },
         new("docs/kctl.md", Private, "kctl create vm web-01 --network private --image debian-12 --stopped") { Skipped = [("export KCORE_HOST", "RemoteControlTests does it")], After = "userdel anna; rm -r /home/anna" },
         new("docs/backup.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192", "mkdir -p /mnt/backup", "mount -t tmpfs none /mnt/backup")
@@ -151,6 +151,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Skipped =
             [
                 ("kctl backup check web-01", "needs a guest that boots: RestoreCommandTests"),
+                ("kctl restore vm web-01 --schedule", "needs a schedule: DailyWorkTests"),
                 ("kctl restore vm db-01", "needs a dead host: BackupDrills"),
             ],
             After = "kctl delete disk web-01-restored; umount /mnt/backup",

@@ -1,9 +1,11 @@
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
+using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Seeing;
@@ -45,6 +47,43 @@ public sealed class AlertTests(ITestOutputHelper output)
         Assert.Equal((string?)posts[1]["id"], (string?)posts[2]["id"]);
         Assert.Equal(titles, mails.Select(m => m.Split('|')[1]));
         Assert.Matches($@"^ops@example.org\|.*\|Next: kctl describe node {a.Name}\|", mails[1]);
+    });
+
+    [SkippableFact]
+    public Task The_power_cut_of_a_host_with_a_protected_and_a_plain_VM_gives_one_alert_that_names_both() => ProtectedCluster.RunAsync(output, async c =>
+    {
+        await using var receivers = new AlertReceivers(c.Lan);
+        await receivers.StartAsync();
+        await c.CreateAsync("db");
+        await TestVm.CreateAsync(c.A, "web", ProtectedCluster.Network, c.Image, "--firmware", "bios");
+        await RunAsync(c.C, $"create alert hook --to {AlertReceivers.UrlOf("hook")}");
+        await ProtectedCluster.IsAsync(c.A, "web", "Running");
+        await NodeLan.OneClusterAsync(c.Lan.Nodes, Until.Patience);
+
+        await c.PowerOffAsync(c.A, "db", "web");
+        await ProtectedCluster.IsAsync(c.B, "db", "Running");
+        await ReceivedAsync(posts => posts.Any(p => $"{p["text"]}".Contains($"VM db has restarted on node {c.B.Name}", StringComparison.Ordinal)));
+        output.WriteLine((await c.C.KctlAsync("status")).Stdout);
+        await c.Lan.HealAsync();
+        c.A.Start();
+        JsonNode[] posts = await ReceivedAsync(posts => posts.Any(p => (string?)p["type"] == "ProblemSolved"));
+
+        output.WriteLine(string.Join("\n\n", posts.Select(p => p["text"])));
+        Assert.Matches("^ProblemFound (ProblemChanged )?ProblemSolved$", string.Join(' ', posts.Select(p => p["type"])));
+        Assert.Matches($"^Kcore failure: node {c.A.Name} is dead\nVM web is down\nVM db ", (string)posts[0]["text"]!);
+
+        // A machine without KVM has this problem as well.
+        async Task<JsonNode[]> ReceivedAsync(Func<JsonNode[], bool> isComplete)
+        {
+            for (int count = 1; ; count++)
+            {
+                IEnumerable<JsonNode> all = (await receivers.ReceivedAsync("hook", count)).Select(post => JsonNode.Parse(post)!);
+                if (all.Where(p => (string?)p["finding"]?["check"] is not (null or "kvm")).ToArray() is var found && isComplete(found))
+                {
+                    return found;
+                }
+            }
+        }
     });
 
     [Trait("Category", "slow")]

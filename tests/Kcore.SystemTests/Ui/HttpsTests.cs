@@ -101,10 +101,8 @@ public sealed class HttpsTests(ITestOutputHelper output)
 
         // The user's certificate replaces that of the cluster. A process that has ended is started again.
         string own = Path.Combine(_node.Directory, "https.pem");
-        await Command.OutputAsync(
-            "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=own", "-keyout", own + ".new", "-out", own + ".new");
         int process = Assert.Single(await WebProcessesAsync());
-        File.Move(own + ".new", own);
+        await NewCertificateAsync(own);
         await Command.RunAsync("sh", ["-c", $"kill {process}"]);
         await Until.SeenAsync("the node uses the file", async () =>
             (await _node.ClusterAsync()).Https is var now && now?.Certificate == own ? null : $"{now}");
@@ -116,6 +114,55 @@ public sealed class HttpsTests(ITestOutputHelper output)
         Assert.Empty(await WebProcessesAsync());
         Assert.False(Directory.Exists(WebDirectory.Beside(_node.Socket).Root));
     });
+
+    [SkippableFact]
+    public Task Behind_the_nginx_of_the_manual_events_arrive_and_a_new_certificate_ends_no_connection() => OwnLan.OnAsync(1, output, async lan =>
+    {
+        string nginx = Path.Combine(Repository.Root, "out/tools/nginx"), folder = lan.Directory, url = "https://127.0.0.1:4443";
+        Skip.IfNot(File.Exists(nginx), "needs out/tools/nginx, which ./dev test extracts");
+        await StartAsync(lan, new DaemonSettings());
+        string own = Path.Combine(_node.Directory, "https.pem"), proxy = await NewCertificateAsync(Path.Combine(folder, "proxy.pem"));
+        string block = Repository.Read("docs/https.md").Split("```nginx\n")[1].Split("```")[0]
+            .Replace("listen 443", "listen 4443", StringComparison.Ordinal)
+            .Replace("/etc/nginx/kcore.pem", proxy, StringComparison.Ordinal)
+            .Replace("node-a:", $"{_node.Address}:", StringComparison.Ordinal);
+        string buffers = string.Concat("client_body proxy fastcgi uwsgi scgi".Split(' ').Select(kind => $"{kind}_temp_path {folder}/{kind};"));
+        await File.WriteAllTextAsync(
+            $"{folder}/nginx.conf", $"daemon off; master_process off; pid {folder}/nginx.pid; events {{}} http {{ access_log off; {buffers} {block} }}");
+        await using var server = BackgroundProcess.Start(
+            "ip", ["netns", "exec", _node.Namespace, nginx, "-c", $"{folder}/nginx.conf", "-e", "stderr"], $"{folder}/nginx.log");
+        string token = (await CreateAsync("token", "admin")).Token!;
+        using var certificate = X509Certificate2.CreateFromPemFile(proxy);
+        string[] kctl = ["env", $"KCORE_HOST={url}", $"KCORE_TOKEN={token}", $"KCORE_PIN={CertificatePin.Of(certificate)}", Binaries.Ctl];
+        await Until.SeenAsync("nginx answers", async () =>
+            await Netns.ExecAsync(_node.Namespace, [.. kctl, "set", "cluster", "--url", url]) is { ExitCode: not 0 } failed ? failed.Stderr : null);
+        await File.WriteAllTextAsync($"{folder}/events", "");
+        await using var events = BackgroundProcess.Start("ip", ["netns", "exec", _node.Namespace, .. kctl, "events", "--follow"], $"{folder}/events");
+        await SeesEventAsync("public URL");
+
+        await NewCertificateAsync(own);
+        await Until.SeenAsync("the node uses the file", async () =>
+            (await _node.ClusterAsync()).Https is var now && now?.Certificate == own ? null : $"{now}");
+        string link = (await CreateAsync("user", "viewer")).Link!;
+
+        await SeesEventAsync("viewer-user");
+        Assert.StartsWith($"{url}/login#", link, StringComparison.Ordinal);
+        _pin = (await _node.ClusterAsync()).Https!.Pin!;
+        Assert.Equal(200, await StatusAsync("GET /v1/vms", $"Authorization: Bearer {token}\r\nOrigin: {url}\r\n"));
+        Assert.Contains("POST /v1/cluster/settings by admin admin-token from ", _node.LogTail(1000), StringComparison.Ordinal);
+
+        Task SeesEventAsync(string text) => Until.SeenAsync($"the followed events have '{text}'", async () =>
+            await File.ReadAllTextAsync($"{folder}/events") is var seen && seen.Contains(text, StringComparison.Ordinal) ? null : seen);
+    });
+
+    /// <summary>Replaces the file in one step, as a renewal does.</summary>
+    private static async Task<string> NewCertificateAsync(string path)
+    {
+        await Command.OutputAsync(
+            "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=own", "-keyout", path + ".new", "-out", path + ".new");
+        File.Move(path + ".new", path, overwrite: true);
+        return path;
+    }
 
     private static string WebSocket(string token) => "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
         + $"Sec-WebSocket-Key: {Convert.ToBase64String(new byte[16])}\r\nSec-WebSocket-Protocol: kcore, {token}\r\n";

@@ -21,7 +21,8 @@ public sealed class StatePageTests
         cluster.Replaced["/v1/vms"] = Vms;
         cluster.Replaced["/v1/status"] = """
             {"node":"host-000","degraded":["node host-002 is dead","VM mail on node host-003 is Failed: use --target-node"],
-             "findings":[{"severity":"failure","text":"node host-002 is dead"},{"severity":"warning","text":"a backup has failed"}]}
+             "findings":[{"severity":"failure","text":"node host-002 is dead","details":["VM vm-002-00 is down"]},
+                         {"severity":"warning","text":"a backup has failed"}]}
             """;
         cluster.Replaced["/v1/events/recent?all=true&limit=500&brief=true"] = """
             {"events":[{"sequence":1,"time":"2026-01-02T03:04:05Z","type":"ProblemFound","reporter":"host-000","message":"no quorum","details":{}},
@@ -29,7 +30,7 @@ public sealed class StatePageTests
                        {"sequence":3,"time":"2026-01-02T03:06:05Z","type":"VmFailed","reporter":"host-003","message":"VM mail failed","details":{}}]}
             """;
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        await browser.SeesInAsync("#problems", "2 problems node host-002 is dead Its VMs: vm-002-00 VM mail on node host-003 is Failed: use --target-node");
+        await browser.SeesInAsync("#problems", "2 problems node host-002 is dead VM vm-002-00 is down VM mail on node host-003 is Failed: use --target-node");
         await browser.SeesInAsync("#warnings", "1 warning a backup has failed");
         await browser.FindsAsync("#problems:has([href='#/nodes/host-002']):has([href='#/vms/mail'])");
         await browser.SeesAsync("running, 1 failed, 1 unknown");

@@ -1,4 +1,4 @@
-using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Accounts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Vms;
@@ -28,12 +28,20 @@ public sealed class ForwardedRoleTests(VmNodes nodes, ITestOutputHelper output) 
             (await owner.SendAsync(events)).Text is var text && text.Contains("\"user\":\"shop\"", StringComparison.Ordinal) ? null : text);
         Assert.Empty((await other.SendAsync(events)).Text);
 
-        foreach (ApiRoute route in RouteTable.All.Where(r => r.Path.StartsWith("/v1/vms/", StringComparison.Ordinal)).OrderBy(r => r.Id == "deleteVm"))
+        var routes =
+            from path in (await root.SendAsync("GET /v1/openapi.json")).Json["paths"]!.AsObject()
+            where path.Key.StartsWith("/v1/vms/", StringComparison.Ordinal)
+            from method in path.Value!.AsObject()
+            let id = (string)method.Value!["operationId"]!
+            let role = (string)method.Value!["security"]![0]!["token"]![0]!
+            orderby id == "deleteVm"
+            select (Id: id, Method: method.Key.ToUpperInvariant(), Path: path.Key, Role: Enum.Parse<Role>(role, ignoreCase: true));
+        foreach ((string id, string method, string path, Role role) in routes)
         {
-            string line = $"{route.Method} {string.Join('/', route.Path.Split('/').Select(p => p.StartsWith('{') ? "shop-1" : p))}";
-            line += route.Id == "deleteVm" ? "?force=true" : route.Id is "stopVm" or "restartVm" ? " {'force':true}" : "";
+            string line = $"{method} {string.Join('/', path.Split('/').Select(p => p.StartsWith('{') ? "shop-1" : p))}";
+            line += id == "deleteVm" ? "?force=true" : id is "stopVm" or "restartVm" ? " {'force':true}" : "";
             Assert.Equal(
-                (line, true, route.Role > Role.Viewer, route.Role > Role.Operator),
+                (line, true, role > Role.Viewer, role > Role.Operator),
                 (line, await IsDeniedAsync(other, line), await IsDeniedAsync(viewer, line), await IsDeniedAsync(owner, line)));
         }
 

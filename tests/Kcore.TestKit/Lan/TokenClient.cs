@@ -15,6 +15,12 @@ public sealed record RawAnswer(int Status, string? MediaType, string Text)
 /// <summary>Sends any request to the socket of a daemon, with a token unless it is null.</summary>
 public sealed record TokenClient(string SocketPath, string? Token = null)
 {
+    /// <summary>The media type that the requests ask for.</summary>
+    public string? Accept { get; init; }
+
+    /// <summary>Whether bodies are sent without their length.</summary>
+    public bool IsChunked { get; init; }
+
     /// <summary>Creates a token, and returns a client that uses it.</summary>
     public async Task<TokenClient> CreateAsync(string name, string role, string vms = "*") =>
         this with { Token = (string?)(await SendAsync($"POST /v1/tokens {{'name':'{name}','role':'{role}','vms':['{vms}']}}")).Json["token"] };
@@ -31,6 +37,8 @@ public sealed record TokenClient(string SocketPath, string? Token = null)
         using var request = new HttpRequestMessage(new HttpMethod(parts[0]), "http://kcore" + parts[1]);
         request.Content = parts is [_, _, var body] ? new StringContent(body.Replace('\'', '"'), Encoding.UTF8, "application/json") : null;
         request.Headers.Authorization = Token is null ? null : new AuthenticationHeaderValue("Bearer", Token);
+        request.Headers.Accept.TryParseAdd(Accept);
+        request.Headers.TransferEncodingChunked = IsChunked ? true : null;
         using HttpResponseMessage answer = await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
         await (meanwhile?.Invoke() ?? Task.CompletedTask);
         return new RawAnswer((int)answer.StatusCode, answer.Content.Headers.ContentType?.MediaType, await answer.Content.ReadAsStringAsync(limit.Token));

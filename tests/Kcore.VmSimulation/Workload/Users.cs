@@ -155,7 +155,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
                 name, new AttachDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes, StorageName = Scheduler.OneIn(2) ? Machine.Storage : null },
                 token),
             Command.DetachDisk => disks.DetachAsync(name, vm.AllDisks[^1].Name, token),
-            _ when disk.IsBoot => vms.SetAsync(name, new SetVmRequest { StorageSizeBytes = disk.Bytes + DiskBytes }, null, token),
+            _ when disk.IsBoot => ApplyAsync(daemon, new CreateVmRequest { Name = name, StorageSizeBytes = disk.Bytes + DiskBytes }, token),
             _ => disks.SetAsync(name, disk.Name, new SetDiskRequest { SizeBytes = disk.Bytes + DiskBytes }, token),
         };
     }
@@ -171,9 +171,12 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
             Disks = Scheduler.OneIn(3) ? [new VmDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes }] : null,
             Protect = isProtected,
         };
-        await daemon.Get<VmService>().CreateAsync(VmRequest.Check(request, null), dryRun: false, Ignore, token);
+        await daemon.Get<VmApply>().CreateAsync(request, VmRequest.Check(request, null), new ApplyOptions(), Ignore, token);
         wish.Exists = daemon.Process.IsAlive && daemon.Table.Current.Current.Find(wish.Vm) is { Phase: VmPhase.Ready };
     }
+
+    private static Task<VmReceipt?> ApplyAsync(SimulatedDaemon daemon, CreateVmRequest manifest, CancellationToken token) =>
+        daemon.Get<VmApply>().UpdateAsync(manifest, VmRequest.Check(manifest, null), new ApplyOptions { Updates = true }, token);
 
     /// <summary>Takes the steps that the refusals of a rename ask for. Afterwards, the VM runs and is protected.</summary>
     private async Task RenameAsync(SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
@@ -205,7 +208,8 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
     private async Task DrainAsync(SimulatedNode node, SimulatedDaemon daemon, VmRecord vm, CancellationToken token)
     {
         cluster.Nodes.FindAll(n => n.Hears(n)).ForEach(n => n.Daemon!.Get<NodeIdentity>().Duty = n == node ? Duty.Drained : Duty.Serving);
-        var placement = VmPlacement.Of(vm, node.Id, cluster.Nodes.ToDictionary(n => n.Name, _ => daemon.Process.AvailableMemory), daemon.View.Current.Current);
+        IEnumerable<NodeUsage> usage = cluster.Nodes.Select(n => new NodeUsage(n.Name, 1, 0, daemon.Process.AvailableMemory, 0, 0, 0, []));
+        var placement = VmPlacement.Of(vm, node.Id, usage, daemon.View.Current.Current);
         NodeId to = placement.Nodes is [var first, ..] ? first : throw VmPlacement.Refusal(vm, placement.Refusing);
         await daemon.Get<VmMoves>().AnnounceAsync(vm, to, isOffline: false, token);
         await MoveAsync(daemon, vm.Name, new MoveVmRequest { To = cluster[to].Name, Draining = true }, token);

@@ -1,6 +1,9 @@
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Vms.Commands;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -16,7 +19,7 @@ public sealed class RoleTests
     private const string Viewing = """
         logIn logOut whoAmI listVms getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
         listAddresses listNics listNodes getNode getCluster getVersion getOpenApi getStatus getDoctor getDigest getUsage getUsageHistory streamEvents
-        listEvents listTasks
+        listEvents listTasks listFindings
         """;
 
     private const string Operating = """
@@ -89,20 +92,20 @@ public sealed class RoleTests
             (await root.CreateAsync("viewer", "viewer"), $"{Viewing} {ViewingAll}"),
             (await root.CreateAsync("some-operator", "operator", "shop-*"), $"{Viewing} {Operating}"),
             (await root.CreateAsync("operator", "operator"), $"{Viewing} {ViewingAll} {Operating} {OperatingAll}"),
-            (admin, string.Join(' ', RouteTable.All.Select(r => r.Id))),
+            (admin, string.Join(' ', DeclaredRoutes.All.Select(r => r.Id))),
         ];
         ILookup<bool, string> betweenNodes = (
             from endpoint in bench.Services.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>()
             from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? []
             select $"{method} {endpoint.RoutePattern.RawText}")
             .ToLookup(route => route.Split('/') is [_, _, "arrivals" or "copies" or "copying-nodes", ..]);
-        Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), RouteTable.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
+        Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), DeclaredRoutes.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
         await AllAsync(admin, 404, betweenNodes[true].Select(route => Filled(route, "1")));
 
         // No object has this name, and no request has a body, so the permitted requests change nothing.
-        foreach (ApiRoute route in RouteTable.All.OrderBy(r => r.Id == "logOut"))
+        foreach (ApiRoute route in DeclaredRoutes.All.OrderBy(r => r.Id == "logOut"))
         {
-            string line = Filled($"{route.Method} {route.Path}", "shop-none");
+            string line = route.Line("shop-none");
             await AllAsync(stranger, route.Id == "logIn" ? 400 : 401, [line]);
             foreach ((TokenClient client, string allowed) in roles)
             {
@@ -118,6 +121,7 @@ public sealed class RoleTests
     {
         await using VmBench bench = await VmBench.StartAsync();
         TokenClient root = new(bench.Socket), shop = await root.CreateAsync("shop", "operator", "Shop-*"), viewer = await root.CreateAsync("look", "viewer");
+        await bench.RunAsync($"pull image {bench.Image}");
         await bench.CreateAsync("bank", "--stopped");
         await bench.RunAsync("snapshot vm bank");
         await AllAsync(shop, 200,
@@ -147,13 +151,64 @@ public sealed class RoleTests
         }
     }
 
+    [SkippableFact]
+    public async Task A_team_sees_and_gets_nothing_of_another_one()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        TokenClient root = new(bench.Socket), shop = await root.CreateAsync("shop", "operator", "shop-*") with { Accept = "application/json" };
+        await bench.CreateAsync("bank");
+        await bench.CreateAsync("Shop-1", "--stopped");
+        await bench.CreateAsync("shop", "--stopped");
+        await bench.RunAsync("create token bank-ci --role viewer --expires 1h");
+        await bench.RunAsync("create group all --member bank --member shop-*");
+        await bench.RunAsync("attach disk shop --name 1-data --size 16M");
+        await bench.RunAsync("detach disk shop 1-data");
+
+        foreach (ApiRoute route in DeclaredRoutes.All.Where(r => r is { Method: "GET", Audience: Audience.Viewer, NamesVm: false } && r.Id != "getOpenApi"))
+        {
+            string name = route.Id switch { "getGroup" => "all", "getNode" => "node-a", _ => VmBench.Network };
+            string text = (await shop.SendAsync(route.Line(name) + (route.Id == "listAddresses" ? $"?network={name}" : ""))).Text;
+            Assert.False(text.Contains("bank", StringComparison.Ordinal) || text.Contains("1-data", StringComparison.Ordinal), $"{route.Id}: {text}");
+        }
+
+        Assert.Equal("Shop-1", (string?)(await shop.SendAsync("GET /v1/groups/all")).Json["members"]!.AsArray().Single()!["name"]);
+        Assert.DoesNotContain("guest.raw", (await shop.SendAsync("GET /v1/images")).Text, StringComparison.Ordinal);
+        await AllAsync(shop, 400, ["POST /v1/vms {'name':'shop-2','disks':[{'image':'guest.raw'}],'nics':[{'network':'private'}]}"]);
+        await AllAsync(shop, 403, ["POST /v1/vms/Shop-1/disks {'from':'shop-1-data'}", "DELETE /v1/kept-disks/shop-1-data"]);
+    }
+
+    [Fact]
+    public void An_operator_gets_the_lines_and_commands_for_its_VMs_of_a_dead_node()
+    {
+        var shop = new Account("shop", Role.Operator, ["shop-*"], null, "", []);
+        var sight = new Sight(shop, TestFacts.Snapshot([TestFacts.Node(TestFacts.A), TestFacts.Vm(TestFacts.A, TestFacts.VmFact(1, "bank"))]).View);
+        var findings = System.Text.Json.Nodes.JsonNode.Parse("""
+            [{"details":["VMs bank, shop-1 are down","Also: VM bank is not protected","Also: VM shop-2 is not protected"],
+              "vms":[{"name":"bank","text":"VM bank is down"},{"name":"shop-1","text":"VM shop-1 is down","action":{"command":"kctl top"}}]}]
+            """);
+
+        Assert.Equal(
+            """["VM shop-1 is down: kctl top","Also: VM shop-2 is not protected"]""", Shown.Findings(sight, findings!)![0]!["details"]!.ToJsonString());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_restore_of_an_operator_carries_spoofing_to_no_other_network(bool changesNetworks)
+    {
+        var request = new CreateVmRequest { Name = "shop-1", Nics = [new VmNicRequest { Network = "private", AllowSpoofing = true }] };
+
+        Assert.Equal(changesNetworks, Record.Exception(() => AccessRules.CheckJob("shop", request, changesNetworks)) is RefusedException);
+    }
+
     [Fact]
     public void A_viewer_sees_no_credentials_in_URLs()
     {
         var viewer = new Account("look", Role.Viewer, null, null, "", []);
+        var sight = new Sight(viewer, TestFacts.Snapshot([]).View);
         var pulled = System.Text.Json.Nodes.JsonNode.Parse("""{"message":"from https://me:secret@images.invalid/a.raw?key=secret today"}""");
 
-        Assert.Equal("from https://images.invalid/a.raw today", (string?)AnswerFilter.For(viewer, typeof(EventInfo))!(pulled!)!["message"]);
+        Assert.Equal("from https://images.invalid/a.raw today", (string?)Shown.Event(sight, pulled!)!["message"]);
     }
 
     [Theory]

@@ -1,6 +1,9 @@
+using System.Collections.Immutable;
 using System.Net;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Alerts;
+using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Tests.Catalog;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Tests.Api.Alerts;
@@ -9,18 +12,20 @@ namespace Kcore.Daemon.Tests.Api.Alerts;
 public sealed class AlertRulesTests
 {
     private static readonly Alert Ops = new("1", new CreateAlertRequest("ops", "mailto:root"), "n2");
-    private static readonly FindingInfo Failed = new("vms", "failure", "VM db is Failed") { Node = "n3" };
+    private static readonly FindingInfo Failed = new("vms", "failure", "VM db is Failed") { Node = "n3", Kind = "failed", Object = "vm/db" };
 
     private readonly Dictionary<string, Incident> _incidents = new(StringComparer.Ordinal);
     private readonly List<AlertMessage> _received = [];
     private AlertRules _rules = new(Ops, AlertStore.NewId);
+    private CatalogEntry[] _catalog = [];
     private string[] _dead = [];
+    private int _nodes = 3;
     private bool _accepts = true;
     private TimeSpan _now;
 
     private IEnumerable<string> Titles => _received.Select(m => m.Title["Kcore ".Length..]);
 
-    private IEnumerable<Member> Members => Enumerable.Range(1, 3).Select(i => new Member
+    private IEnumerable<Member> Members => Enumerable.Range(1, _nodes).Select(i => new Member
     {
         Id = new NodeId((UInt128)i),
         Name = $"n{i}",
@@ -35,7 +40,7 @@ public sealed class AlertRulesTests
     public void A_short_problem_and_the_failure_of_the_receiver_itself_are_not_sent()
     {
         Pass(15, Failed);
-        Pass(60, new FindingInfo("alerts", "warning", $"node n2: alerts: {Ops.Undeliverable()} to mailto:root"));
+        Pass(60, new FindingInfo("alerts", "warning", "it cannot be delivered") { Kind = "undeliverable", Object = "alert/ops" });
         Assert.Empty(_received);
     }
 
@@ -50,6 +55,70 @@ public sealed class AlertRulesTests
         Pass(60);
         Assert.Equal(["failure: node n3 is dead", "solved: node n3 is dead"], Titles);
         Assert.Contains($"\nAlso: {copy.Text}\n", _received[0].Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_message_of_a_dead_node_names_its_VMs_and_a_restore_is_an_update()
+    {
+        NodeId n1 = new(1), n3 = new(3);
+        _catalog = [TestFacts.Node(n1, "n1"), TestFacts.Node(n3, "n3"), .. Enumerable.Range(1, 32).Select(i => VmOn(n3, i, $"web-{i:00}"))];
+        _dead = ["n3"];
+        Pass(60);
+        _catalog = [.. _catalog, VmOn(n1, 99, "web-01")];
+        Pass(60);
+        _dead = [];
+        Pass(60);
+
+        Assert.Equal(["failure: node n3 is dead", "update: node n3 is dead", "solved: node n3 is dead"], Titles);
+        Assert.Matches("\nVMs web-01, web-02, .*web-30 and 2 more are down\n", _received[0].Text);
+        Assert.Contains("\nVM web-01 was restored on node n1\n", _received[1].Text, StringComparison.Ordinal);
+
+        static CatalogEntry VmOn(NodeId node, int id, string name) => TestFacts.Vm(node, TestFacts.VmFact((UInt128)id, name));
+    }
+
+    [Fact]
+    public void The_end_says_if_a_dead_node_was_removed()
+    {
+        _dead = ["n3"];
+        Pass(60);
+        (_dead, _nodes) = ([], 2);
+        Pass(60);
+
+        Assert.StartsWith("Kcore solved: node n3 is dead\nThe node was removed", _received[1].Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_problem_that_gets_worse_is_not_solved()
+    {
+        var full = new FindingInfo("disk", "warning", "the disk is 92 % full") { Node = "n3", Kind = "full" };
+
+        Pass(60, full);
+        Pass(60, full with { Text = "the disk has 500 MiB free" });
+        Pass(60, full with { Severity = "failure", Text = "the disk is full" });
+        Pass(60);
+
+        Assert.Equal(["warning: the disk is 92 % full", "update: the disk is full", "solved: the disk is full"], Titles);
+    }
+
+    [Theory]
+    [InlineData(FindingInfos.Note, 0)]
+    [InlineData(FindingInfos.Event, 1)]
+    public void A_note_is_not_sent_and_an_event_has_no_end(string nature, int messages)
+    {
+        Pass(60, Failed with { Nature = nature });
+        Pass(60);
+
+        Assert.Equal(messages, _received.Count);
+    }
+
+    [Fact]
+    public void A_refused_message_goes_behind_the_others()
+    {
+        _accepts = false;
+        Pass(60, Failed);
+        Pass(60, Failed, Failed with { Object = "vm/web" });
+
+        Assert.Equal("vm/web", AlertRules.FirstWaiting(_incidents.Values, i => i.Finding.Object == Failed.Object ? 1 : 0)?.Finding.Object);
     }
 
     [Fact]
@@ -78,7 +147,7 @@ public sealed class AlertRulesTests
     [Fact]
     public void A_survivor_delivers_what_waited_in_order_and_repeats_nothing()
     {
-        FindingInfo lasting = Failed with { Text = "VM web is Failed" };
+        FindingInfo lasting = Failed with { Text = "VM web is Failed", Object = "vm/web" };
         Pass(60, lasting);
         _accepts = false;
         Pass(60, lasting, Failed);
@@ -111,7 +180,7 @@ public sealed class AlertRulesTests
         _accepts = false;
         Pass(30, warnings);
         Assert.Equal(AlertRules.Capacity / 2, _incidents.Count);
-        Pass(30, [.. warnings.Select(w => w with { Severity = "failure" })]);
+        Pass(30, [.. warnings.Select(w => w with { Check = "disk", Severity = "failure" })]);
         Assert.Equal(AlertRules.Capacity, _incidents.Count);
     }
 
@@ -119,17 +188,22 @@ public sealed class AlertRulesTests
     {
         for (int i = 0; i < seconds; i++, _now += TimeSpan.FromSeconds(1))
         {
-            IEnumerable<FindingInfo> deaths = _dead.Select(node => new FindingInfo("members", "failure", $"node {node} is dead"));
-            var situation = new AlertSituation([.. deaths, .. findings], [.. Members], _now, DateTimeOffset.UnixEpoch + _now);
+            ImmutableArray<FindingInfo> all =
+            [
+                .. _dead.Select(node => new FindingInfo("members", "failure", $"node {node} is dead") { Kind = "dead", Object = $"node/{node}" }),
+                .. findings,
+            ];
+            var report = new FindingReport(all, LostNodes.Combine(all, TestFacts.Snapshot(_catalog, [.. Members]), _ => false));
+            var situation = new AlertSituation(report, [.. Members], _now, DateTimeOffset.UnixEpoch + _now);
             foreach (Incident changed in _rules.Review(situation, _incidents.Values))
             {
                 _incidents[changed.Id] = changed;
             }
 
-            if (_accepts && _rules.IsSettled(situation) && AlertRules.FirstWaiting(_incidents.Values) is { } due)
+            if (_accepts && _rules.IsSettled(situation) && AlertRules.FirstWaiting(_incidents.Values, _ => 0) is { } due)
             {
                 _received.Add(AlertMessage.Of(due, "ops", "n2"));
-                _incidents[due.Id] = due with { Delivered = due.Delivered + 1 };
+                _incidents[due.Id] = due.After(due);
             }
         }
     }

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
@@ -40,13 +41,13 @@ internal sealed class TwoNodes : IAsyncDisposable
         Proxy = ProxyOf(A, "node-a", _stopOrigin.Token);
         ProxyOfTarget = ProxyOf(B, "node-b", CancellationToken.None);
 
-        WebApplicationBuilder target = ApiServer.NewBuilder();
+        WebApplicationBuilder target = ApiHost.NewBuilder();
         target.Services.AddSingleton<IConnectionListenerFactory>(_forwarded).Configure<KestrelServerOptions>(ForwardedRequests.ListenOn);
         _target = target.Build();
         _target.Use((context, next) => ApiServer.AnswerAsync(context, next, NullLogger.Instance));
         _target.MapFallback(context => Answer(context));
 
-        WebApplicationBuilder origin = ApiServer.NewBuilder();
+        WebApplicationBuilder origin = ApiHost.NewBuilder();
         origin.WebHost.ConfigureKestrel(kestrel => kestrel.ListenUnixSocket(_socket));
         _origin = origin.Build();
         _origin.Use((context, next) => ApiServer.AnswerAsync(context, next, NullLogger.Instance));

@@ -43,4 +43,17 @@ public sealed class WebSettingsTests : IDisposable
 
     private WebCertificate Make(ClusterSecret secret, string node) =>
         WebCertificate.OfCluster(secret, node, [IPAddress.Loopback], _file, DateTimeOffset.UnixEpoch);
+
+    [Theory]
+    [InlineData(" Kcore.Example.org/ ", "https://kcore.example.org")]
+    [InlineData("https://kcore:443", "https://kcore")]
+    [InlineData("https://[::1]:4443", "https://[::1]:4443")]
+    [InlineData("OFF", null)]
+    public void The_public_URL_is_stored_as_browsers_send_it(string typed, string? stored) => Assert.Equal(stored, PublicUrl.Parse(typed));
+
+    [Theory]
+    [InlineData("of")]
+    [InlineData("http://kcore.example.org")]
+    [InlineData("https://example.org/kcore")]
+    public void Other_public_URLs_are_refused(string typed) => Assert.Throws<RefusedException>(() => PublicUrl.Parse(typed));
 }

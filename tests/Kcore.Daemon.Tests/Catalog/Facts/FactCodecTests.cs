@@ -117,6 +117,10 @@ public sealed class FactCodecTests
         Sample(FactKind.HostBridge, new HostBridgeFact(IsMoving: true), FactCodec.Encode),
         Sample(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1"), FactCodec.Encode),
         Sample(FactKind.Finding, new FindingFact(19, "log", Severity.Failure, "the disk is full", "df"), FactCodec.Encode),
+        Sample(
+            FactKind.Finding,
+            new FindingFact(0, "vms", Severity.Warning, "it has crashed", null) { Kind = "crashed", Object = "vm/a", Vms = "a", Nature = FindingNature.Event },
+            FactCodec.Encode),
         Sample(FactKind.Floating, new FloatingFact(255, new NetworkUid(5), IPAddress.Parse("10.88.0.200"), new AttachmentId(1), 7), FactCodec.Encode),
     ];
 

@@ -55,7 +55,7 @@ public sealed class GroupTests
     {
         var group = Group.Of(Db);
 
-        Assert.Equal([true, true, true, false, false], new[] { "db-", "db-01", "backup", "backup-01", "DB-01" }.Select(group.Includes));
+        Assert.Equal([true, true, true, false, true], new[] { "db-", "db-01", "backup", "backup-01", "DB-01" }.Select(group.Includes));
         Assert.True(Group.Of(Db with { Members = ["*"] }).Includes("anything"));
         Assert.All((string[])["", "**", "*-db", "a*b", "db-*x"], m => Assert.Throws<RefusedException>(() => Group.Of(Db with { Members = [m] })));
         Assert.All((string[])["any", "None"], n => Assert.Throws<RefusedException>(() => Group.Of(Db with { Name = n })));

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;

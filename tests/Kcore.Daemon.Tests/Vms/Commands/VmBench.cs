@@ -3,6 +3,7 @@ using System.Globalization;
 using Kcore.Contracts;
 using Kcore.Ctl;
 using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Dataplane.Hosts;
@@ -66,7 +67,7 @@ internal sealed class VmBench : IAsyncDisposable
     public static async Task<VmBench> StartAsync(string? node = null)
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-system-x86_64"), "needs QEMU for amd64 (./dev setup installs it)");
-        Skip.If(HypervisorUser.Find() is not null, "the package is installed, and its user cannot open the devices of another namespace");
+        Assert.True(HypervisorUser.Find() is null, "the user of the installed package cannot open the devices of another namespace: ./dev test hides it");
         VmBench bench = new(node);
         try
         {
@@ -124,11 +125,12 @@ internal sealed class VmBench : IAsyncDisposable
     public int[] Processes() => [.. Hypervisors().Select(process => process.Pid)];
 
     /// <summary>Ends the daemon, and starts another one with the same files. Hypervisors keep running.</summary>
-    public async Task RestartAsync(Action? meanwhile = null)
+    /// <param name="prepare">Changes the stored state before the new daemon reads it.</param>
+    public async Task RestartAsync(Action? meanwhile = null, Action<NodeData>? prepare = null)
     {
         await StopDaemonAsync();
         meanwhile?.Invoke();
-        await StartDaemonAsync();
+        await StartDaemonAsync(prepare);
     }
 
     public async ValueTask DisposeAsync()
@@ -151,10 +153,11 @@ internal sealed class VmBench : IAsyncDisposable
             .OfType<RunningProcess>(),
     ];
 
-    private async Task StartDaemonAsync()
+    private async Task StartDaemonAsync(Action<NodeData>? prepare = null)
     {
         _data = NodeData.Open(_options, NullLogger.Instance);
-        WebApplicationBuilder builder = ApiServer.NewBuilder();
+        prepare?.Invoke(_data);
+        WebApplicationBuilder builder = ApiHost.NewBuilder();
 
         // The other loops of the data plane would use the network namespace of this process.
         LoneNode.AddRooms(builder.Services, _options, _data, _log)

@@ -177,7 +177,7 @@ public sealed class DiskStoreTests : IDisposable
         {
             _files.Create("db", _db.Disks[0]);
             Assert.Equal(expected, _files.Kept.NameFor("db", "data"));
-            Assert.Equal(expected, _files.Kept.Keep(_files.Of("db").Single(), "db-data"));
+            Assert.Equal(expected, _files.Kept.Keep(_files.Of("db").Single(), "db", "db-data"));
         }
 
         // A kept disk becomes one of another VM, and grows.

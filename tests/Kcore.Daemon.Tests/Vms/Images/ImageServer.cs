@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -22,7 +22,7 @@ internal sealed class ImageServer : IAsyncDisposable
 
     private ImageServer()
     {
-        WebApplicationBuilder builder = ApiServer.NewBuilder();
+        WebApplicationBuilder builder = ApiHost.NewBuilder();
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen =>
         {
             listen.Protocols = HttpProtocols.Http1;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Kcore.Daemon.Api;
+using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Vms.Drivers;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -45,7 +45,7 @@ internal sealed class CloudHypervisorMock : IAsyncDisposable
     public static async Task<CloudHypervisorMock> StartAsync(VmCommand command, int ignoredPresses = 0)
     {
         ILookup<string, Dictionary<string, string>> options = Read(command);
-        WebApplicationBuilder builder = ApiServer.NewBuilder();
+        WebApplicationBuilder builder = ApiHost.NewBuilder();
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenUnixSocket(options["--api-socket"].Single()["path"]));
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(1));
         var mock = new CloudHypervisorMock(builder.Build(), ignoredPresses);

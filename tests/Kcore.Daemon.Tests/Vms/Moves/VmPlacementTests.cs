@@ -23,6 +23,10 @@ public sealed class VmPlacementTests
     public void The_node_with_the_most_free_memory_comes_first() => Assert.Equal([C, B], Place(Free, Now([])).Nodes.ToArray());
 
     [Fact]
+    public void Memory_that_guests_have_not_used_yet_does_not_count() => Assert.Equal(
+        [B, C], VmPlacement.Of(Vm, A, UsageOf(Free).Select(n => n.Node == "node-c" ? n with { VmMemoryBytes = 6 * GiB } : n), Now([])).Nodes.ToArray());
+
+    [Fact]
     public void Every_node_that_cannot_take_the_VM_is_named_with_the_reason()
     {
         CatalogSnapshot now = Now([Participation(D, 5, ObjectState.Failed)], Member(B, MemberStatus.Dead), Member(C), Member(D), Member(new NodeId(0xE)));
@@ -71,7 +75,7 @@ public sealed class VmPlacementTests
         NodeFact newer = Now([]).View.Nodes[C] with { Level = VmMove.DataDisksLevel };
         CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
 
-        VmPlacement placement = VmPlacement.Of(vm, A, Free, now);
+        VmPlacement placement = VmPlacement.Of(vm, A, UsageOf(Free), now);
 
         Assert.Equal([C], placement.Nodes.ToArray());
         Problem refusal = Assert.Single(placement.Refusing).Problem;
@@ -85,7 +89,7 @@ public sealed class VmPlacementTests
         NodeFact newer = Now([]).View.Nodes[C] with { Level = MachineIdentity.Level };
         CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
 
-        VmPlacement placement = VmPlacement.Of(Vm with { Identity = MachineIdentity.New() }, A, Free, now);
+        VmPlacement placement = VmPlacement.Of(Vm with { Identity = MachineIdentity.New() }, A, UsageOf(Free), now);
 
         Assert.Equal([C], placement.Nodes.ToArray());
         Assert.Equal(
@@ -96,7 +100,7 @@ public sealed class VmPlacementTests
     public void A_VM_does_not_move_while_it_loses_a_disk()
     {
         VmRecord vm = Vm with { Disks = [new VmDisk("data", 1 << 20, 0) { KeptAs = "web-01-data" }] };
-        Problem refusal = VmPlacement.Refusal(vm, VmPlacement.Of(vm, A, Free, Now([])).Refusing).Problem;
+        Problem refusal = VmPlacement.Refusal(vm, VmPlacement.Of(vm, A, UsageOf(Free), Now([])).Refusing).Problem;
         Assert.Equal(("VM 'web-01' cannot move while its disk 'data' is being detached", "kctl get disks web-01"), (refusal.Message, refusal.Next));
     }
 
@@ -117,7 +121,9 @@ public sealed class VmPlacementTests
         Assert.Equal([C], Place(Free, drained).Nodes.ToArray());
     }
 
-    private static VmPlacement Place(Dictionary<string, long> free, CatalogSnapshot now) => VmPlacement.Of(Vm, A, free, now);
+    private static VmPlacement Place(Dictionary<string, long> free, CatalogSnapshot now) => VmPlacement.Of(Vm, A, UsageOf(free), now);
+
+    private static NodeUsage[] UsageOf(Dictionary<string, long> free) => [.. free.Select(node => new NodeUsage(node.Key, 1, 0, node.Value, 0, 0, 0, []))];
 
     /// <summary>The network is ready on nodes A to C.</summary>
     private static CatalogSnapshot Now(ImmutableArray<CatalogEntry> more, params Member[] others)

@@ -233,14 +233,14 @@ public sealed class ScheduleStateTests
     {
         var request = new RestoreBackupRequest { Vm = "web-01", Backup = "20261222T010000Z", Stopped = true };
 
-        Assert.True(BackupRestore.OrderOf("/b", request).Restore is { Origin.From: "/b", Vms: ["web-01"], Backup: "20261222T010000Z", IsStopped: true });
+        Assert.True(BackupRestore.OrderOf(new("/b"), request).Restore is { Origin.From: "/b", Vms: ["web-01"], Backup: "20261222T010000Z", IsStopped: true });
         RestoreBackupRequest[] wrong =
         [
             request with { Backup = "../db/20261222T010000Z" }, request with { Vm = "../db" },
             request with { Disk = "data" }, request with { AttachTo = "db" },
             request with { Limit = "1K" },
         ];
-        Assert.All(wrong, other => Assert.Throws<Daemon.Catalog.RefusedException>(() => BackupRestore.OrderOf("/b", other)));
+        Assert.All(wrong, other => Assert.Throws<Daemon.Catalog.RefusedException>(() => BackupRestore.OrderOf(new("/b"), other)));
     }
 
     private static CatalogView ViewOf(DateTimeOffset created, params BackupFact[] facts) => CatalogViewBuilder.Build(

@@ -1,0 +1,66 @@
+using System.Collections.Immutable;
+
+namespace Kcore.Contracts;
+
+/// <summary>One cause of trouble. Its check, kind, object and node identify it while it lasts.</summary>
+/// <param name="Check">The check of <c>kctl doctor</c>, such as <c>vms</c>.</param>
+/// <param name="Severity"><c>failure</c> or <c>warning</c>.</param>
+/// <param name="Text">The cause.</param>
+/// <param name="Next">One complete command that repairs the problem or shows more about it.</param>
+public sealed record FindingInfo(string Check, string Severity, string Text, string? Next = null)
+{
+    /// <summary>The check of the finding that guests keep a node from becoming a witness.</summary>
+    public const string WitnessCheck = "witness";
+
+    /// <summary>The node that has the problem. Null if it concerns the whole cluster.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>What is wrong, such as <c>dead</c>. Null for the findings of older nodes.</summary>
+    public string? Kind { get; init; }
+
+    /// <summary>What it is about, such as <c>vm/db-01</c> or <c>node/node-a</c>. Null if check, kind and node say enough.</summary>
+#pragma warning disable CA1720 // The member has this name in JSON.
+    public string? Object { get; init; }
+#pragma warning restore CA1720
+
+    /// <summary><c>note</c> needs no action and causes no alert. <c>event</c> has happened, and is shown for some time. Null for other findings.</summary>
+    public string? Nature { get; init; }
+
+    /// <summary>Null if no VM is affected.</summary>
+    public ImmutableArray<AffectedVm>? Vms { get; init; }
+
+    /// <summary>Further lines for people: what has happened to the VMs, and the findings that only follow from this one.</summary>
+    public ImmutableArray<string>? Details { get; init; }
+
+    /// <summary><see cref="Next"/> in a form for programs.</summary>
+    public FindingAction? Action { get; init; }
+}
+
+/// <summary>A VM that a finding concerns.</summary>
+/// <param name="State">
+/// For the VMs of a dead node: <c>down</c>, <c>stopped</c>, <c>unknown</c>, <c>failing-over</c>, <c>restarted</c>, <c>moved</c> or <c>restored</c>.
+/// Otherwise the kind of the finding, such as <c>unprotected</c>.
+/// </param>
+public sealed record AffectedVm(string Name, string State)
+{
+    /// <summary>The node that has taken the VM, or is about to.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>One sentence. Null if the text of the finding says it.</summary>
+    public string? Text { get; init; }
+
+    public FindingAction? Action { get; init; }
+}
+
+/// <summary>Something that helps. A client prints the command, or draws a button that calls the operation.</summary>
+public sealed record FindingAction(string Command)
+{
+    /// <summary>The text of the button. Null if no operation of the API does what the command does.</summary>
+    public string? Label { get; init; }
+
+    /// <summary>The <c>operationId</c> in the OpenAPI description.</summary>
+    public string? Operation { get; init; }
+
+    /// <summary>The values for the path, the query and the body of the operation, by name.</summary>
+    public ImmutableSortedDictionary<string, string>? Arguments { get; init; }
+}

@@ -1,0 +1,93 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
+
+namespace Kcore.Daemon.Api.Accounts;
+
+/// <summary>Each role includes the ones before it. The numbers are stored.</summary>
+internal enum Role
+{
+    Viewer = 1,
+    Operator = 2,
+    Admin = 3,
+}
+
+/// <summary>A user or a token. The names of all properties in this file are stored.</summary>
+/// <param name="Vms">Patterns in lower case. Null means all VMs.</param>
+/// <param name="TokenHash">Null for a user.</param>
+/// <param name="Links">The latest login links of a user, oldest first.</param>
+internal sealed record Account(
+    string Name, Role Role, ImmutableArray<string>? Vms, DateTimeOffset? ExpiresAt, string? TokenHash, ImmutableArray<LoginLink> Links)
+{
+    /// <summary>The name is part of the name of a setting, which has at most 63 bytes.</summary>
+    public const int NameMax = 48;
+
+    /// <summary>Nodes with a lower feature level would run the restore of an operator with the rights of root.</summary>
+    public const int Level = 13;
+
+    private const int PatternsMax = 16, DaysMax = 3650;
+
+    /// <summary>Returns an account without secrets.</summary>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static Account Of(CreateAccountRequest request, DateTimeOffset now)
+    {
+        string name = ObjectName.CheckNew(request.Name, "user or token");
+        Role role = request.Role?.Trim().ToLowerInvariant() switch
+        {
+            "viewer" => Role.Viewer,
+            "operator" => Role.Operator,
+            "admin" => Role.Admin,
+            _ => throw Invalid("role is required, and is viewer, operator or admin"),
+        };
+        ImmutableArray<string>? vms = request.Vms is { } given ? PatternsOf(given) : null;
+        return name.Length > NameMax ? throw Invalid($"the name is longer than {NameMax} characters")
+            : role == Role.Admin && vms is not null ? throw Invalid("an admin cannot be limited to some VMs, because an admin controls the hosts")
+            : new Account(name, role, vms, EndOf(request.ExpiresAfterSeconds, now), null, []);
+    }
+
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static DateTimeOffset? EndOf(long? seconds, DateTimeOffset now) => seconds switch
+    {
+        null => null,
+        < 1 or > DaysMax * 86_400L => throw Invalid($"the access must end after 1 second to {DaysMax} days"),
+        _ => now.AddSeconds(seconds.Value),
+    };
+
+    public static string NameOf(Role role) => role.ToString().ToLowerInvariant();
+
+    public bool Covers(string? vm) => Vms is not { } patterns || (vm is not null && patterns.Any(p => GuestPattern.Matches(p, vm)));
+
+    public AccountInfo Describe() => new(Name, NameOf(Role), Vms, ExpiresAt);
+
+    private static ImmutableArray<string>? PatternsOf(ImmutableArray<string> given)
+    {
+        ImmutableArray<string> patterns = [.. given.Select(p => p.Trim().ToLowerInvariant()).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
+        return patterns.Length is 0 or > PatternsMax ? throw Invalid($"vms needs 1 to {PatternsMax} patterns")
+            : patterns is ["*"] ? null
+            : patterns.FirstOrDefault(p => !ObjectName.IsValid(p is [.., GuestPattern.Wildcard] ? p[..^1] : p)) is { } wrong
+                ? throw Invalid($"'{wrong}' is neither the name of a VM, nor the beginning of one followed by *")
+            : patterns;
+    }
+
+    private static RefusedException Invalid(string message) => new(ErrorCode.InvalidArgument, message, next: "kctl create user --help");
+}
+
+/// <param name="Slot">Selects the setting with the <see cref="LoginSession"/>. Slots are reused, so that the catalog does not grow.</param>
+/// <param name="Node">The id of the only node that redeems the link.</param>
+internal sealed record LoginLink(int Slot, string Hash, DateTimeOffset ExpiresAt, string Node);
+
+/// <summary>A link that was used. It is stored apart from its user, so that a login on a node with a stale catalog cannot undo a deletion.</summary>
+/// <param name="TokenHash">Null after the logout.</param>
+internal sealed record LoginSession(string LinkHash, string? TokenHash, DateTimeOffset ExpiresAt);
+
+/// <summary>Unknown members are refused, because they may be limits that a newer version has added.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(Account))]
+[JsonSerializable(typeof(LoginSession))]
+internal sealed partial class AccountJson : JsonSerializerContext;

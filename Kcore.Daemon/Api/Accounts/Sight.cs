@@ -1,0 +1,30 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Reconciliation;
+
+namespace Kcore.Daemon.Api.Accounts;
+
+/// <summary>Tells which guests an account may know of.</summary>
+internal sealed class Sight(Account account, CatalogView view)
+{
+    private readonly Lazy<HashSet<string>> _others = new(() => new(
+        view.Vms.Select(v => v.Fact.Name).Concat(view.Nics.Select(n => n.Fact.Name)).Concat(view.Backups.Select(b => b.Vm)).Where(n => !account.Covers(n)),
+        StringComparer.OrdinalIgnoreCase));
+
+    private readonly Lazy<HashSet<string>> _otherAccounts =
+        new(() => [.. new StoredAccounts(view).All.Select(a => a.Name).Where(name => name != account.Name)]);
+
+    public Account Account => account;
+
+    /// <summary>Whether the subject of such a task is a VM.</summary>
+    public static bool IsVmTask(string? kind) => kind is "move" or "copy" or "snapshot" or "rollback" or "restore";
+
+    /// <summary>Whether a pattern of names can match a VM of the account.</summary>
+    public bool Overlaps(string pattern) => account.Vms is not { } own
+        || account.Covers(pattern.TrimEnd(GuestPattern.Wildcard))
+        || own.Any(p => GuestPattern.Matches(pattern, p.TrimEnd(GuestPattern.Wildcard)));
+
+    /// <summary>Whether a text names a guest that the account does not cover, or the token of somebody else.</summary>
+    public bool NamesOthers(string text) => FindingText.Words(text) is var words
+        && (words.Any(_others.Value.Contains) || words.Zip(words.Skip(1)).Any(pair => pair.First == "token" && _otherAccounts.Value.Contains(pair.Second)));
+}

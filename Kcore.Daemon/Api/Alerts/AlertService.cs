@@ -1,0 +1,105 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
+
+namespace Kcore.Daemon.Api.Alerts;
+
+/// <summary>Creates, lists and deletes alerts.</summary>
+internal sealed class AlertService(
+    LocalNode self, ICatalog catalog, AlertStore store, AlertDelivery delivery, Webhook webhook, EventLog events, TimeProvider time)
+{
+    /// <summary>Each alert has an outbox in the catalog, which all nodes keep in memory.</summary>
+    private const int AlertsMax = 8;
+
+    public ImmutableArray<AlertSummary> List() =>
+    [
+        .. from alert in store.Current.Alerts
+           let incidents = store.Current.Incidents[alert.Id]
+           select new AlertSummary(
+               alert.Spec.Name,
+               AlertRequest.Redacted(alert.Spec.To),
+               alert.Spec.Heartbeat is { } heartbeat ? AlertRequest.Redacted(heartbeat) : null,
+               store.SenderOf(alert)?.Name,
+               incidents.Count(i => i is { Ended: null, Finding.Nature: null }),
+               incidents.Sum(i => i.Waiting))
+           {
+               Format = AlertRequest.RecipientsOf(alert.Spec.To) is null ? AlertFormat.Of(alert.Spec).Name : "mail",
+               Failure = delivery.FailureOf(alert)?.ForAdmin,
+           },
+    ];
+
+    /// <summary>A repeated request sends the test message again, so that a user can test each node.</summary>
+    public async Task<ChangeReceipt> CreateAsync(CreateAlertRequest request, CancellationToken token)
+    {
+        var alert = new Alert(AlertStore.NewId(), AlertRequest.Check(request), self.Name);
+        string name = alert.Spec.Name, to = AlertRequest.Redacted(alert.Spec.To);
+        Alert? present = Find(name);
+        if (present is not null && request.Format is null)
+        {
+            // The URL selects the format only for a new alert.
+            alert = alert with { Spec = alert.Spec with { Format = present.Spec.Format } };
+        }
+
+        if (present is not null && present.Spec != alert.Spec)
+        {
+            throw new RefusedException(ErrorCode.AlreadyExists, $"alert '{name}' exists already, with other settings", next: $"kctl delete alert {name}");
+        }
+
+        if (present is null && store.Current.Alerts.Length >= AlertsMax)
+        {
+            throw new RefusedException(ErrorCode.ResourceExhausted, $"a cluster can have at most {AlertsMax} alerts", next: "kctl get alerts");
+        }
+
+        if (alert.Spec.Format is { } format && OlderNodes.Below(AlertFormat.Level, catalog.Current.Current) is { } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version}, which cannot send the format {format}",
+                [$"upgrade kcored on {older.Name}, or use --format json"],
+                "kctl get nodes -o wide");
+        }
+
+        await TestAsync(alert, token);
+        if (present is null)
+        {
+            await store.SetAsync(name, alert, token);
+            events.Add("AlertCreated", $"alert '{name}' sends to {to}", self.Id.ToString());
+        }
+
+        string note = AlertRequest.RecipientsOf(to) is null
+            ? $"a test message was sent to {to} in the format {AlertFormat.Of(alert.Spec).Name}; check that it is shown"
+            : $"a test message to {to} was handed to sendmail; check that it arrives";
+        return new ChangeReceipt(present is null ? "created" : "unchanged", "Alert", name, self.Name) { Warnings = [note] };
+    }
+
+    private async Task TestAsync(Alert alert, CancellationToken token)
+    {
+        if (alert.Spec.Heartbeat is { } url && await webhook.GetAsync(new Uri(url), token) is { } cause)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {self.Name} cannot send the heartbeat to {AlertRequest.Redacted(url)}: {cause.ForAdmin}");
+        }
+
+        if (await delivery.SendAsync(alert, AlertMessage.Test(alert.Id, alert.Spec.Name, self.Name, time.GetUtcNow()), token) is { } failure)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {self.Name} cannot send the test message to {AlertRequest.Redacted(alert.Spec.To)}: {failure.ForAdmin}",
+                failure.IsAboutContent ? [$"the format was {AlertFormat.Of(alert.Spec).Name}; --format selects another one", "nothing was changed"]
+                    : ["nothing was changed"],
+                failure.Reason == Sendmail.Missing ? "apt-get install msmtp-mta" : null);
+        }
+    }
+
+    public async Task<ChangeReceipt> DeleteAsync(string text, CancellationToken token)
+    {
+        string name = Find(text.Trim())?.Spec.Name
+            ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{text.Trim()}' does not exist", next: "kctl get alerts");
+        await store.SetAsync(name, null, token);
+        events.Add("AlertDeleted", $"alert '{name}' deleted", self.Id.ToString());
+        return new ChangeReceipt("deleted", "Alert", name, self.Name);
+    }
+
+    private Alert? Find(string name) => store.Current.Alerts.FirstOrDefault(a => a.Spec.Name == name);
+}

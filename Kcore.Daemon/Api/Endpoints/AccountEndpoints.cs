@@ -1,0 +1,46 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Accounts;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Programs;
+using static Kcore.Daemon.Api.Requests.Audience;
+using static Kcore.Daemon.Api.Requests.Declaration;
+
+namespace Kcore.Daemon.Api.Endpoints;
+
+/// <summary>The routes of users, tokens and logins.</summary>
+internal sealed class AccountEndpoints(AccountService accounts) : IApiEndpoints
+{
+    public IEnumerable<ApiRoute> Declare() =>
+    [
+        Post<LoginRequest, LoginReply>(Anybody, "/v1/login", "logIn", "Exchanges the code of a login link for a token, once.")
+            .Answers((call, request) => accounts.LoginAsync(request, call.Token)).Shows(Shown.All),
+        Post<ChangeReceipt>(Viewer, "/v1/logout", "logOut", "Revokes the token of the request.")
+            .Answers(call => accounts.LogoutAsync(GrantOf(call), call.Token)).Shows(Shown.All) with { Revokes = true },
+        Get<AccountInfo>(Viewer, "/v1/whoami", "whoAmI", "Returns name, role and VMs of the caller.")
+            .Answers(call => Describe(call.Caller)).Shows(Shown.All),
+        Get<ImmutableArray<AccountInfo>>(Admin, "/v1/users", "listUsers", "Lists the users.")
+            .Answers(_ => accounts.List(AccountKind.User)),
+        Post<CreateAccountRequest, AccountReceipt>(Admin, "/v1/users", "createUser", "Creates a user, or another login link for one.")
+            .Answers((call, request) => accounts.CreateAsync(AccountKind.User, request, call.Caller, call.Token)),
+        Delete<ChangeReceipt>(Admin, "/v1/users/{name}", "deleteUser", "Deletes a user with all links and logins.")
+            .Answers(call => accounts.DeleteAsync(AccountKind.User, call.Name, call.Token)) with { Revokes = true },
+        Get<ImmutableArray<AccountInfo>>(Admin, "/v1/tokens", "listTokens", "Lists the tokens, without their secrets.")
+            .Answers(_ => accounts.List(AccountKind.Token)),
+        Post<CreateAccountRequest, AccountReceipt>(Admin, "/v1/tokens", "createToken", "Creates a token.")
+            .Answers((call, request) => accounts.CreateAsync(AccountKind.Token, request, call.Caller, call.Token)),
+        Patch<RenewTokenRequest, ChangeReceipt>(Admin, "/v1/tokens/{name}", "renewToken", "Gives a token another end. Its secret stays the same.")
+            .Answers((call, request) => accounts.RenewAsync(call.Name, request, call.Caller, call.Token)),
+        Delete<ChangeReceipt>(Admin, "/v1/tokens/{name}", "deleteToken", "Revokes a token.")
+            .Answers(call => accounts.DeleteAsync(AccountKind.Token, call.Name, call.Token)) with { Revokes = true },
+    ];
+
+    private static Grant GrantOf(ApiCall call) =>
+        call.Caller?.Grant ?? throw new RefusedException(ErrorCode.FailedPrecondition, "the request has no token to revoke");
+
+    private static AccountInfo Describe(ApiCaller? caller) => caller?.Grant is { } grant
+        ? grant.Account.Describe() with { ExpiresAt = grant.ExpiresAt }
+        : new AccountInfo(SystemUser.NameOf(caller?.UserId ?? ApiCaller.Nobody), Account.NameOf(Role.Admin), null, null);
+}

@@ -1,0 +1,88 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Seed;
+using Kcore.Gossip;
+using Kcore.Transfers.Clones;
+using static Kcore.Daemon.Api.Requests.Audience;
+using static Kcore.Daemon.Api.Requests.Declaration;
+
+namespace Kcore.Daemon.Api.Endpoints;
+
+/// <summary>Clones a VM, in a task of the node that gets the clone.</summary>
+internal sealed class CloneEndpoints(
+    LocalNode self, CatalogHub catalog, VmReports reports, TargetNode target, NodeProxy proxy, TaskBoard tasks, TransferWorkers workers) : IApiEndpoints
+{
+    /// <summary>The first feature level whose nodes have this route, and the first whose nodes accept other settings.</summary>
+    private const int Level = 13, SettingsLevel = 15;
+
+    public IEnumerable<ApiRoute> Declare() =>
+    [
+        Post<CopyVmRequest, VmProgress>(Operator, "/v1/vms/{name}/copy", "copyVm",
+            "Clones a VM in a task, by default on its node. `settings` has what differs from the original.")
+            .Writes(CopyAsync),
+    ];
+
+    /// <exception cref="RefusedException">InvalidArgument or PermissionDenied.</exception>
+    private static CreateVmRequest SettingsOf(CopyVmRequest request, string name, PathCaller? caller)
+    {
+        CreateVmRequest settings = request.Settings ?? new CreateVmRequest { Name = name };
+        if (settings.Name?.Trim() != name || settings is not { TargetNode: null, AnyNode: null, Disks: null })
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "the settings of a clone must have its name, and neither a node nor disks");
+        }
+
+        // The worker of such a caller runs as root.
+        if (caller is null && (settings.Isos ?? []).Any(iso => iso.Image?.StartsWith('/') == true))
+        {
+            throw new RefusedException(ErrorCode.PermissionDenied, "only root can use a file of another node as the ISO file of a clone");
+        }
+
+        return GuestPassword.Hashed(settings) with { Name = name, DesiredState = request.Stopped == true ? "stopped" : settings.DesiredState };
+    }
+
+    private async Task CopyAsync(ApiCall call, CopyVmRequest request)
+    {
+        string original = call.Name, name = ObjectName.Check(request.Name, "VM");
+        string source = string.IsNullOrWhiteSpace(request.Snapshot) ? original : $"{original}/{ObjectName.Check(request.Snapshot, "snapshot")}";
+        NodeId home = reports.Locate(original).Node;
+        NodeId node = string.IsNullOrWhiteSpace(request.TargetNode) ? home : target.Other(request.TargetNode) ?? self.Id;
+        if (node != self.Id)
+        {
+            CheckVersion(node, request is { Settings: null, AllowSpoofing: null } ? Level : SettingsLevel, name, source);
+            await proxy.ForwardAsync(call.Http, node, $"VM '{name}'", request with { TargetNode = node.ToString() }, ApiJson.Default.CopyVmRequest);
+            return;
+        }
+
+        PathCaller? caller = call.Caller?.ForPaths;
+        var order = new WorkerOrder { Cloning = new CloneJob(source, SettingsOf(request, name, caller)) { AllowSpoofing = request.AllowSpoofing } };
+        var grant = new JobGrant(EventActors.Current, [original, name])
+        {
+            Owner = caller is var (user, group) ? (user, group) : default,
+            ChangesNetworks = request.Settings?.Nics is not null,
+        };
+        await call.FollowAsync(tasks.Start(new TaskPlan("copy", name, $"copy VM {source} to {name}", async (task, token) =>
+        {
+            task.Report(new VmProgress { State = "Copying" });
+            task.Keep(new VmProgress { Vm = (await workers.RunAsync(order, grant, task, token)).Vm });
+        })));
+    }
+
+    private void CheckVersion(NodeId node, int level, string name, string source)
+    {
+        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { } older && older.Level < level)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version}, which copies VMs only with kctl",
+                [$"upgrade kcored on {older.Name}, or run the command there"],
+                $"kctl create vm {name} --from {source}");
+        }
+    }
+}

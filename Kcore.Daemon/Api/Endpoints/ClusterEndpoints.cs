@@ -1,0 +1,50 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Departures;
+using Kcore.Daemon.Api.Networks;
+using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Api.Web;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Networks;
+using static Kcore.Daemon.Api.Requests.Audience;
+using static Kcore.Daemon.Api.Requests.Declaration;
+
+namespace Kcore.Daemon.Api.Endpoints;
+
+/// <summary>The routes of the cluster as a whole: members, settings, keys, joining and recovery.</summary>
+internal sealed class ClusterEndpoints(
+    ClusterReports cluster, NetworkService networks, AddressDecisions addresses, KeyReports keys, NodeDepartures departures, HttpsSetting https,
+    ClusterAddressSetting address) : IApiEndpoints
+{
+    public IEnumerable<ApiRoute> Declare() =>
+    [
+        Get<ClusterReport>(Viewer, "/v1/cluster", "getCluster", "Asks the leader for voters and learners, and how many may fail.")
+            .Answers(async call => await cluster.ReportAsync(call.Token) with { Https = https.Report(), Address = address.Report() }).Shows(Shown.All),
+        Post<ClusterSettingsRequest, ChangeReceipt>(Admin, "/v1/cluster/settings", "setCluster", "Changes a setting of the cluster.")
+            .Answers((call, request) => SetAsync(request, call.Caller, call.Token)),
+        Post<TransferLeaderRequest, ChangeReceipt>(Admin, "/v1/cluster/transfer-leader", "transferLeader", "Makes another voter the leader.")
+            .Answers((call, request) => cluster.TransferLeaderAsync(request, call.Token)),
+        Post<ChangeReceipt>(Admin, "/v1/cluster/recover-finalize", "finalizeRecovery", "Releases the addresses that `kcored recover` holds back.")
+            .Answers(call => addresses.FinishRecoveryAsync(call.Token)),
+        Get<ClusterKeys>(Admin, "/v1/cluster/keys", "listKeys", "Tells which node has which cluster key, without the keys themselves.")
+            .Answers(_ => keys.Report()),
+        Post<RotateKeyRequest, ClusterKeys>(Admin, "/v1/cluster/keys", "rotateKey", "Starts a rotation of the cluster key.")
+            .Answers((_, request) => keys.Rotate(request)),
+        Post<JoinTokenReply>(Admin, "/v1/cluster/token", "getJoinToken", "Returns the token for another node, which contains the cluster key.")
+            .Answers(_ => keys.Token()),
+        Post<JoinClusterRequest, ChangeReceipt>(Admin, "/v1/cluster/join", "joinCluster", "Moves this node into the cluster of a token.")
+            .Answers((_, request) => keys.Join(request) is var receipt && departures.JoinAnew() ? receipt with { Verb = "joining" } : receipt),
+        Get<ImmutableArray<LanNeighbour>>(Admin, "/v1/neighbours", "listNeighbours", "Lists the nodes on the LAN, also of other clusters.")
+            .Answers(_ => keys.Neighbours()),
+    ];
+
+    private Task<ChangeReceipt> SetAsync(ClusterSettingsRequest request, ApiCaller? caller, CancellationToken token) => request switch
+    {
+        { Https: null, Address: null, Url: null } => networks.SetAsync(request, token),
+        { Https: { } port } when request == new ClusterSettingsRequest { Https = port } => https.SetAsync(port, token),
+        { Url: { } url } when request == new ClusterSettingsRequest { Url = url } => https.SetUrlAsync(url, token),
+        { Address: { } text } when request == new ClusterSettingsRequest { Address = text } => address.SetAsync(text, caller, token),
+        _ => throw new RefusedException(ErrorCode.InvalidArgument, "the request has two settings", ["each setting needs a request of its own"]),
+    };
+}

@@ -1,0 +1,50 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms;
+using Microsoft.AspNetCore.Http;
+using static Kcore.Daemon.Api.Requests.Audience;
+using static Kcore.Daemon.Api.Requests.Declaration;
+
+namespace Kcore.Daemon.Api.Endpoints;
+
+/// <summary>The routes of data disks and detached disks.</summary>
+internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, DiskLists lists, NodeProxy proxy, TargetNode target) : IApiEndpoints
+{
+    public IEnumerable<ApiRoute> Declare() =>
+    [
+        Get<DiskReport>(Viewer, "/v1/disks?vm&local!", "listDisks",
+            "Lists the disks of VMs and the kept ones. `state` is `Attached`, `Waiting`, `Detaching` or `Kept`. `formerVm` had a kept disk last.")
+            .Answers(call => lists.ListAsync(call.Text("vm"), call.Flag("local"), call.Caller, call.Token)).Shows(Shown.Disks),
+        Post<AttachDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks", "attachDisk", "Attaches a new disk, or with `from` a kept one.")
+            .Answers((call, request) => disks.AttachAsync(call.Name, request, call.Token)).Through(vmRoutes.OwnerAsync),
+        Patch<SetDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks/{disk}", "setDisk", "Enlarges a data disk.")
+            .Answers((call, request) => disks.SetAsync(call.Name, call.Value("disk"), request, call.Token)).Through(vmRoutes.OwnerAsync),
+        Delete<DiskInfo>(Operator, "/v1/vms/{name}/disks/{disk}", "detachDisk",
+            "Detaches and keeps a data disk. Its state is `Detaching` while the guest uses it, or `Lost` if its file was missing.")
+            .Answers(call => disks.DetachAsync(call.Name, call.Value("disk"), call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmDiskDetached"),
+        Delete<ChangeReceipt>(Operator, "/v1/kept-disks/{disk}?targetNode", "deleteKeptDisk", "Deletes a kept disk with its data.")
+            .Answers(call => disks.Delete(call.Value("disk"))).Through(HolderAsync).Shows(Shown.All),
+    ];
+
+    /// <summary>Leads a request to the node of a kept disk. If several have one with this name, the request must name the node.</summary>
+    private async Task HolderAsync(HttpContext context, RequestDelegate serve)
+    {
+        var call = new ApiCall(context);
+        string name = call.Value("disk");
+        string? node = call.Text("targetNode");
+        if (string.IsNullOrWhiteSpace(node))
+        {
+            DiskInfo[] found = [.. (await lists.KeptAsync(name, call.Caller, call.Token)).DistinctBy(d => d.Node)];
+            node = found.Length <= 1 ? found.FirstOrDefault()?.Node : throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"{found.Length} nodes have a kept disk '{name}'",
+                [.. found.Select(d => d.Node)],
+                $"kctl delete disk {name} --target-node {found[0].Node}");
+        }
+
+        await (target.Other(node) is { } other ? proxy.ForwardAsync(context, other, $"disk '{name}'") : serve(context));
+    }
+}

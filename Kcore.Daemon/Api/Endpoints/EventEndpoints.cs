@@ -1,0 +1,79 @@
+using System.Globalization;
+using System.Text.Json;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Hosting;
+using static Kcore.Daemon.Api.Requests.Audience;
+using static Kcore.Daemon.Api.Requests.Declaration;
+
+namespace Kcore.Daemon.Api.Endpoints;
+
+/// <summary>The routes of events.</summary>
+internal sealed class EventEndpoints(TargetNode target, EventLog events, EventReports recent, IHostApplicationLifetime daemon) : IApiEndpoints
+{
+    private const int EventPage = 500;
+
+    public IEnumerable<ApiRoute> Declare() =>
+    [
+        Get<EventInfo>(Viewer, "/v1/events?since&follow!&targetNode", "streamEvents", "Sends the events of a node after the sequence number `since`.")
+            .Writes(call => EventsAsync(call.Http)).Through(target.Named("these events")).Shows(Shown.Event),
+        Get<EventReport>(Viewer, "/v1/events/recent?all!&brief!&limit&vm&targetNode", "listEvents",
+            "Lists the latest events of a node or all nodes, oldest first. `limit` is 200 by default, and at most 1000.")
+            .Answers(call => recent.ReportAsync(call.Http, call.Caller, call.Token)).Through(target.Named("these events")).Shows(Shown.Events),
+    ];
+
+    /// <summary>Sends one JSON object per line: the stored events, and with <c>follow=true</c> also new ones as they occur.</summary>
+    private async Task EventsAsync(HttpContext context)
+    {
+        string? from = context.Request.Query["since"];
+        long since = 0;
+        if (!string.IsNullOrEmpty(from) && !long.TryParse(from, NumberStyles.None, CultureInfo.InvariantCulture, out since))
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "since is not the sequence number of an event");
+        }
+
+        bool follow = context.Flag("follow");
+        context.Response.ContentType = ProgressLines.MediaType;
+
+        // A client that follows events must not delay the shutdown of the daemon.
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
+        CancellationToken gone = ended.Token;
+        using IDisposable? following = follow ? events.Follow() : null;
+        try
+        {
+            while (true)
+            {
+                (_, long revision) = events.Latest.Read();
+                List<EventInfo> page = events.Since(since, EventPage);
+                foreach (EventInfo item in page)
+                {
+                    await JsonSerializer.SerializeAsync(context.Response.Body, item, ApiJson.Default.EventInfo, gone);
+                    await context.Response.Body.WriteAsync("\n"u8.ToArray(), gone);
+                    since = item.Sequence;
+                }
+
+                await context.Response.Body.FlushAsync(gone);
+                if (page.Count == EventPage)
+                {
+                    continue;
+                }
+
+                if (!follow)
+                {
+                    return;
+                }
+
+                await events.Latest.ChangedSince(revision, gone);
+            }
+        }
+        catch (OperationCanceledException) when (gone.IsCancellationRequested)
+        {
+            // The client closed the connection, or the daemon stops.
+        }
+    }
+}

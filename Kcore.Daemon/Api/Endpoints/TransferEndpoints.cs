@@ -1,0 +1,80 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Backups;
+using Kcore.Daemon.Vms.Files;
+using Microsoft.AspNetCore.Http;
+using static Kcore.Daemon.Api.Requests.Audience;
+using static Kcore.Daemon.Api.Requests.Declaration;
+
+namespace Kcore.Daemon.Api.Endpoints;
+
+/// <summary>The routes on which restores, clones and imports send disks: for a new VM (uploads), or for one that exists (transfers).</summary>
+internal sealed class TransferEndpoints(VmRoutes vmRoutes, TargetNode target, DiskWriter writer, VmRestores restores, LocalNode self, TimeProvider time)
+    : IApiEndpoints
+{
+    public IEnumerable<ApiRoute> Declare() =>
+    [
+        Upgrade(Admin, "/v1/disks/{name}?id&bytes&disk&storage&targetNode", "uploadDisk", "Receives a disk for a new VM by the protocol `nbd`.")
+            .Writes(UploadAsync).Through(target.Named("this disk")).OnlyWith("disk", "storage"),
+        Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}/tpm?id&targetNode", "uploadTpm", "Receives the state of the TPM for a new VM.")
+            .Answers((call, _) => ReceiveAsync(call, tpm => restores.ReceiveTpm(call.Name, IdOf(call), tpm))).Through(target.Named("this disk")),
+        Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}?id&image&instance&uuid&backup&copyOf&targetNode", "completeUpload",
+            "Completes the disks of a new VM with its UEFI variables.")
+            .Answers((call, _) => ReceiveAsync(call, variables => Complete(call, variables))).Through(target.Named("this disk")),
+        Delete<ChangeReceipt>(Admin, "/v1/disks/{name}?id&targetNode", "cancelUpload", "Removes the disks that were received for a new VM.")
+            .Answers(Cancel).Through(target.Named("this disk")),
+        Upgrade(Admin, "/v1/vms/{name}/transfers/{id}?disk*&bytes*&data*&keepAs", "beginTransfer",
+            "Keeps empty disks for a VM while the connection lasts. The protocol is `nbd`.")
+            .Writes(call => HeldConnection.ServeAsync(call, time, accept =>
+                restores.HoldAsync(call.Name, call.Value("id"), DisksIn(call.Query), call.Query["keepAs"], accept, call.Token)))
+            .Through(vmRoutes.OwnerAsync),
+        Upgrade(Admin, "/v1/vms/{name}/transfers/{id}/{disk}", "transferDisk", "Receives a disk of a transfer by the protocol `nbd`.")
+            .Writes(call => restores.ServeAsync(call.Name, call.Value("id"), call.Value("disk"), Accept(call), call.Token)).Through(vmRoutes.OwnerAsync),
+        Post<Stream, ChangeReceipt>(Admin, "/v1/vms/{name}/transfers/{id}/tpm", "transferTpm", "Receives the state of the TPM of a transfer.")
+            .Answers((call, _) => ReceiveAsync(call, tpm => restores.AddTpm(call.Name, call.Value("id"), tpm))).Through(vmRoutes.OwnerAsync),
+        Post<Stream, ChangeReceipt>(Admin, "/v1/vms/{name}/transfers/{id}", "completeTransfer",
+            "Receives the UEFI variables, and makes the disks a snapshot or a kept disk.")
+            .Answers(async (call, _) => Receipt("received", await restores.CompleteAsync(call.Name, call.Value("id"), await call.BytesAsync(), call.Token)))
+            .Through(vmRoutes.OwnerAsync),
+    ];
+
+    private static string IdOf(ApiCall call) => call.Text("id") ?? "";
+
+    private static Func<Task<Stream>> Accept(ApiCall call) => () => call.SwitchToAsync(Routes.DiskProtocol);
+
+    private static ImmutableArray<IncomingDisk> DisksIn(IQueryCollection query) =>
+        query["disk"].Count == query["bytes"].Count && query["disk"].Count == query["data"].Count
+            ? [.. query["disk"].Zip(query["bytes"], query["data"])
+                .Select(d => new IncomingDisk(d.First ?? "", ApiQuery.Bytes("bytes", d.Second), ApiQuery.Bytes("data", d.Third)))]
+            : throw new RefusedException(ErrorCode.InvalidArgument, "each 'disk' in the query needs one 'bytes' and one 'data'");
+
+    private Task UploadAsync(ApiCall call)
+    {
+        long bytes = ApiQuery.Bytes("bytes", call.Text("bytes"));
+        return call.Query["disk"] is [{ } disk]
+            ? writer.ServeDataDiskAsync(call.Name, IdOf(call), disk, call.Query["storage"], bytes, Accept(call), call.Token)
+            : writer.ServeAsync(call.Name, IdOf(call), bytes, Accept(call), call.Token);
+    }
+
+    private void Complete(ApiCall call, byte[] uefiVariables) => writer.Complete(
+        call.Name, IdOf(call), call.Text("image") ?? "", call.Query["instance"], uefiVariables, call.Query["uuid"],
+        new DiskOrigin(call.Query["backup"], call.Query["copyOf"]));
+
+    private ChangeReceipt Cancel(ApiCall call)
+    {
+        writer.Forget(call.Name, IdOf(call));
+        return Receipt("deleted", call.Name);
+    }
+
+    private async Task<ChangeReceipt> ReceiveAsync(ApiCall call, Action<byte[]> store)
+    {
+        store(await call.BytesAsync());
+        return Receipt("received", call.Name);
+    }
+
+    private ChangeReceipt Receipt(string verb, string name) => new(verb, "Disk", name, self.Name);
+}

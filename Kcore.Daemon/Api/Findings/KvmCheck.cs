@@ -1,0 +1,16 @@
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Api.Findings;
+
+/// <summary>Finds the VMs that QEMU emulates, because the host has no usable KVM.</summary>
+internal sealed class KvmCheck(VmTable table) : IFindingSource
+{
+    private const string Text =
+        "failed to use KVM, so the VMs run 10 to 30 times slower: switch virtualization on in the firmware of the host, and restart them";
+
+    public IEnumerable<Finding> Findings =>
+        table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Hypervisor: HypervisorKind.QemuTcg }).Select(v => v.Name).ToArray() is [_, ..] vms
+            ? [new Finding(new("kvm", "missing"), Severity.Warning, Text, "lscpu") { Vms = vms }]
+            : [];
+}

@@ -1,0 +1,80 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Tasks;
+using Kcore.Daemon.Vms.Running;
+
+namespace Kcore.Daemon.Api.Findings;
+
+/// <summary>
+/// Shows some events as findings for an hour. Kcore has dealt with them, so nothing lasts that another finding could report, but people must learn of them.
+/// </summary>
+internal sealed class RecentEvents : IFindingSource
+{
+    public static readonly TimeSpan Shown = TimeSpan.FromHours(1);
+
+    /// <summary>The number of stored events that are read at the start, and of events that are kept.</summary>
+    private const int Remembered = 500;
+
+    private readonly ICatalog _catalog;
+    private readonly TimeProvider _time;
+    private ImmutableList<EventInfo> _events = [];
+
+    public RecentEvents(EventLog events, ICatalog catalog, TimeProvider time)
+    {
+        (_catalog, _time) = (catalog, time);
+        events.Last(Remembered, vm: null).AsEnumerable().Reverse().ToList().ForEach(Take);
+        events.Observe(Take);
+    }
+
+    public IEnumerable<Finding> Findings => _events.IsEmpty
+        ? []
+        : Of(_events.Where(e => (_time.GetUtcNow() - e.Time).Duration() < Shown), vm => _catalog.Current.Current.View.Vms.Any(v => v.Fact.Name == vm));
+
+    /// <param name="events">Oldest first.</param>
+    /// <param name="exists">Whether a VM of this name still exists.</param>
+    internal static IEnumerable<Finding> Of(IEnumerable<EventInfo> events, Func<string, bool> exists) =>
+        from item in events
+        where item.Type == TaskJournal.Interrupted || VmOf(item) is not { } vm || exists(vm)
+        group item by KeyOf(item)!.Value into same
+        select FindingOf(same.Key, [.. same]) with { Nature = FindingNature.Event };
+
+    private static string? VmOf(EventInfo item) => item.Details.GetValueOrDefault("vm");
+
+    /// <returns>Null for the events that are no findings.</returns>
+    private static FindingKey? KeyOf(EventInfo item) => item.Type switch
+    {
+        CrashWatch.Crashed => FindingKey.OfVm("crashed", VmOf(item) ?? ""),
+        "VmTakenOver" when item.Details.GetValueOrDefault("from") is { } node => FindingKey.OfNode("vms", "failed-over", node),
+        BootRecord.Unclean => FindingKey.OfNode("host", "unclean-start", item.Reporter),
+        TaskJournal.Interrupted => new FindingKey("tasks", "interrupted", $"task/{item.Details.GetValueOrDefault("task")}"),
+        _ => null,
+    };
+
+    private static Finding FindingOf(FindingKey key, EventInfo[] same)
+    {
+        EventInfo last = same[^1];
+        string at = last.Time.UtcDateTime.ToString("HH:mm 'UTC'", CultureInfo.InvariantCulture);
+        string[] vms = [.. same.Select(VmOf).OfType<string>().Distinct(StringComparer.Ordinal)];
+        string times = same.Length == 1 ? $"at {at}" : $"{same.Length} times within an hour, last at {at}";
+        (string text, string next) = key.Kind switch
+        {
+            "failed-over" => ($"failover from node {last.Details["from"]} at {at}: {string.Join(", ", vms.Select(vm => $"VM {vm}"))}", "kctl get vms"),
+            "crashed" => ($"{last.Message} ({times})", $"kctl describe vm {vms[0]}"),
+            "interrupted" => ($"{last.Message} ({times})", "kctl get tasks"),
+            _ => ($"{last.Message} ({times})", "kctl get vms"),
+        };
+        return new Finding(key, Severity.Warning, text, next) { Vms = vms };
+    }
+
+    private void Take(EventInfo item)
+    {
+        if (KeyOf(item) is not null)
+        {
+            ImmutableInterlocked.Update(ref _events, all => (all.Count < Remembered ? all : all.RemoveAt(0)).Add(item));
+        }
+    }
+}

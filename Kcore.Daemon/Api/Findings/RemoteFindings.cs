@@ -1,0 +1,50 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Findings;
+
+/// <summary>Reads the findings of the other nodes from the catalog, and words them for a user of this node.</summary>
+internal static class RemoteFindings
+{
+    /// <summary>Commands that do the same on every node. All others must run on the node that has the problem.</summary>
+    private static readonly ImmutableArray<string> Anywhere =
+        ["describe vm ", "set vm ", "failover vm ", "node drain ", "cluster set ", "get vms", "get nodes", "get disks", "get tasks", "top"];
+
+    /// <summary>Omits nodes that are dead or have left, because their findings are stale.</summary>
+    public static IEnumerable<FindingInfo> Of(CatalogSnapshot now, NodeId self) =>
+        from member in now.Gossip.Members.Members
+        where member.Id != self && member.Status is MemberStatus.Alive or MemberStatus.Suspect && now.View.Nodes.ContainsKey(member.Id)
+        from fact in FactsOf(now.View.Origins[member.Id])
+        orderby member.Name, fact.Slot
+        select FindingInfos.Of(FindingOf(fact, member), member.Name);
+
+    private static Finding FindingOf(FindingFact fact, Member node) => new(fact.Key(), fact.Severity, TextOf(fact, node), NextOf(fact, node))
+    {
+        Nature = fact.Nature,
+        Vms = fact.Vms?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? (fact.Key().Vm is { } vm ? [vm] : []),
+    };
+
+    /// <summary>An older version publishes no findings, so only the states of its VMs are known.</summary>
+    private static IEnumerable<FindingFact> FactsOf(OriginFacts origin) => origin.Node is { Level: >= FindingFact.Level }
+        ? origin.Findings
+        : origin.Vms.Select(v => v.Fact)
+            .Where(vm => vm is { State: VmState.Failed or VmState.Paused, Reason: not null })
+            .Select(vm => new FindingFact(0, "vms", Severity.Failure, $"VM {vm.Name} is {vm.State}: {vm.Reason}", $"kctl describe vm {vm.Name}"));
+
+    private static string TextOf(FindingFact fact, Member node) =>
+        fact.Text.StartsWith($"node {node.Name} ", StringComparison.Ordinal) ? fact.Text : $"node {node.Name}: {fact.Text}";
+
+    /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
+    private static string? NextOf(FindingFact fact, Member node) => fact switch
+    {
+        { Remedy: { } next } when Anywhere.Any(command => next.StartsWith("kctl " + command, StringComparison.Ordinal)) => next,
+        { Remedy: { } local } => $"ssh root@{node.Endpoint.Address} {KctlCommand.Quoted(local)}",
+        _ => null,
+    };
+}

@@ -1,0 +1,85 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Vms;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Findings;
+
+/// <summary>Tells what has happened to each VM of a dead node. Pure.</summary>
+/// <param name="findings">The nodes of the replicas report the VMs that do not fail over by themselves.</param>
+internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> findings)
+{
+    public const string FailingOver = "failing-over";
+
+    private const int NamesMax = 30;
+
+    /// <summary>The words for one VM and for several, with the most urgent state first.</summary>
+    private static readonly (string State, string One, string Several)[] Texts =
+    [
+        ("down", "is down", "are down"),
+        (FailingOver, "is failing over to node", "are failing over to node"),
+        ("restarted", "has restarted on node", "have restarted on node"),
+        ("restored", "was restored on node", "were restored on node"),
+        ("unknown", "probably still runs, because the host answers pings", "probably still run, because the host answers pings"),
+        ("moved", "is stopped, and is now on node", "are stopped, and are now on node"),
+        ("stopped", "was stopped, and cannot start without its node", "were stopped, and cannot start without their node"),
+    ];
+
+    private readonly ILookup<string, HostedVm> _live =
+        now.View.Vms.Where(vm => now.MemberOf(vm.Node) is { IsActive: true }).ToLookup(vm => vm.Fact.Name, StringComparer.Ordinal);
+
+    /// <summary>Returns one line for all VMs with the same fate, and one for each VM that has a command.</summary>
+    public static IEnumerable<string> Lines(IEnumerable<AffectedVm> vms) =>
+        from vm in vms
+        orderby Array.FindIndex(Texts, t => t.State == vm.State)
+        group vm.Name by (vm.State, vm.Node, vm.Action?.Command) into same
+        select Sentence([.. same], same.Key.State, same.Key.Node) + (same.Key.Command is { } command ? $": {command}" : "");
+
+    /// <param name="hostAnswers">Whether only the daemon of the node is gone. Its guests then keep running.</param>
+    public IEnumerable<AffectedVm> Of(NodeId node, bool hostAnswers) =>
+        from vm in now.View.Origins.GetValueOrDefault(node)?.Vms ?? []
+        orderby vm.Fact.Name
+        let fate = FateOf(vm.Fact, hostAnswers)
+        select new AffectedVm(vm.Fact.Name, fate.State)
+        {
+            Node = fate.Node,
+            Text = Sentence([vm.Fact.Name], fate.State, fate.Node),
+            Action = FindingActions.Of(fate.Next),
+        };
+
+    private static string Sentence(string[] names, string state, string? node)
+    {
+        (_, string one, string several) = Array.Find(Texts, t => t.State == state);
+        string list = string.Join(", ", names.Take(NamesMax)) + (names.Length > NamesMax ? $" and {names.Length - NamesMax} more" : "");
+        return $"{(names.Length == 1 ? $"VM {list} {one}" : $"VMs {list} {several}")} {node}".TrimEnd();
+    }
+
+    private (string State, string? Node, string? Next) FateOf(VmFact vm, bool hostAnswers)
+    {
+        if (_live[vm.Name].FirstOrDefault(v => v.Fact.Id == vm.Id || (v.Fact.Instance ?? vm.Instance) == vm.Instance) is { Fact: { } successor } taken)
+        {
+            string node = now.NameOf(taken.Node);
+            return successor.State switch
+            {
+                _ when successor.Id != vm.Id =>
+                    ("restored", node, successor.State == VmState.Stopped && vm.State != VmState.Stopped ? $"kctl start vm {vm.Name}" : null),
+                VmState.Starting => (FailingOver, node, null),
+                VmState.Failed or VmState.Paused => ("down", null, $"kctl describe vm {vm.Name}"),
+                VmState.Stopped when vm.State == VmState.Stopped => ("moved", node, null),
+                _ => ("restarted", node, null),
+            };
+        }
+
+        FindingInfo? stranded = findings.FirstOrDefault(f => f is { Kind: "stranded", Vms: [var only] } && only.Name == vm.Name);
+        ProtectionFact? row = now.View.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } found ? found : null;
+        NodeId? heir = row is null ? null : now.MemberOf(row.Owner) is { IsActive: true } ? row.Owner : row.IsComplete ? row.Copy : null;
+        bool mayFailOver = stranded is null && !findings.Any(f => f.Check == "quorum");
+        return mayFailOver && heir is { } next && now.MemberOf(next) is { IsActive: true } ? (FailingOver, now.NameOf(next), null)
+            : vm.State is VmState.Stopped or VmState.Failed ? ("stopped", null, stranded?.Next)
+            : hostAnswers && row is not { IsComplete: true } ? ("unknown", null, null)
+            : ("down", null, stranded?.Next ?? RestoreAdvice.ScheduleCommandFor(vm, now.View));
+    }
+}

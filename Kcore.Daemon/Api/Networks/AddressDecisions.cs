@@ -1,0 +1,97 @@
+using System.Net;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Catalog.View;
+using Kcore.Daemon.Ledger;
+using Kcore.Daemon.Ledger.Requests;
+using Kcore.Daemon.Ledger.State;
+using Kcore.Daemon.Storage.Events;
+
+namespace Kcore.Daemon.Api.Networks;
+
+/// <summary>Changes to the addresses of an overlay that an operator requests. Any node accepts them.</summary>
+internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, ConfirmedCatalog confirmed, ProposalClient proposals, QuorumMonitor quorum, EventLog events)
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+
+    /// <summary>Makes released addresses available for allocation again.</summary>
+    public async Task<ChangeReceipt> ReclaimAsync(string name, CancellationToken token)
+    {
+        Network network = Overlay(name);
+        await ProposeAsync(new LedgerCommand.Reclaim(network.Uid), network.Name, token);
+        events.Add("AddressesReclaimed", $"the released addresses of network '{network.Name}' can be assigned again, after 10 minutes", self.Id.ToString(), network.Name);
+        return new ChangeReceipt("reclaimed", "Network", network.Name, self.Name);
+    }
+
+    /// <summary>Releases orphaned leases, whose NIC no node knows.</summary>
+    public async Task<ReleasedOrphans> ReleaseOrphansAsync(string name, ReleaseOrphansRequest request, CancellationToken token)
+    {
+        Network network = Overlay(name);
+
+        // Read with a quorum: an outdated copy could show an address as orphaned that has been assigned again.
+        ConfirmedView view = await confirmed.ReadAsync(Patience, token);
+        if (view.Doubt is { } doubt)
+        {
+            throw quorum.NoQuorum($"nobody can tell which addresses of network '{network.Name}' are orphaned now", doubt);
+        }
+
+        CatalogSnapshot now = view.Snapshot;
+        LeaseFact[] leases =
+        [
+            .. now.View.Leases.Values.Where(l => l.Network == network.Uid).OrderBy(l => Ipv4.ToNumber(l.Address)),
+        ];
+        LeaseFact[] meant = request.Address is { } text ? [Held(text, network, leases, now)] : [.. leases.Where(l => l.Orphaned)];
+        foreach (LeaseFact lease in meant)
+        {
+            // Release by attachment id, because the address may belong to another NIC by now.
+            await ProposeAsync(new LedgerCommand.ReleaseOrphan(lease.AttachmentId), network.Name, token);
+            events.Add("AddressReleased", $"orphaned {lease.Address} of NIC {lease.NicName} released", lease.Node.ToString(), network.Name);
+        }
+
+        return new ReleasedOrphans(network.Name, [.. meant.Select(l => l.Address.ToString())]);
+    }
+
+    /// <summary>Frees the addresses that a recovery holds back. The operator confirms that no NIC uses an address that the log does not know.</summary>
+    public async Task<ChangeReceipt> FinishRecoveryAsync(CancellationToken token)
+    {
+        if (await proposals.ProposeAsync(new LedgerCommand.FinishRecovery(), Patience, token) is LedgerResult.Refused refused)
+        {
+            throw new RefusedException(refused.Code, refused.Text, next: "kctl cluster status");
+        }
+
+        events.Add("RecoveryFinalized", "the recovery is finished: the addresses that it had blocked can be assigned again, after 10 minutes", self.Id.ToString());
+        return new ChangeReceipt("finalized", "Recovery", self.Name, self.Name);
+    }
+
+    private static LeaseFact Held(string text, Network network, LeaseFact[] leases, CatalogSnapshot now)
+    {
+        if (!Ipv4Text.TryParse(text.Trim(), out IPAddress? address))
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "ip is not an IPv4 address");
+        }
+
+        LeaseFact lease = Array.Find(leases, l => l.Address.Equals(address))
+            ?? throw new RefusedException(ErrorCode.NotFound, $"nobody holds {address} on network '{network.Name}'", next: $"kctl get ips --network {network.Name}");
+        return lease.Orphaned ? lease : throw new RefusedException(
+            ErrorCode.FailedPrecondition,
+            $"{address} is held by NIC '{lease.NicName}' on node {now.NameOf(lease.Node)}, not orphaned",
+            next: $"kctl detach nic {lease.NicName} --network {network.Name}");
+    }
+
+    private Network Overlay(string name)
+    {
+        Network network = catalog.Current.Current.View.Copies(name.Trim(), self.Id)[0];
+        return network.Spec.Type == NetworkType.Vxlan ? network : throw new RefusedException(
+            ErrorCode.FailedPrecondition, $"the addresses of the {network.Spec.TypeName} network '{network.Name}' are not the cluster's to give");
+    }
+
+    private async Task ProposeAsync(LedgerCommand command, string network, CancellationToken token)
+    {
+        if (await proposals.ProposeAsync(command, Patience, token) is LedgerResult.Refused refused)
+        {
+            throw new RefusedException(refused.Code, refused.Text, [$"network: {network}"], $"kctl get ips --network {network}");
+        }
+    }
+}

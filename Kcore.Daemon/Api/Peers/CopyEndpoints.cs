@@ -1,0 +1,106 @@
+using System.Globalization;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+
+namespace Kcore.Daemon.Api.Peers;
+
+/// <summary>Routes on which the node of a protected VM writes the copy of its disk on this node (<see cref="ICopyHost"/>).</summary>
+internal sealed class CopyEndpoints(
+    LocalNode self, CopyIntake intake, CopyStore store, ReplicaConfirmations confirmations, ProtectionEnd end, VmOwnership ownership) : INodeEndpoints
+{
+    public const string Announcement = "/announcement";
+    public const string Report = "/report";
+    public const string Firmware = "/firmware";
+    public const string Confirmations = "/confirmations";
+    public const string Stop = "/stop";
+
+    private const string Root = "/v1/copies";
+
+    /// <summary>Precedes the id of the node that sends a request for all its VMs.</summary>
+    private const string OfNode = "/v1/copying-nodes";
+    private const string Copy = "/{copy}";
+    private const string DataDisks = "/disks/";
+
+    /// <summary>Limit in bytes for the record and the packed UEFI variables.</summary>
+    private const long MaxRecord = 3 * ArrivalEndpoints.MaxRecord;
+    private const long MaxReport = 64 * 1024;
+    private const long MaxConfirmations = CopyIntake.DisksOfOneNode * 1024;
+
+    public static string PathOf(UInt128 vm) => string.Create(CultureInfo.InvariantCulture, $"{Root}/{vm:x32}");
+
+    public static string PathOf(NodeId sender) => string.Create(CultureInfo.InvariantCulture, $"{OfNode}/{sender.Value:x32}");
+
+    public static string PathOf(UInt128 vm, UInt128? copy) => string.Create(CultureInfo.InvariantCulture, $"{PathOf(vm)}/{copy:x32}");
+
+    public static string PathOf(VmRecord vm) => PathOf(vm.Id, vm.Protection?.Copy);
+
+    /// <summary>Returns where a disk is copied.</summary>
+    public static string PathOf(VmRecord vm, string disk) => PathOf(vm) + (disk == VmDisk.Boot ? "" : DataDisks + disk);
+
+    /// <summary>Whether other nodes send this request every few seconds, so that it does not belong into the log.</summary>
+    public static bool IsRoutine(PathString path) =>
+        (path.StartsWithSegments(Root, StringComparison.Ordinal) || path.StartsWithSegments(OfNode, StringComparison.Ordinal))
+        && new[] { Report, Firmware, Confirmations }.Any(end => path.Value!.EndsWith(end, StringComparison.Ordinal));
+
+    public void Map(IEndpointRouteBuilder routes)
+    {
+        NodeRoutes.Map(routes.MapPost, OfNode, Confirmations, MaxConfirmations, async (context, _) =>
+        {
+            ReplicaReport[] reports = await ApiMessage.Body(context, CopyJson.Default.ReplicaReportArray);
+            await ApiMessage.Reply(context, await confirmations.ConfirmAsync(reports, context.RequestAborted), CopyJson.Default.ReplicaAnswerArray);
+        });
+        NodeRoutes.Map(routes.MapPost, OfNode, Stop, 0, async (context, id) =>
+        {
+            await end.NoteStopAsync(new NodeId(id), context.RequestAborted);
+            await ApiMessage.Reply(context, new CopyAnswer(null), CopyJson.Default.CopyAnswer);
+        });
+        NodeRoutes.Map(routes.MapGet, Root, "", 0, (context, id) => ApiMessage.Reply(context, ownership.HoldingOf(id), CopyJson.Default.VmHolding));
+        NodeRoutes.Map(routes.MapPost, Root, Copy + Announcement, MaxRecord, AnnounceAsync);
+        NodeRoutes.Map(routes.MapPost, Root, Copy + Firmware, MaxRecord, StoreFirmwareAsync);
+        NodeRoutes.Map(routes.MapGet, Root, Copy, 0, (context, id) => ServeAsync(context, id, VmDisk.Boot));
+        NodeRoutes.Map(routes.MapGet, Root, Copy + DataDisks + "{disk}", 0, (context, id) => ServeAsync(context, id, ApiMessage.Value(context, "disk")));
+        NodeRoutes.Map(routes.MapPost, Root, Copy + Report, MaxReport, async (context, id) =>
+        {
+            var report = new ReplicaReport(id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, CopyJson.Default.CopyReport));
+            await ApiMessage.Reply(context, await confirmations.AcceptAsync(report, context.RequestAborted), CopyJson.Default.CopyAnswer);
+        });
+
+        // The announcement of older versions. They send no history, so nothing here may be overwritten for them.
+        NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, (_, _) => throw new RefusedException(
+            ErrorCode.Unavailable, $"node {self.Name} keeps the copy only after an upgrade of kcored on the node of the VM", next: "kctl get nodes -o wide"));
+    }
+
+    /// <summary>For older nodes, which do not know <see cref="ReplicaStreams"/>.</summary>
+    private Task ServeAsync(HttpContext context, UInt128 id, string disk) => store.ServeAsync(
+        new ReplicaRequest(id, NodeRoutes.NumberOf(context, "copy"), disk),
+        () => ApiMessage.UpgradeAsync(context, Routes.DiskProtocol), context.RequestAborted);
+
+    private async Task StoreFirmwareAsync(HttpContext context, UInt128 id)
+    {
+        if (!NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, "the request does not name the node of the VM");
+        }
+
+        store.StoreFirmware(from, id, NodeRoutes.NumberOf(context, "copy"), await ApiMessage.Body(context, CopyJson.Default.FirmwareUpdate));
+        await ApiMessage.Reply(context, new CopyAnswer(null), CopyJson.Default.CopyAnswer);
+    }
+
+    private async Task AnnounceAsync(HttpContext context, UInt128 id)
+    {
+        CopyAnnouncement announcement = await ApiMessage.Body(context, CopyJson.Default.CopyAnnouncement);
+        if (VmJson.Read(announcement.Record) is not { } vm || vm.Id != id || !NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions", next: "kctl get nodes");
+        }
+
+        await ApiMessage.Reply(context, await intake.ReceiveAsync(from, vm, announcement, context.RequestAborted), CopyJson.Default.CopyBases);
+    }
+}

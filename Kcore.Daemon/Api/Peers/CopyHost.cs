@@ -1,0 +1,100 @@
+using System.Collections.Concurrent;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Protection;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Peers;
+
+/// <summary>Writes copies of disks on other nodes, by calling <see cref="CopyEndpoints"/> and <see cref="ReplicaStreams"/> there.</summary>
+internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy) : ICopyHost
+{
+    /// <summary>Requests for single VMs to one node at a time. The other connections are for users (<see cref="ForwardedRequests.MaxPerNode"/>).</summary>
+    private const int RequestsMax = 8;
+
+    private readonly ConcurrentDictionary<NodeId, SemaphoreSlim> _turns = [];
+
+    public Task<CopyBases> AnnounceAsync(NodeId node, VmRecord vm, CopyAnnouncement announcement, CancellationToken token) => PostAsync(
+        node, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Announcement}?from={self.Id}", announcement, CopyJson.Default.CopyAnnouncement,
+        CopyJson.Default.CopyBases, token);
+
+    public async Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token)
+    {
+        using Turn turn = await TakeTurnAsync(node, token);
+        if (IsOlder(node) && !isComparison)
+        {
+            NodeAnswer answer = await proxy.UpgradeAsync(node, CopyEndpoints.PathOf(vm, disk), Routes.DiskProtocol, token);
+            return new PeerConnection(answer.Body, answer);
+        }
+
+        byte[] request = JsonSerializer.SerializeToUtf8Bytes(
+            new ReplicaRequest(vm.Id, vm.Protection!.Copy, disk, isComparison), CopyJson.Default.ReplicaRequest);
+        NodeStream stream = await proxy.Streams.OpenReplicaAsync(node, request, token);
+        return new PeerConnection(stream.Stream, stream);
+    }
+
+    public Task<CopyAnswer> ReportAsync(NodeId node, VmRecord vm, CopyReport report, CancellationToken token) =>
+        ReportAsync(node, new ReplicaReport(vm.Id, vm.Protection!.Copy, report), token);
+
+    public async Task<ReplicaAnswer[]> ConfirmAsync(NodeId node, ReplicaReport[] reports, CancellationToken token)
+    {
+        if (IsOlder(node))
+        {
+            return await Task.WhenAll(reports.Select(report => ConfirmAsync(node, report, token)));
+        }
+
+        // The other node has the earlier epochs already.
+        ReplicaReport[] shortened =
+            [.. reports.Select(r => r.Report.History is { } history ? r with { Report = r.Report with { History = new DiskHistory([history.Last]) } } : r)];
+        return await proxy.SendAsync(
+            node, HttpMethod.Post, CopyEndpoints.PathOf(self.Id) + CopyEndpoints.Confirmations, shortened, CopyJson.Default.ReplicaReportArray,
+            CopyJson.Default.ReplicaAnswerArray, null, token);
+    }
+
+    public Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token) => PostAsync(
+        node, $"{CopyEndpoints.PathOf(vm)}{CopyEndpoints.Firmware}?from={self.Id}", update,
+        CopyJson.Default.FirmwareUpdate, CopyJson.Default.CopyAnswer, token);
+
+    public async Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token)
+    {
+        using Turn turn = await TakeTurnAsync(node, token);
+        return await proxy.SendAsync(node, HttpMethod.Get, CopyEndpoints.PathOf(vm), null, CopyJson.Default.VmHolding, null, token);
+    }
+
+    public Task NoteStopAsync(NodeId node, CancellationToken token) =>
+        proxy.SendAsync(node, HttpMethod.Post, CopyEndpoints.PathOf(self.Id) + CopyEndpoints.Stop, null, CopyJson.Default.CopyAnswer, null, token);
+
+    private bool IsOlder(NodeId node) => catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { Level: < VmProtection.FlushesLevel };
+
+    private Task<CopyAnswer> ReportAsync(NodeId node, ReplicaReport report, CancellationToken token) => PostAsync(
+        node, CopyEndpoints.PathOf(report.Vm, report.Copy) + CopyEndpoints.Report, report.Report, CopyJson.Default.CopyReport, CopyJson.Default.CopyAnswer,
+        token);
+
+    private async Task<ReplicaAnswer> ConfirmAsync(NodeId node, ReplicaReport report, CancellationToken token)
+    {
+        try
+        {
+            return new ReplicaAnswer(await ReportAsync(node, report, token), null);
+        }
+        catch (RefusedException e)
+        {
+            return new ReplicaAnswer(null, new ReplicaRefusal(e.Problem.Code, e.Message));
+        }
+    }
+
+    private async Task<TAnswer> PostAsync<TRequest, TAnswer>(
+        NodeId node, string path, TRequest body, JsonTypeInfo<TRequest> requestType, JsonTypeInfo<TAnswer> answerType, CancellationToken token)
+    {
+        using Turn turn = await TakeTurnAsync(node, token);
+        return await proxy.SendAsync(node, HttpMethod.Post, path, body, requestType, answerType, null, token);
+    }
+
+    private Task<Turn> TakeTurnAsync(NodeId node, CancellationToken token) =>
+        Turn.TakeAsync(_turns.GetOrAdd(node, _ => new SemaphoreSlim(RequestsMax)), token);
+}

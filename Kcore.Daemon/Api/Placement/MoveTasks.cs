@@ -1,0 +1,122 @@
+using System.Net.Http.Json;
+using System.Text.Json;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Tasks;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Placement;
+
+/// <summary>Moves the VMs of any node, for a request or a drain.</summary>
+internal interface IVmMover
+{
+    /// <summary>Moves a VM, and waits for the end of the move. A request that names the present node of the VM cancels its move.</summary>
+    /// <param name="vm">As in the path of a request.</param>
+    /// <param name="report">Gets the progress, and the receipt.</param>
+    /// <exception cref="RefusedException">The VM has not moved, or its node does not answer.</exception>
+    Task MoveAsync(string vm, MoveVmRequest request, ApiCaller? caller, Func<VmProgress, Task> report, CancellationToken token);
+}
+
+/// <summary>Makes each move a task of the node that has the VM.</summary>
+internal sealed class MoveTasks(
+    LocalNode self, CatalogHub catalog, TaskBoard tasks, TargetChoice choice, VmMoves moves, LocalVms locals, VmReports reports, NodeProxy proxy) : IVmMover
+{
+    /// <summary>The first feature level whose nodes have a dry run of a move. The released versions would move the VM.</summary>
+    private const int DryRunLevel = 16;
+
+    /// <summary>Makes all checks of <see cref="MoveAsync"/>, and changes nothing.</summary>
+    /// <exception cref="RefusedException">The VM cannot move.</exception>
+    public async Task<VmReceipt> TryAsync(string vm, MoveVmRequest request, ApiCaller? caller, CancellationToken token)
+    {
+        (string name, NodeId node) = reports.Locate(vm);
+        if (node == self.Id)
+        {
+            return await moves.TryAsync(locals.Find(name), await choice.ChooseAsync(locals.Find(name), request, caller, token), request, token);
+        }
+
+        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { Level: < DryRunLevel } older)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {older.Name} runs version {older.Version}, which has no dry run of a move",
+                next: "kctl get nodes -o wide");
+        }
+
+        string path = $"{Routes.Vms}/{Uri.EscapeDataString(vm)}{Routes.Move}?dryRun=true";
+        return (await proxy.SendAsync(node, HttpMethod.Post, path, request, ApiJson.Default.MoveVmRequest, Lenient.VmProgress, caller, token)).Vm!;
+    }
+
+    public async Task MoveAsync(string vm, MoveVmRequest request, ApiCaller? caller, Func<VmProgress, Task> report, CancellationToken token)
+    {
+        (string name, NodeId node) = reports.Locate(vm);
+        if (node != self.Id)
+        {
+            await AskAsync(node, vm, request, caller, report, token);
+            return;
+        }
+
+        NodeId to = await choice.ChooseAsync(locals.Find(name), request, caller, token);
+        request = request with { To = to.ToString() };
+        await (to == self.Id
+            ? moves.MoveAsync(locals.Find(name), request, report, token)
+            : tasks.Start(PlanOf(name, to, request)).FollowAsync(report, token));
+    }
+
+    private TaskPlan PlanOf(string vm, NodeId to, MoveVmRequest request) => new(
+        "move",
+        vm,
+        $"move VM {vm} to node {catalog.Current.Current.NameOf(to)}",
+        (task, token) => moves.MoveAsync(locals.Find(vm), request, line => Write(task, line), token))
+    {
+        IsIdempotent = true,
+        Events = ["VmMoved", "VmMoveFailed"],
+        Cancel = token => moves.MoveAsync(locals.Find(vm), new MoveVmRequest { To = self.Id.ToString() }, _ => Task.CompletedTask, token),
+    };
+
+    private static Task Write(DaemonTask task, VmProgress line)
+    {
+        (line.Vm is null ? (Action<VmProgress>)task.Report : task.Keep)(line);
+        return Task.CompletedTask;
+    }
+
+    private async Task AskAsync(NodeId node, string vm, MoveVmRequest request, ApiCaller? caller, Func<VmProgress, Task> report, CancellationToken token)
+    {
+        if (request is not { To.Length: > 0, Offline: null, Draining: null })
+        {
+            choice.CheckVersion(node);
+        }
+
+        using var body = JsonContent.Create(request, ApiJson.Default.MoveVmRequest);
+        string path = $"{Routes.Vms}/{Uri.EscapeDataString(vm)}{Routes.Move}";
+        await using NodeAnswer answer = await proxy.RequestAsync(node, HttpMethod.Post, path, body, caller, token);
+        using var lines = new StreamReader(answer.Body);
+        try
+        {
+            while (await lines.ReadLineAsync(token) is { } text)
+            {
+                VmProgress line = answer.Response.IsSuccessStatusCode
+                    ? JsonSerializer.Deserialize(text, Lenient.VmProgress)!
+                    : new VmProgress { Problem = JsonSerializer.Deserialize(text, Lenient.Problem) };
+                await (line.Problem is { } p ? throw new RefusedException(p.Code, p.Message, p.Details, p.Next) : report(line));
+                if (line.Vm is not null)
+                {
+                    return;
+                }
+            }
+        }
+        catch (Exception e) when (e is IOException or JsonException)
+        {
+            // Reported below, like an answer that ends early.
+        }
+
+        throw new RefusedException(
+            ErrorCode.Unavailable, $"node {answer.Node.Name} went away during the move of VM '{vm}'", ["the move may go on"], $"kctl get vm {vm}");
+    }
+
+    /// <summary>Skips unknown members, because a drain is the way to upgrade nodes, and the other node may be newer.</summary>
+    private static ApiJson Lenient { get; } = new(new JsonSerializerOptions { PropertyNamingPolicy = JsonNamingPolicy.CamelCase });
+}

@@ -1,0 +1,108 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Api.Usage;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Nics;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Moves;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Placement;
+
+/// <summary>Finds the node to which a VM of this node moves, or on which a new VM is created.</summary>
+internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageReports usage, VmMoves moves, TimeProvider time)
+{
+    private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(2);
+
+    /// <summary>Returns the node that the request names. Without one, returns the node with the most capacity that accepts the VM.</summary>
+    /// <exception cref="RefusedException">The named node does not exist, or no node accepts the VM. The error has the reason of each node.</exception>
+    public async Task<NodeId> ChooseAsync(VmRecord vm, MoveVmRequest request, ApiCaller? caller, CancellationToken token)
+    {
+        if (!string.IsNullOrWhiteSpace(request.To))
+        {
+            NodeId named = MoveCheck.FindNode(request.To, catalog.Current.Current);
+
+            // The end of a drain may not be known here yet, because `kctl node drain --undo --move` moves the VMs at once.
+            await TimeLimit.TryAsync(t => catalog.Current.WhenAsync(s => s.View.Nodes.GetValueOrDefault(named) is not { Drained: true }, t), NewsPatience, time, token);
+            return named;
+        }
+
+        if (vm is { Phase: VmPhase.Leaving, Move: { } begun })
+        {
+            return begun.Peer;
+        }
+
+        UsageReport report = await usage.AllAsync(caller, token);
+        CatalogSnapshot now = catalog.Current.Current;
+        var placement = VmPlacement.Of(vm, self.Id, report.Nodes, now);
+        ImmutableArray<RefusingNode> refusing = placement.Refusing;
+        foreach (NodeId node in placement.Nodes)
+        {
+            try
+            {
+                await moves.AnnounceAsync(vm, node, request.Offline == true, token);
+                return node;
+            }
+            catch (RefusedException e)
+            {
+                refusing = refusing.Add(new RefusingNode(now.NameOf(node), e.Problem));
+            }
+        }
+
+        throw VmPlacement.Refusal(vm, refusing);
+    }
+
+    /// <summary>Returns the node with the most capacity that accepts a new VM.</summary>
+    /// <param name="check">Asks a node whether it would create the VM. A drained node refuses, as does one that lacks a network or the image.</param>
+    /// <exception cref="RefusedException">No node accepts the VM. The error has the reason of each node.</exception>
+    public async Task<NodeId> ChooseForNewAsync(string vm, Func<NodeId, Task> check, ApiCaller? caller, CancellationToken token) =>
+        await FirstAcceptingAsync(vm, await usage.AllAsync(caller, token), catalog.Current.Current, check);
+
+    /// <inheritdoc cref="ChooseForNewAsync"/>
+    internal static async Task<NodeId> FirstAcceptingAsync(string vm, UsageReport report, CatalogSnapshot now, Func<NodeId, Task> check)
+    {
+        List<RefusingNode> refusing = [];
+        foreach (NodeUsage candidate in report.Nodes.OrderByDescending(NodeCapacity.Of))
+        {
+            try
+            {
+                NodeId node = MoveCheck.FindNode(candidate.Node, now);
+                if (!now.IsWitness(node))
+                {
+                    await check(node);
+                    return node;
+                }
+            }
+            catch (RefusedException e)
+            {
+                refusing.Add(new RefusingNode(candidate.Node, e.Problem));
+            }
+        }
+
+        throw refusing.DistinctBy(r => r.Problem.Message).ToArray() is [{ Problem: var only }]
+            ? new RefusedException(only.Code, only.Message, only.Details, only.Next)
+            : new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"no node can take VM '{vm}'",
+                [
+                    .. refusing.Select(r => $"node {r.Name}: {r.Problem.Message}"),
+                    .. now.View.Nodes.Values.Where(n => n.IsWitness).Select(n => $"node {n.Name} is a witness"),
+                    .. report.Missing,
+                ],
+                "kctl get nodes");
+    }
+
+    /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public void CheckVersion(NodeId present)
+    {
+        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(present) is { Level: < VmMove.LiveLevel } node)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {node.Name} runs version {node.Version}, which moves only stopped VMs, and only with kctl move vm --to", [$"the command works after an upgrade of kcored on {node.Name}"], "kctl get nodes -o wide");
+        }
+    }
+}

@@ -1,0 +1,40 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Api.Networks;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Requests;
+
+namespace Kcore.Daemon.Api.Reports;
+
+/// <summary>
+/// Reports all findings of this node by check, and the current differences of its kernel. It sends no packets, because the paths to other nodes are probed
+/// continuously.
+/// </summary>
+internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanReports plans, ICatalog catalog)
+{
+    public async Task<DoctorReport> ReportAsync(CancellationToken token)
+    {
+        // Unequal processors are no problem to solve, so the status and the alerts do not have them.
+        IEnumerable<Finding> laggards = ProcessorChoice.Of(catalog.Current.Current).Laggards();
+        ImmutableArray<DoctorCheck> checks = Checks.Of([.. findings.Current, .. laggards, .. await DriftAsync(token)]);
+        return new DoctorReport(self.Name, checks.All(c => c.Result != "failed"), checks);
+    }
+
+    private async Task<ImmutableArray<Finding>> DriftAsync(CancellationToken token)
+    {
+        try
+        {
+            Contracts.PlanReport plan = await plans.ReportAsync(token);
+            ImmutableArray<Finding> steps = [.. plan.Steps.Where(s => s.Op != "held").Select(s => Drift($"{s.Op} {s.Object} {s.Device} {s.Detail}"))];
+            return steps.IsEmpty ? [] : steps.Add(Drift("it is repaired at once, so the next check may find nothing"));
+        }
+        catch (RefusedException e)
+        {
+            return [Drift(e.Message) with { Next = "kctl status" }];
+        }
+    }
+
+    private static Finding Drift(string text) => new(new("drift", "differs"), Severity.Failure, text);
+}

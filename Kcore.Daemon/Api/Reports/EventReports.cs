@@ -1,0 +1,99 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Forwarding;
+using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Storage.Events;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Primitives;
+
+namespace Kcore.Daemon.Api.Reports;
+
+/// <summary>Collects the latest events of this node, or of all nodes.</summary>
+internal sealed class EventReports(CatalogHub catalog, EventLog events, NodeSurvey survey)
+{
+    private const int UsualLimit = 200, LimitMax = 1000;
+
+    /// <summary>Nodes that observe the same event record it within this time.</summary>
+    private static readonly TimeSpan Spread = TimeSpan.FromMinutes(1);
+
+    /// <param name="context">
+    /// In its query, <c>all</c> asks all nodes, and <c>brief</c> leaves out the steps of moves. <c>limit</c> is the number of events, and <c>vm</c> selects
+    /// those of one VM.
+    /// </param>
+    /// <param name="caller">The user on whose behalf the nodes are asked.</param>
+    /// <param name="token">Ends the survey.</param>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public async Task<EventReport> ReportAsync(HttpContext context, ApiCaller? caller, CancellationToken token)
+    {
+        IQueryCollection query = context.Request.Query;
+        int limit = UsualLimit;
+        if (!StringValues.IsNullOrEmpty(query["limit"]) && (!int.TryParse(query["limit"], NumberStyles.None, CultureInfo.InvariantCulture, out limit) || limit is 0 or > LimitMax))
+        {
+            throw new RefusedException(ErrorCode.InvalidArgument, $"limit is a number from 1 to {LimitMax}");
+        }
+
+        string? vm = query["vm"] is [{ Length: > 0 } name] ? name : null;
+        var own = new EventReport([.. events.Last(limit, vm).AsEnumerable().Reverse()], []);
+        if (!context.Flag("all"))
+        {
+            return context.Flag("brief") ? new EventReport([.. WithoutSteps(own.Events)], []) : own;
+        }
+
+        string path = string.Create(CultureInfo.InvariantCulture, $"{Routes.RecentEvents}?limit={limit}{(vm is null ? "" : $"&vm={Uri.EscapeDataString(vm)}")}");
+        ImmutableArray<NodeReply<EventReport>> replies = await survey.AskAsync(
+            catalog.Current.Current.Surveyed, path, ApiJson.Default.EventReport, _ => Task.FromResult(own), caller, token);
+        EventInfo[] merged = [.. Merge(replies.SelectMany(r => r.Answer?.Events ?? []))];
+        IEnumerable<EventInfo> shown = context.Flag("brief") ? WithoutSteps(merged) : merged;
+        return new EventReport([.. shown.TakeLast(limit)], [.. replies.Select(r => r.Failure).OfType<string>()]);
+    }
+
+    /// <summary>Orders events of several nodes by time. Of an event that several nodes have observed, such as the death of a node, only the first report remains.</summary>
+    public static IEnumerable<EventInfo> Merge(IEnumerable<EventInfo> events)
+    {
+        Dictionary<(string, string?, string), EventInfo> seen = [];
+        foreach (EventInfo e in events.OrderBy(e => e.Time).ThenBy(e => e.Sequence))
+        {
+            (string, string?, string) what = (e.Type, e.Node, e.Message);
+            if (!seen.TryGetValue(what, out EventInfo? first) || first.Reporter == e.Reporter || e.Time - first.Time > Spread)
+            {
+                seen[what] = e;
+                yield return e;
+            }
+        }
+    }
+
+    /// <summary>Leaves one event of each completed move of a VM: <c>VmMoved</c>, which names the user and both nodes.</summary>
+    /// <param name="events">Ordered by time.</param>
+    public static IEnumerable<EventInfo> WithoutSteps(IReadOnlyList<EventInfo> events)
+    {
+        ILookup<string?, EventInfo> byGuest = events.ToLookup(e => Detail(e, "vm") ?? Detail(e, "nic"), StringComparer.Ordinal);
+        return events.Except(events.Where(e => e.Type == "VmMoved").SelectMany(move => StepsOf(move, byGuest[Detail(move, "vm")])));
+    }
+
+    private static IEnumerable<EventInfo> StepsOf(EventInfo move, IEnumerable<EventInfo> ofGuest)
+    {
+        string? target = Detail(move, "to");
+        bool hasJustArrived = false;
+        foreach (EventInfo e in ofGuest.Where(e => (e.Time - move.Time).Duration() <= Spread))
+        {
+            if (e.Type is "NicHandedOver" or "NicMoved" && Detail(e, "from") == move.Reporter && Detail(e, "to") == target)
+            {
+                yield return e;
+            }
+            else if (e.Reporter == target)
+            {
+                // A start by a user, or after a failure, is not part of the move.
+                if (e.Type == "VmArrived" || (e.Type == "VmStarted" && hasJustArrived && Detail(e, "user") is null))
+                {
+                    yield return e;
+                }
+
+                hasJustArrived = e.Type == "VmArrived";
+            }
+        }
+    }
+
+    private static string? Detail(EventInfo e, string key) => e.Details.GetValueOrDefault(key);
+}

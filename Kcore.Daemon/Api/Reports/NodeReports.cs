@@ -1,0 +1,121 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Findings;
+using Kcore.Daemon.Api.Networks;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Cluster.Addressing;
+using Kcore.Daemon.Dataplane.Hosts;
+using Kcore.Daemon.Dataplane.Paths;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Reports;
+
+/// <summary>Reports nodes for <c>kctl</c>, from the local catalog.</summary>
+internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<Underlay> underlay, Published<HostObservations> hosts, PathObservationSets paths, MeshReports mesh, NodeFindings findings)
+{
+    public ImmutableArray<NodeSummary> List()
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        return [.. now.Members.Select(m => Summary(m, now)).OrderBy(n => n.Name, StringComparer.Ordinal)];
+    }
+
+    public NodeDetail Describe(string nameOrId)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        Member member = now.FindNode(nameOrId.Trim()) is { } id && now.MemberOf(id) is { } found
+            ? found
+            : throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId}' is not known", next: "kctl get nodes");
+        now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
+        bool isSelf = member.Id == self.Id;
+        HostState host = hosts.Current.Of(member.Id);
+        RemovalAdvice? advice = member.Status == MemberStatus.Dead && host != HostState.Answers ? RemovalAdvice.ForDead(member.Id, now) : null;
+        return new NodeDetail
+        {
+            Summary = Summary(member, now),
+            AddressReason = isSelf ? underlay.Current.Advertised.Reason : null,
+            UnderlayInterface = fact?.UnderlayInterface,
+            UnderlayMtu = fact?.UnderlayMtu,
+            Host = isSelf ? null : TextOf(host),
+            Path = paths.Direct.Current.Of(member.Id) is { } path ? new NodePath(TextOf(path.State), path.Full, path.Passes) : null,
+            Epoch = member.Epoch,
+            Incarnation = member.Incarnation,
+            GossipPort = member.Endpoint.Port,
+            RaftPort = member.RaftPort,
+            WireguardKey = fact?.Wireguard?.Key.ToString(),
+            MeshAddress = now.View.Mesh.GetValueOrDefault(member.Id)?.ToString(),
+            LastHandshake = mesh.LastHandshake(member.Id, fact),
+            Networks =
+            [
+                .. now.View.AllNetworks.SelectMany(n => now.View.ParticipantsOf(n.Uid)
+                    .Where(p => p.Node == member.Id)
+                    .Select(p => new NodeNetwork(n.Name, p.Fact.State.ToString(), p.Fact.Reason))),
+            ],
+            Warnings = isSelf
+                ? [.. findings.Current.Select(f => f.Text)]
+                : [.. WarningsOf(member, host), .. PathWarnings(member), .. advice is null ? Array.Empty<string>() : [advice.Text]],
+            Next = advice?.Next,
+        };
+    }
+
+    private static string TextOf(HostState state) => state switch
+    {
+        HostState.Answers => "answers",
+        HostState.Mute => "mute",
+        HostState.Silent => "silent",
+        _ => "unknown",
+    };
+
+    private static string TextOf(PathState state) => state switch
+    {
+        PathState.Works => "works",
+        PathState.TooSmall => "too-small",
+        PathState.Broken => "broken",
+        _ => "unknown",
+    };
+
+    private IEnumerable<string> PathWarnings(Member member)
+    {
+        foreach (PathObservations way in paths.Current)
+        {
+            if (way.Of(member.Id) is { } sight && PathFinding.Of(member.Name, sight, underlay.Current) is { } finding)
+            {
+                yield return finding.ToString();
+            }
+        }
+    }
+
+    private static IEnumerable<string> WarningsOf(Member member, HostState host)
+    {
+        if (member.Status == MemberStatus.Dead)
+        {
+            yield return host switch
+            {
+                HostState.Silent => "neither kcored nor the host answers, so other nodes send nothing to its guests",
+                HostState.Answers => "kcored does not answer, but the host does, so its guests stay reachable; check kcored there",
+                HostState.Mute => "kcored does not answer, and the host never answered a ping, so its guests may still run; check the host",
+                _ => "kcored does not answer; its guests may still run",
+            };
+        }
+    }
+
+    private static NodeSummary Summary(Member member, CatalogSnapshot now)
+    {
+        now.View.Nodes.TryGetValue(member.Id, out NodeFact? fact);
+        return new NodeSummary(
+            member.Id.ToString(),
+            member.Name,
+            member.Endpoint.Address.ToString(),
+            member.Status.ToString().ToLowerInvariant(),
+            now.View.Voters.Contains(member.Id) ? "voter" : "observer",
+            fact?.VxlanDisabled ?? false,
+            now.View.AllNetworks.Count(n => now.View.ParticipantsOf(n.Uid).Any(p => p.Node == member.Id)),
+            fact?.Version ?? "",
+            fact?.Drained ?? false,
+            fact?.Level ?? 0)
+        {
+            Witness = fact is { IsWitness: true } ? true : null,
+        };
+    }
+}

@@ -1,0 +1,28 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Routing;
+
+namespace Kcore.Daemon.Api.Requests;
+
+/// <summary>All public routes.</summary>
+internal sealed class RouteTable(IEnumerable<IApiEndpoints> endpoints)
+{
+    public ImmutableArray<ApiRoute> All { get; } = [.. endpoints.SelectMany(e => e.Declare()).Select(Checked)];
+
+    public static RefusedException NoSuchResource() => new(ErrorCode.NotFound, "there is no such resource", [$"GET {Routes.OpenApi} lists the routes"]);
+
+    public void Map(IEndpointRouteBuilder routes)
+    {
+        foreach (ApiRoute route in All)
+        {
+            routes.MapMethods(route.Path, [route.Method], route.Serve).WithMetadata(route);
+        }
+    }
+
+    /// <summary>A forgotten filter would show the VMs of one team to all others.</summary>
+    private static ApiRoute Checked(ApiRoute route) => route is { Audience: not Audience.Admin, NamesVm: false, Filter: null }
+        ? throw new InvalidOperationException($"the route {route.Id} does not say what viewers and operators see of its answer")
+        : route;
+}

@@ -1,0 +1,41 @@
+using System.Text.RegularExpressions;
+
+namespace Kcore.Daemon.Reconciliation;
+
+/// <summary>Identifies a finding for as long as its cause lasts, whatever its text and its severity are.</summary>
+/// <param name="Check">Name of the check of <c>kctl doctor</c> that reports the problem, such as <c>vms</c>.</param>
+/// <param name="Kind">What is wrong, in lower case with hyphens. Clients rely on it, so it must not change.</param>
+/// <param name="Object">What it is about, such as <c>vm/db-01</c>. Empty if it is about the node or the cluster.</param>
+internal readonly record struct FindingKey(string Check, string Kind, string Object = "")
+{
+    private const string VmPrefix = "vm/";
+
+    /// <summary>Null if the object is no VM.</summary>
+    public string? Vm => Object.StartsWith(VmPrefix, StringComparison.Ordinal) ? Object[VmPrefix.Length..] : null;
+
+    public static string ObjectOfNode(string node) => $"node/{node}";
+
+    public static FindingKey OfNode(string check, string kind, string node) => new(check, kind, ObjectOfNode(node));
+
+    public static FindingKey OfVm(string kind, string vm) => new("vms", kind, VmPrefix + vm);
+
+    public static FindingKey OfNetwork(string kind, string network) => new("networks", kind, $"network/{network}");
+
+    /// <summary>For a list of texts of the form "subject: cause".</summary>
+    public static FindingKey OfSubject(string check, string kind, string text) => new(check, kind, FindingText.WithoutNumbers(text.Split(": ")[0]));
+
+    /// <summary>Older versions have no keys. For their findings, a text that differs only in its numbers is the same problem.</summary>
+    public static FindingKey OfOlder(string check, string text) => new(check, "", FindingText.WithoutNumbers(text));
+}
+
+internal static partial class FindingText
+{
+    public static string WithoutNumbers(string text) => Numbers().Replace(text, "#");
+
+    /// <summary>Splits a text so that each name of a node or guest is one of the words.</summary>
+    public static string[] Words(string text) => text.Split([' ', ',', ':', ';', '(', ')', '\'', '/', '@', '='], StringSplitOptions.RemoveEmptyEntries);
+
+    /// <summary>Matches numbers that are words, but not digits in names and addresses.</summary>
+    [GeneratedRegex(@"(?<![\w.:/-])\d+(\.\d+)?(?![\w:/-]|\.\d)", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
+    private static partial Regex Numbers();
+}

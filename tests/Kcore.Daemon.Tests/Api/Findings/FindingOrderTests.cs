@@ -1,0 +1,22 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Findings;
+
+namespace Kcore.Daemon.Tests.Api.Findings;
+
+public sealed class FindingOrderTests
+{
+    private static readonly FindingInfo Dead = new("members", "failure", "node a is dead", "kctl describe node a");
+    private static readonly FindingInfo Failover = new("vms", "failure", "node b: VM db does not start", "kctl failover vm db");
+
+    [Fact]
+    public void A_failover_comes_before_the_dead_node_and_before_other_VMs() =>
+        Assert.Equal(Failover, FindingOrder.MostUrgent([Dead, new FindingInfo("vms", "failure", "VM web is Failed", "kctl describe vm web"), Failover]));
+
+    [Fact]
+    public void The_quorum_comes_first() =>
+        Assert.Equal("quorum", FindingOrder.MostUrgent([Dead, Failover, new FindingInfo("quorum", "failure", "no quorum", "kctl cluster status")])?.Check);
+
+    [Fact]
+    public void Warnings_and_failures_without_a_command_are_skipped() =>
+        Assert.Null(FindingOrder.MostUrgent([Dead with { Next = null }, Dead with { Severity = "warning" }]));
+}

@@ -1,0 +1,55 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Api.Reports;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Vms.Schedules;
+using Kcore.Gossip;
+using static Kcore.Daemon.Tests.Catalog.TestFacts;
+
+namespace Kcore.Daemon.Tests.Api.Reports;
+
+public sealed class RemovalAdviceTests
+{
+    private static readonly ProtectionFact Row = new(1, "db", Owner: B, Copy: C, IsComplete: false, IsClaimed: false);
+
+    [Fact]
+    public void Neither_node_of_a_VM_that_is_down_is_removed_even_if_the_replica_is_outdated() => Assert.All([B, C], node =>
+    {
+        Assert.Equal("kctl get vms", RemovalAdvice.ForDead(node, With(Row)).Next);
+        Assert.Equal("kctl failover vm db", RemovalAdvice.ForRefusal(node, With(Row)).Next);
+    });
+
+    [Fact]
+    public void A_node_is_removed_when_no_replica_can_save_a_VM() => Assert.All(
+        [With(Row with { Owner = A, Copy = B }), With(Row with { Ending = CopyEnding.Deleted }), With(Row, Removed(C))],
+        now =>
+        {
+            Assert.Equal("kctl node remove node-b", RemovalAdvice.ForDead(B, now).Next);
+            Assert.Equal("kctl node remove node-b --force", RemovalAdvice.ForRefusal(B, now).Next);
+        });
+
+    [Theory]
+    [InlineData("db", "i-1", "kctl restore vm db --from '/mnt/my backups'")]
+    [InlineData("db", null, "kctl restore vm db --from '/mnt/my backups'")]
+    [InlineData("old-name", "i-1", "kctl restore vm db --from '/mnt/my backups'")]
+    [InlineData("db", "i-2", "kctl node remove node-b")]
+    public void A_VM_with_a_scheduled_backup_is_restored_before_its_node_is_removed(string name, string? instance, string next)
+    {
+        var spec = new CreateBackupRequest { Name = "nightly", To = "/mnt/my backups", At = "01:00", Nodes = ["node-b"] };
+        LocalWrite backup = FactCodec.Publish(new BackupFact("nightly", name, "node-b") { Made = DateTimeOffset.UnixEpoch.AddDays(1), Instance = instance });
+        CatalogSnapshot now = With(
+            Row with { Ending = CopyEnding.Unprotected },
+            Vm(B, VmFact(1, "db") with { Instance = "i-1" }),
+            Setting(A, new BackupSchedule(spec, DateTimeOffset.UnixEpoch).Text, 1, BackupSchedule.SettingOf("nightly")),
+            Entry(B, backup.Key, (FactKind)backup.Kind, backup.Value));
+
+        Assert.Equal(next, RemovalAdvice.ForDead(B, now).Next);
+        Assert.StartsWith(next, RemovalAdvice.ForRefusal(B, now).Next, StringComparison.Ordinal);
+    }
+
+    private static CatalogSnapshot With(ProtectionFact row, params CatalogEntry[] more) => Snapshot(
+        [Entry(NodeId.Raft, FactKeys.Protection(row.Vm), FactKind.Protection, FactCodec.Encode(row)), .. more],
+        Member(A),
+        Member(B, MemberStatus.Dead),
+        Member(C, MemberStatus.Dead));
+}
