@@ -191,8 +191,12 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
             }
         }
 
-        CommandResult doctor = await host.TryAsync("kctl", "doctor");
-        return doctor.ExitCode == 0 && !doctor.Stdout.Contains("warning", StringComparison.OrdinalIgnoreCase) ? null : doctor.ToString();
+        // The machine of the test may lack KVM.
+        CommandResult doctor = await host.TryAsync("kctl", "doctor", "-o", "json");
+        return doctor.ExitCode == 0
+            && JsonSerializer.Deserialize(doctor.Stdout, ApiJson.Default.DoctorReport)!.Checks.All(check => check is { Result: "ok" } or { Name: "kvm" })
+                ? null
+                : doctor.ToString();
     }
 
     /// <param name="Host">Null if Kcore has chosen one.</param>

@@ -114,7 +114,7 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : HostsTest(cl
 
         string told = await Cluster.Hosts[0].RunAsync("journalctl", "--unit=kcored", "--priority=info..info", "--output=cat", "--no-pager");
 
-        Assert.Matches(@"POST /v1/networks by pid \d+ uid 0 gid 0\n", told);
+        Assert.Matches(@"POST /v1/networks by pid \d+ uid 0 gid 0: 200\n", told);
     }
 
     [SkippableFact]
