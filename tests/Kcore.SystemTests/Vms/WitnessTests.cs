@@ -58,8 +58,10 @@ public sealed class WitnessTests(ITestOutputHelper output)
     private static async Task StaysEmptyAsync(LanNode witness, string image)
     {
         string refusal = $"node {witness.Name} is a witness";
+
+        // On a machine without KVM, the server that runs the VM reports this to all nodes.
         await Until.SeenAsync("the witness is healthy", async () =>
-            await witness.StatusAsync() is var status && status is { Findings.IsEmpty: true, Vms: [{ State: "Running" }] }
+            await witness.StatusAsync() is var status && status is { Findings: [] or [{ Check: "kvm" }], Vms: [{ State: "Running" }] }
                 ? null
                 : string.Join("; ", status.Findings ?? []));
         (await witness.KctlAsync("doctor")).OrThrow();
