@@ -26,7 +26,9 @@ internal sealed class CniRequest
             .Where(pair => pair.Length == 2)
             .DistinctBy(pair => pair[0], StringComparer.Ordinal)
             .ToFrozenDictionary(pair => pair[0], pair => pair[1], StringComparer.Ordinal);
-        Command = variable(CommandVariable) ?? throw new CniError(CniError.InvalidEnvironment, "CNI_COMMAND is missing", "container runtimes call this program; see docs/containers.md of Kcore");
+        Command = variable(CommandVariable)
+            ?? throw new CniError(
+                CniError.InvalidEnvironment, "CNI_COMMAND is missing", "container runtimes call this program; see docs/guide/containers.md of Kcore");
         Configuration = Read(input);
         Version = Text("cniVersion") ?? "0.2.0";
         if (Command != "VERSION" && !_versions.Contains(Version))

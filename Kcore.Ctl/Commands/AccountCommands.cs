@@ -18,7 +18,7 @@ internal sealed class AccountCommands(
     public static AccountCommands Users { get; } = new(
         "user",
         "support",
-        "Create a user of the web page, and print a login link that works once. An existing user gets another link.",
+        "Create a user of the web UI, and print a login link that works once. An existing user gets another link.",
         (client, request) => client.CreateUser(request),
         client => client.ListUsers(),
         (client, name) => client.DeleteUser(name));

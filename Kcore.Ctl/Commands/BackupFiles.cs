@@ -47,7 +47,7 @@ internal sealed class BackupFiles
     public static Command BuildCheck(Func<ParseResult, Session> open)
     {
         var flags = new BackupFiles();
-        var boot = new Option<bool>("--boot") { Description = "also start the latest backup of each VM as a temporary copy, which can reach only this host" };
+        var boot = new Option<bool>("--boot") { Description = "also start the latest backup of each VM as a temporary clone, which can reach only this host" };
         var timeout = new Option<string?>("--timeout")
         {
             Description = $"how long --boot waits for a sign of life (default {AnswerWait.DefaultTimeout})",

@@ -27,14 +27,14 @@ internal sealed class BackupVm
     };
     private readonly Option<string?> _schedule = new("--schedule")
     {
-        Description = "instead of --to: let this schedule (kctl get schedules) back up now, as a task; nothing is merged",
+        Description = "instead of --to: let this schedule (kctl get schedules) back up now, as a task; nothing is pruned",
         HelpName = "SCHEDULE",
     };
     private readonly Option<bool> _wait = new("--wait") { Description = "with --schedule: wait until the backups are made" };
     private readonly Option<bool> _new = new("--new") { Description = "allow a directory that is on the system disk and has no backups yet" };
     private readonly Option<string?> _series = new("--series")
     {
-        Description = "a name for these backups; the --keep options merge only backups with the same name",
+        Description = "a name for these backups; the --keep options prune only backups with the same name",
         HelpName = "NAME",
     };
     private readonly RateOption _limit = new();
@@ -47,7 +47,7 @@ internal sealed class BackupVm
         var flags = new BackupVm();
         var command = new CommandWithExamples(
             "vm",
-            "Back up VMs while they run. The first backup contains the whole disks, later ones only the changes.",
+            "Back up running or stopped VMs. The first backup is a full one, and later ones are incremental.",
             "kctl backup vm web-01 --to /mnt/backup",
             "kctl backup vm --all --to /mnt/backup --keep-daily 7 --keep-weekly 4",
             "kctl backup vm --all --to /mnt/backup --copy-to sftp:backup@far.example:/srv/kcore --password-file /root/restic-password")
@@ -109,7 +109,7 @@ internal sealed class BackupVm
         string[] parts =
         [
             .. outcome.Failed.IsEmpty ? [] : (string[])[$"{outcome.Failed.Length} of {count} VMs have no new backup"],
-            .. notCopied.Length == 0 ? [] : (string[])[$"{notCopied.Length} of {count} VMs have a new backup that was not copied to the other site"],
+            .. notCopied.Length == 0 ? [] : (string[])[$"{notCopied.Length} of {count} VMs have a new backup without an offsite copy"],
         ];
         return new CommandFailure(
             new Problem(

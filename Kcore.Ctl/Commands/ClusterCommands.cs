@@ -9,7 +9,7 @@ namespace Kcore.Ctl.Commands;
 internal static class ClusterCommands
 {
     public static Command Build(Func<ParseResult, Session> open) =>
-        new("cluster", "Show and change settings, keys, join tokens and voters (the nodes that keep the log of the cluster), or upgrade all hosts.")
+        new("cluster", "Show and change settings, keys, join tokens and voters (the nodes that keep the Raft log), or upgrade all hosts.")
         {
             Status(open), Set(open), TransferLeader(open), RecoverFinalize(open), Keys(open), RotateKey(open), Token(open), Join(open),
             UpgradeCluster.Build(open),
@@ -28,7 +28,8 @@ internal static class ClusterCommands
     {
         var command = new CommandWithExamples(
             "status",
-            "Show the voters, and how many of them may fail. Voters are the nodes that keep the log of the cluster. Most of them must be up for changes, but VMs run without them. Exit code 9: there is a problem.",
+            "Show the voters, and how many of them may fail. Voters are the nodes that keep the Raft log. Changes need a quorum, which is a majority of them, "
+                + "but VMs run without them. Exit code 9: there is a problem.",
             "kctl cluster status");
         return command.Does(open, (_, session) =>
         {
@@ -73,7 +74,8 @@ internal static class ClusterCommands
         var node = new Argument<string?>("NODE") { Arity = ArgumentArity.ZeroOrOne, Description = "name or ID of a voter (default: the most up-to-date one)" };
         var command = new CommandWithExamples(
             "transfer-leader",
-            "Make another voter the leader, which writes the log of the cluster. Voters are the nodes that keep this log; most of them must be up for changes. VMs do not notice a new leader.",
+            "Make another voter the leader, which writes the Raft log. Voters are the nodes that keep this log; changes need a quorum, "
+                + "which is a majority of them. VMs do not notice a new leader.",
             "kctl cluster transfer-leader",
             "kctl cluster transfer-leader node-b") { node };
         return command.Does(open, (parsed, session) =>

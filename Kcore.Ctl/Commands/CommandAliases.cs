@@ -12,6 +12,7 @@ internal static class CommandAliases
         ["get", "ls"],
         ["describe", "show"],
         ["delete", "rm"],
+        ["move", "migrate"],
         ["vm", "vms"],
         ["network", "networks", "net"],
         ["node", "nodes", "no", "host", "hosts"],

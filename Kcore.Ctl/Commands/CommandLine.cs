@@ -86,7 +86,8 @@ internal static class CommandLine
         root.Add(DescribeCommands.Build(Open));
         root.Add(ManifestCommands.Deleting(
             new Command(
-                "delete", "Delete a VM, kept disk, snapshot, network, image, user, token, group or backup schedule, or everything in a YAML file (-f).")
+                "delete",
+                "Delete a VM, detached disk, snapshot, network, image, user, token, firewall group or backup schedule, or everything in a YAML file (-f).")
             {
                 VmCommands.BuildDelete(Open), DiskCommands.BuildDelete(Open), SnapshotCommands.BuildDelete(Open), DeleteNetwork.Build(Open), ImageCommands.BuildDelete(Open), ScheduleCommands.BuildDelete(Open), GroupCommands.BuildDelete(Open),
                 AccountCommands.Users.BuildDelete(Open), AccountCommands.Tokens.BuildDelete(Open),
@@ -96,10 +97,10 @@ internal static class CommandLine
         root.Add(new Command("start", "Start a VM.") { VmCommands.BuildStart(Open) });
         root.Add(new Command("stop", "Shut a VM down.") { VmCommands.BuildStop(Open) });
         root.Add(new Command("restart", "Shut a VM down and start it again.") { VmCommands.BuildRestart(Open) });
-        root.Add(new Command("console", "Open the serial console or the screen of a VM.") { ConsoleCommand.Build(Open) });
+        root.Add(new Command("console", "Open the serial console or the VNC console of a VM.") { ConsoleCommand.Build(Open) });
         root.Add(ConsoleCommand.BuildLogs(Open));
         root.Add(SshCommand.Build(Open, () => surroundings.Variable(RemoteHost.Variable)));
-        root.Add(new Command("set", "Change a VM, a disk, a network, a NIC, a group, a backup schedule or the cluster.")
+        root.Add(new Command("set", "Change a VM, a disk, a network, a NIC, a firewall group, a backup schedule or the cluster.")
         {
             VmCommands.BuildSet(Open), DiskCommands.BuildSet(Open), SetNetwork.Build(Open), GroupCommands.BuildSet(Open), ScheduleCommands.BuildSet(Open),
             TrunkCommands.BuildSet(Open), SetCluster.Build(Open), AccountCommands.BuildRenewal(Open),
@@ -120,7 +121,10 @@ internal static class CommandLine
         root.Add(new Command("rollback", "Restore the disks of a VM from a snapshot.") { SnapshotCommands.BuildRollback(Open) });
         root.Add(new Command("import", "Bring a VM from Proxmox, libvirt or an OVA.") { ImportVm.Build(Open) });
         root.Add(new Command("export", "Copy the disk of a VM to a file.") { ExportVm.Build(Open) });
-        root.Add(new Command("move", "Move a VM or a NIC to another node.") { VmCommands.BuildMove(Open), NicCommands.BuildMove(Open) });
+        root.Add(new Command("move", "Move a VM (live migration) or a NIC to another node; also called kctl migrate.")
+        {
+            VmCommands.BuildMove(Open), NicCommands.BuildMove(Open),
+        });
         root.Add(new Command("clone", "Create a VM with the disks and settings of another one.") { CloneVm.Build(Open) });
         root.Add(new Command("rename", "Give a VM another name.") { RenameVm.Build(Open) });
         root.Add(new Command("failover", "Continue a protected VM with its replica on another node.") { VmCommands.BuildFailover(Open) });

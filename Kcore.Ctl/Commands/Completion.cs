@@ -14,6 +14,9 @@ internal static class Completion
     /// <summary>The answer if the word is the name of a file, which the shell completes itself.</summary>
     public const string File = ":file";
 
+    /// <summary>The aliases that are terms of their own. Abbreviations and plurals would only lengthen the lists.</summary>
+    private static readonly ImmutableArray<string> _offeredAliases = ["migrate", "--replica-on"];
+
     /// <summary>The values of options and arguments that accept only some words.</summary>
     private static readonly ImmutableDictionary<string, string> _values = ImmutableDictionary.CreateRange(StringComparer.Ordinal,
     [
@@ -69,13 +72,17 @@ internal static class Completion
         }
 
         IEnumerable<string> found = open is not null ? ValuesOf(open.Name, ObjectNames.KindOf(open), existing)
-            : last.StartsWith('-') ? OptionsOf(root, command).Select(o => $"{o.Name}\t{o.Description}")
-            : command.Subcommands.Where(c => !c.Hidden).Select(c => $"{c.Name}\t{c.Description}").Concat(
+            : last.StartsWith('-') ? OptionsOf(root, command).SelectMany(Candidates)
+            : command.Subcommands.Where(c => !c.Hidden).SelectMany(Candidates).Concat(
                 command.Arguments.ElementAtOrDefault(Math.Min(given, command.Arguments.Count - 1)) is { } argument && (given < command.Arguments.Count || argument.Arity.MaximumNumberOfValues > 1)
                     ? ValuesOf(argument.Name, ObjectNames.KindOf(argument, command, group), existing)
                     : []);
         return found.Where(f => f == File || f.StartsWith(last, StringComparison.OrdinalIgnoreCase));
     }
+
+    private static IEnumerable<string> Candidates(Symbol symbol) =>
+        _offeredAliases.Where(alias => symbol is Command c ? c.Aliases.Contains(alias) : symbol is Option o && o.Aliases.Contains(alias))
+            .Prepend(symbol.Name).Select(name => $"{name}\t{symbol.Description}");
 
     private static IEnumerable<Option> OptionsOf(RootCommand root, Command command) => command.Options.Concat(command.Parents.OfType<Command>().Append(root).SelectMany(c => c.Options.Where(o => o.Recursive))).Distinct().Where(o => !o.Hidden);
 

@@ -19,7 +19,7 @@ internal static class ConsoleCommand
         Argument<string?> name = NameArgument.Create("the VM. If two nodes have a VM with this name: NAME@NODE");
         var log = new Option<bool>("--log") { Description = "print the console log and exit" };
         var follow = new Option<bool>("--follow", "-f") { Description = "with --log: keep printing new output until Ctrl-C" };
-        var graphical = new Option<bool>("--graphical") { Description = "show the screen of the VM in a browser, until Ctrl-C" };
+        var graphical = new Option<bool>("--graphical") { Description = "show the VNC console of the VM in a browser, until Ctrl-C" };
         var noBrowser = new Option<bool>("--no-browser") { Description = "with --graphical: only print the address" };
         var command = new CommandWithExamples(
             "vm",
@@ -58,12 +58,16 @@ internal static class ConsoleCommand
         if (detail.Spec?.Os is null)
         {
             throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' has no screen, because it was created from the image of a disk", ["a VM has one if it was created with --iso or --os"], $"kctl console vm {vm}"));
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm}' has no VNC console, because it was created from the image of a disk",
+                ["a VM has one if it was created with --iso or --os"],
+                $"kctl console vm {vm}"));
         }
 
         return ScreenFiles.AreInstalled
             ? UiCommand.Serve(session.Surroundings, session.Client, port: 0, opens, $"#/screen/{Uri.EscapeDataString(vm)}")
-            : throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, "the page needs noVNC to show a screen, and this host does not have it", [], "apt-get install novnc"));
+            : throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition, "the web UI needs noVNC to show a VNC console, and this host does not have it", [], "apt-get install novnc"));
     }
 
     public static Command BuildLogs(Func<ParseResult, Session> open)

@@ -94,6 +94,13 @@ internal static class CorrectionSteps
     /// <summary>Corrects <c>kctl network ls</c>, where the verb belongs before the object, and <c>kctl network reclam</c>.</summary>
     private static IEnumerable<ImmutableArray<string>> AfterKind(Command command, string kind, string word, ImmutableArray<string> others)
     {
+        // The nearest word would be drain, which does the opposite.
+        if (kind == "node" && word.Equals("undrain", StringComparison.OrdinalIgnoreCase))
+        {
+            yield return ["node", "drain", .. others, "--undo"];
+            yield break;
+        }
+
         string[] verbs = [.. command.Parents.OfType<Command>().SelectMany(root => root.Subcommands).SelectMany(Names), .. ForeignWords.Verbs.Keys];
         string? verb = verbs.FirstOrDefault(v => v.Equals(word, StringComparison.OrdinalIgnoreCase));
         if (verb is null && WordDistance.Nearest([.. command.Subcommands.Select(c => c.Name)], word) is { } own)

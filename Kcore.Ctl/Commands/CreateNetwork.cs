@@ -11,7 +11,12 @@ internal static class CreateNetwork
     public static Command Build(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("1 to 63 letters, digits, '-' and '_'");
-        var type = new Option<string?>("--type") { Description = "nat (default): guests of one node, behind its address; bridge: guests in the LAN of a network card; vxlan (or overlay): guests of all nodes; routed: containers of all nodes", HelpName = "TYPE" };
+        var type = new Option<string?>("--type")
+        {
+            Description = "nat (default): guests of one node, behind its address; bridge: guests in the LAN of a host NIC; vxlan (or overlay): "
+                + "guests of all nodes; routed: containers of all nodes",
+            HelpName = "TYPE",
+        };
         var allNodes = new Option<bool>("--all-nodes")
         {
             Description = "bridge: one network on every server, so that its VMs can migrate and be protected. Finds NIC and gateway by itself",
@@ -28,8 +33,15 @@ internal static class CreateNetwork
         var enableNat = new Option<bool>("--enable-outbound-nat") { Description = "guests use the address of the host for outgoing connections (default, except for bridge)" };
         var noNat = new Option<bool>("--no-outbound-nat") { Description = "guests keep their own address for outgoing connections" };
         var target = new Option<string?>("--target-node") { Description = "nat and bridge: the node of the network (default: this one)", HelpName = "NODE" };
-        var uplink = new Option<string?>("--uplink") { Description = "network card or existing bridge to connect to; none connects only the guests", HelpName = "IFACE" };
-        var moveIp = new Option<bool>("--move-host-ip") { Description = "bridge: move the host's card and address to the bridge. Undone after 60 s without kctl confirm" };
+        var uplink = new Option<string?>("--uplink")
+        {
+            Description = "host NIC or existing bridge to connect to; none connects only the guests",
+            HelpName = "IFACE",
+        };
+        var moveIp = new Option<bool>("--move-host-ip")
+        {
+            Description = "bridge: move the host's NIC and address to the bridge. Undone after 60 s without kctl confirm",
+        };
         var publish = new Option<string[]>("--publish") { Description = "forward a port of the host to a guest: HOSTPORT:NIC:GUESTPORT[/udp]; repeatable", HelpName = "RULE" };
         var exclude = new Option<string[]>("--exclude") { Description = "vxlan: addresses that are never assigned: A or A-B; repeatable", HelpName = "RANGE" };
         var encryption = new Option<string?>("--encryption") { Description = "vxlan: none or wireguard (default: the setting of the cluster)", HelpName = "HOW" };

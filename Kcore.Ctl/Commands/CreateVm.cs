@@ -14,12 +14,20 @@ internal sealed class CreateVm
     private readonly Option<string?> _image = new("--image") { Description = "name or alias (kctl get images), https URL, or path on the VM's node. Required, except with --iso, --os, --from or -f", HelpName = "IMAGE" };
     private readonly Option<string[]> _isos = IsoOptions.Files("boot from this ISO file and install a system on an empty disk; a second one can have drivers. Name, https URL, or path on the VM's node");
     private readonly Option<string[]> _isoDigests = IsoOptions.Digests();
-    private readonly Option<string?> _os = new("--os") { Description = "linux, windows or other: the system for which the VM has hardware, with a screen (default with --iso: linux)", HelpName = "SYSTEM" };
+    private readonly Option<string?> _os = new("--os")
+    {
+        Description = "linux, windows or other: the system for which the VM has hardware, with a VNC console (default with --iso: linux)",
+        HelpName = "SYSTEM",
+    };
     private readonly Option<string?> _boot = IsoOptions.Boot();
     private readonly Option<string?> _firmware = new("--firmware") { Description = "uefi, bios or secure-boot (default: what the image needs, and secure-boot for Windows)", HelpName = "NAME" };
-    private readonly Option<string?> _from = new("--from") { Description = "copy the disk and settings of this VM, or of a snapshot (VM/SNAPSHOT), instead of an image; the other options change the copy", HelpName = "VM" };
+    private readonly Option<string?> _from = new("--from")
+    {
+        Description = "clone the disk and settings of this VM, or of a snapshot (VM/SNAPSHOT), instead of an image; the other options change the clone",
+        HelpName = "VM",
+    };
     private readonly Option<string?> _sha256 = new("--image-sha256") { Description = "64 hexadecimal digits; required for a URL", HelpName = "SHA256" };
-    private readonly Option<int?> _cpus = new("--cpus", "--cpu") { Description = "virtual processors (default 2)", HelpName = "COUNT" };
+    private readonly Option<int?> _cpus = new("--cpus", "--cpu") { Description = "vCPUs (default 2)", HelpName = "COUNT" };
     private readonly Option<string?> _memory = new("--memory") { Description = "4G or 4096M; a bare number is MiB (default 2G)", HelpName = "SIZE" };
     private readonly Option<string?> _disk = new("--disk") { Description = "40G; a bare number is GiB (default: 10G or the size of the image, whichever is larger)", HelpName = "SIZE" };
     private readonly Option<string[]> _keys = new("--ssh-key") { Description = "public key (text or file) that may log in; repeatable (default: /etc/kcore/authorized_keys of the VM's node)", HelpName = "KEY" };
@@ -27,7 +35,10 @@ internal sealed class CreateVm
     private readonly Option<string?> _password = PasswordOption.Create("password of the default user, for the console");
     private readonly Option<string?> _description = NoteOptions.Description();
     private readonly Option<string[]> _labels = NoteOptions.Labels();
-    private readonly Option<bool> _anyNode = new("--any-node") { Description = "choose the node that has the most room in its memory, and is not drained" };
+    private readonly Option<bool> _anyNode = new("--any-node")
+    {
+        Description = "choose the node that has the most free memory, and is not in maintenance mode",
+    };
     private readonly Option<string[]> _ips = new("--ip") { Description = "address on the first network. Repeat the flag for the second one", HelpName = "IPV4" };
     private readonly Option<string[]> _macs = new("--mac") { Description = "MAC on the first network. Repeat the flag for the second one", HelpName = "MAC" };
     private readonly Option<bool> _spoofing = new("--allow-spoofing") { Description = "allow other MAC and IP addresses on all NICs, as a router needs" };
@@ -61,7 +72,7 @@ internal sealed class CreateVm
         };
         command.AddGroup("Usual options", flags._image, flags._networks, flags._keys, flags._cpus, flags._memory, flags._disk, flags._wait, flags._timeout);
         command.AddGroup("Description and login", flags._description, flags._labels, flags._password, flags._userData);
-        command.AddGroup("Node and protection", flags._target, flags._anyNode, flags._protect, flags._copyOn);
+        command.AddGroup("Node and high availability", flags._target, flags._anyNode, flags._protect, flags._copyOn);
         command.AddGroup("Start", flags._restart, flags._stopped, flags._start.After, flags._start.AfterTimeout);
         command.AddGroup("Addresses and ports", flags._ips, flags._macs, flags._publish, flags._spoofing, flags._vlans);
         command.AddGroup("Other sources of the system", flags._from, flags._sha256, flags._isos, flags._isoDigests);
@@ -132,7 +143,7 @@ internal sealed class CreateVm
     private static Reply<ChangeReceipt> Publish(Session session, CreateVmRequest request, string? node, ImmutableArray<string> rules, bool isDry)
     {
         string network = request.Nics is [{ Network: { Length: > 0 } first }, ..] && first != "default" ? first
-            : throw CommandFailure.Invalid("--publish needs --network: the network 'default' publishes no ports", "kctl get networks");
+            : throw CommandFailure.Invalid("--publish needs --network: the network 'default' forwards no ports", "kctl get networks");
         return PublishCommands.Publish(session, network, node, rules, isDry);
     }
 

@@ -11,7 +11,15 @@ namespace Kcore.Ctl.Commands;
 internal static class DescribeCommands
 {
     public static Command Build(Func<ParseResult, Session> open) =>
-        new("describe", "Show all details of a VM, network, node, NIC, group or backup schedule.") { VmViews.BuildDescribe(open), Network(open), Node(open), NicCommands.BuildDescribe(open), ScheduleCommands.BuildDescribe(open), GroupCommands.BuildDescribe(open) };
+        new("describe", "Show all details of a VM, network, node, NIC, firewall group or backup schedule.")
+        {
+            VmViews.BuildDescribe(open),
+            Network(open),
+            Node(open),
+            NicCommands.BuildDescribe(open),
+            ScheduleCommands.BuildDescribe(open),
+            GroupCommands.BuildDescribe(open),
+        };
 
     private static Command Network(Func<ParseResult, Session> open)
     {

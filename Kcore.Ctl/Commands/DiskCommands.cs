@@ -14,10 +14,10 @@ internal static class DiskCommands
         var size = new Option<string?>("--size") { Description = "100G; a bare number is GiB", HelpName = "SIZE" };
         var name = new Option<string?>("--name") { Description = "name of the disk, by which the guest finds it, too (default: disk1, disk2, ...)", HelpName = "NEW" };
         var storage = new Option<string?>("--storage") { Description = "directory for the disk, by its name in the configuration of the VM's node", HelpName = "STORAGE" };
-        var from = new Option<string?>("--from") { Description = "attach this kept disk instead of a new one (kctl get disks)", HelpName = "DISK" };
+        var from = new Option<string?>("--from") { Description = "attach this detached disk instead of a new one (kctl get disks)", HelpName = "DISK" };
         var command = new CommandWithExamples(
             "disk",
-            "Attach a new or a kept disk to a VM, also while it runs.",
+            "Attach a new or a detached disk to a VM, also to a running one (hot-plug).",
             "kctl attach disk db-01 --size 100G",
             "kctl attach disk db-01 --size 100G --name data --storage fast",
             "kctl attach disk db-02 --from db-01-data") { vm, size, name, storage, from };
@@ -44,7 +44,9 @@ internal static class DiskCommands
     {
         Argument<string?> vm = Vm(), disk = Disk();
         var command = new CommandWithExamples(
-            "disk", "Detach a disk from a VM, also while it runs. Unmount it in the guest first. The disk is kept until kctl delete disk.", "kctl detach disk db-01 data") { vm, disk };
+            "disk",
+            "Detach a disk from a VM, also from a running one. Unmount it in the guest first. The disk is kept until kctl delete disk.",
+            "kctl detach disk db-01 data") { vm, disk };
         return command.Does(open, (parsed, session) =>
         {
             Print(session, session.Client.DetachDisk(Required(parsed, vm, "VM"), Required(parsed, disk, "disk")), DiskText.WriteDetached);
@@ -55,7 +57,11 @@ internal static class DiskCommands
     {
         Argument<string?> vm = Vm(), disk = Disk();
         var size = new Option<string?>("--size") { Description = "200G, at once; a bare number is GiB. A disk can only grow", HelpName = "SIZE" };
-        var command = new CommandWithExamples("disk", "Enlarge a data disk of a VM, also while it runs.", "kctl set disk db-01 data --size 200G") { vm, disk, size };
+        var command = new CommandWithExamples(
+            "disk", "Resize a data disk of a VM, also of a running one. A disk can only grow.", "kctl set disk db-01 data --size 200G")
+        {
+            vm, disk, size,
+        };
         return command.Does(open, (parsed, session) =>
         {
             var request = new SetDiskRequest { SizeBytes = Sizes.Parse("--size", parsed.Required(size), ByteSize.GiB) };
@@ -67,7 +73,7 @@ internal static class DiskCommands
     {
         Argument<string?> vm = Vm();
         vm.Description = "only those of this VM";
-        var command = new CommandWithExamples("disks", "List the disks of all VMs, and those that were kept.", "kctl get disks", "kctl get disks db-01") { vm };
+        var command = new CommandWithExamples("disks", "List the disks of all VMs, and the detached disks.", "kctl get disks", "kctl get disks db-01") { vm };
         return command.Does(open, (parsed, session) =>
         {
             Reply<DiskReport> body = session.Client.ListDisks(parsed.GetValue(vm)?.Trim() is { Length: > 0 } only ? only : null);
@@ -77,7 +83,7 @@ internal static class DiskCommands
 
     public static Command BuildDelete(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = NameArgument.Create("the kept disk, as kctl get disks shows it");
+        Argument<string?> name = NameArgument.Create("the detached disk, as kctl get disks shows it");
         var target = new Option<string?>("--target-node") { Description = "the node of the disk, if several have one with this name", HelpName = "NODE" };
         var command = new CommandWithExamples("disk", "Delete a disk that belongs to no VM, with everything on it.", "kctl delete disk db-01-data") { name, target };
         return command.Does(open, (parsed, session) =>

@@ -17,7 +17,7 @@ internal static class DrainNode
         var limits = new MoveLimitFlags();
         var command = new CommandWithExamples(
             "drain",
-            "Prepare a node for maintenance: it accepts no new guests, and stops being a voter (a node that keeps the log of the cluster) "
+            "Put a node into maintenance mode: it accepts no new guests, and stops being a voter (a node that keeps the Raft log) "
                 + "if another node can take its place. Its guests keep running, or move to other nodes with --move.",
             "kctl node drain",
             "kctl node drain node-b --move",

@@ -31,7 +31,7 @@ internal static class ForeignWords
         ("restart", "reboot"),
         ("set", "edit modify update resize scale"),
         ("pull", "download fetch"),
-        ("move", "migrate mv"),
+        ("move", "mv"),
         ("clone", "copy cp duplicate"),
         ("rollback", "revert"),
         ("attach", "connect plug"),
@@ -54,6 +54,7 @@ internal static class ForeignWords
         ["info"] = ["describe vm *", "status"],
         ["health"] = ["doctor"],
         ["check"] = ["doctor"],
+        ["undrain"] = ["node drain --undo"],
         ["watch"] = ["get vms --watch"],
     };
 

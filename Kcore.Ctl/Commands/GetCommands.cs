@@ -11,7 +11,9 @@ namespace Kcore.Ctl.Commands;
 internal static class GetCommands
 {
     public static Command Build(Func<ParseResult, Session> open) =>
-        new("get", "List VMs, disks, snapshots, networks, nodes, NICs, addresses, images, groups, backups, users, tokens, alerts, tasks or events.")
+        new(
+            "get",
+            "List VMs, disks, snapshots, networks, nodes, NICs, addresses, images, firewall groups, backup schedules, users, tokens, alerts, tasks or events.")
         {
             VmViews.BuildGet(open), DiskCommands.BuildGet(open), SnapshotCommands.BuildGet(open), ImageCommands.BuildGet(open), Networks(open), Nodes(open), Nics(open), Ips(open), ScheduleCommands.BuildGet(open), GroupCommands.BuildGet(open),
             AccountCommands.Users.BuildGet(open), AccountCommands.Tokens.BuildGet(open),
@@ -22,7 +24,11 @@ internal static class GetCommands
     private static Command All(Func<ParseResult, Session> open)
     {
         var command = new CommandWithExamples(
-            "all", "List networks and VMs. -o yaml prints their definitions, also those of groups and backup schedules, from which kctl apply creates them again. The disks of VMs are not included: see kctl backup vm.", "kctl get all", "kctl get all -o yaml > backup.yaml");
+            "all",
+            "List networks and VMs. -o yaml prints their definitions, also those of firewall groups and backup schedules, "
+                + "from which kctl apply creates them again. The disks of VMs are not included: see kctl backup vm.",
+            "kctl get all",
+            "kctl get all -o yaml > backup.yaml");
         return command.Does(open, (_, session) =>
         {
             if (session.IsText)

@@ -19,7 +19,7 @@ internal static class GroupCommands
 
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = NameArgument.Create("name of the group");
+        Argument<string?> name = NameArgument.Create("name of the firewall group");
         var members = new Option<string[]>("--member") { Description = "a VM, or a NIC (network interface of a guest); db-* stands for all names that begin with db-, also later ones; repeatable", HelpName = "NIC" };
         var allow = new Option<string[]>("--allow")
         {
@@ -33,7 +33,7 @@ internal static class GroupCommands
         };
         var command = new CommandWithExamples(
             "group",
-            $"Create a group of guests with firewall rules, which say who may connect to them, and what they may connect to. {RuleHelp}",
+            $"Create a firewall group. Its rules say who may connect to its members, and what they may connect to. {RuleHelp}",
             "kctl create group web --member 'web-*'",
             "kctl create group db --member 'db-*' --allow web:5432 --allow 192.0.2.0/24:22",
             "kctl create group web --member 'web-*' --outgoing db:5432 --outgoing any:443")
@@ -56,7 +56,7 @@ internal static class GroupCommands
 
     public static Command BuildSet(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = NameArgument.Create("the group");
+        Argument<string?> name = NameArgument.Create("the firewall group");
         var members = new Option<string[]>("--member") { Description = "add a NIC or VM, or all names that begin with db-: db-*; repeatable", HelpName = "NIC" };
         var gone = new Option<string[]>("--remove-member") { Description = "remove a member, as kctl describe group shows it; repeatable", HelpName = "NIC" };
         var allow = new Option<string[]>("--allow") { Description = "add a rule; none: let nobody connect; repeatable", HelpName = "RULE" };
@@ -65,7 +65,7 @@ internal static class GroupCommands
         var noOutgoing = new Option<string[]>("--remove-outgoing") { Description = "remove an outgoing rule, as kctl describe group shows it; repeatable", HelpName = "RULE" };
         var command = new CommandWithExamples(
             "group",
-            $"Change the members or the firewall rules of a group of guests. Open connections stay. {RuleHelp}",
+            $"Change the members or the rules of a firewall group. Open connections stay. {RuleHelp}",
             "kctl set group db --allow web:5432,8008",
             "kctl set group db --disallow 192.0.2.0/24:22 --member backup-01")
         {
@@ -92,8 +92,8 @@ internal static class GroupCommands
 
     public static Command BuildGet(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = NameArgument.Create("only this group");
-        var command = new CommandWithExamples("groups", "List the groups of guests with firewall rules.", List, $"{List} -o yaml") { name };
+        Argument<string?> name = NameArgument.Create("only this firewall group");
+        var command = new CommandWithExamples("groups", "List the firewall groups.", List, $"{List} -o yaml") { name };
         return command.Does(open, (parsed, session) =>
         {
             string? wanted = parsed.GetValue(name)?.Trim() is { Length: > 0 } text ? text : null;
@@ -101,7 +101,8 @@ internal static class GroupCommands
             {
                 JsonArray manifests = [];
                 ManifestList.AddGroups(session.Client, manifests, wanted);
-                session.PrintDocument(wanted is null ? manifests : manifests is [{ } only] ? only : throw new CommandFailure(new Problem(ErrorCode.NotFound, $"group '{wanted}' does not exist", [], "kctl get groups")));
+                session.PrintDocument(wanted is null ? manifests : manifests is [{ } only] ? only
+                    : throw new CommandFailure(new Problem(ErrorCode.NotFound, $"firewall group '{wanted}' does not exist", [], "kctl get groups")));
             }
             else if (wanted is not null)
             {
@@ -116,8 +117,12 @@ internal static class GroupCommands
 
     public static Command BuildDescribe(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = NameArgument.Create("the group");
-        var command = new CommandWithExamples("group", "Show the members and firewall rules of a group of guests, and the connections that were refused.", "kctl describe group db") { name };
+        Argument<string?> name = NameArgument.Create("the firewall group");
+        var command = new CommandWithExamples(
+            "group", "Show the members and rules of a firewall group, and the connections that were refused.", "kctl describe group db")
+        {
+            name,
+        };
         return command.Does(open, (parsed, session) =>
         {
             session.Print(session.Client.GetGroup(parsed.Required(name)), (output, g) => GroupText.WriteDetail(output, g, session.Times), g => g.Name);
@@ -126,8 +131,14 @@ internal static class GroupCommands
 
     public static Command BuildDelete(Func<ParseResult, Session> open)
     {
-        Argument<string?> name = NameArgument.Create("the group");
-        var command = new CommandWithExamples("group", "Delete a group and its firewall rules, but not its members. Everybody can then connect to them, unless another group limits this.", "kctl delete group db") { name };
+        Argument<string?> name = NameArgument.Create("the firewall group");
+        var command = new CommandWithExamples(
+            "group",
+            "Delete a firewall group and its rules, but not its members. Everybody can then connect to them, unless another group limits this.",
+            "kctl delete group db")
+        {
+            name,
+        };
         return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.DeleteGroup(parsed.Required(name))));
     }
 
@@ -149,6 +160,6 @@ internal static class GroupCommands
 
     private static IEnumerable<string> Without(ImmutableArray<string> present, string[] removed, string group, string kind) =>
         Array.Find(removed, r => !present.Contains(r)) is { } unknown
-            ? throw CommandFailure.Invalid($"group '{group}' has no {kind} {unknown}", $"kctl describe group {group}", [.. present])
+            ? throw CommandFailure.Invalid($"firewall group '{group}' has no {kind} {unknown}", $"kctl describe group {group}", [.. present])
             : present.Except(removed);
 }

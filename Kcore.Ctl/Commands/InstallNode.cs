@@ -27,7 +27,8 @@ internal static class InstallNode
         var disableVxlan = new Option<bool>("--disable-vxlan") { Description = "do not use vxlan networks on this host" };
         var witness = new Option<bool>("--witness")
         {
-            Description = "the host takes no guests, and only votes, so that two servers can protect VMs. --witness=false makes it an ordinary node",
+            Description = "the host takes no guests, and only votes, so that two servers can offer high availability. "
+                + "--witness=false makes it an ordinary node",
         };
         var ssh = new Option<string?>("--ssh") { Description = "install another host, as root, and let it join the cluster of this one", HelpName = "ROOT@HOST" };
         var package = new Option<string?>("--package") { Description = "with --ssh: the .deb file to install (default: kcore from the apt sources of that host)", HelpName = "FILE" };
@@ -117,7 +118,7 @@ internal static class InstallNode
             throw new CommandFailure(new Problem(
                 ErrorCode.FailedPrecondition,
                 refusal.Text,
-                ["a drain moves VMs and copies to other nodes", "NICs have to be detached, and containers stopped"],
+                ["a drain moves VMs and replicas to other nodes", "NICs have to be detached, and containers stopped"],
                 $"kctl node drain {status.Node} --move"));
         }
 

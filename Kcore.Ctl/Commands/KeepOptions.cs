@@ -7,7 +7,11 @@ namespace Kcore.Ctl.Commands;
 /// <summary>The options that say how many backups of a VM are kept. Without any of them, all are.</summary>
 internal sealed class KeepOptions
 {
-    private readonly Option<int?> _daily = new("--keep-daily") { Description = "keep the last backup of this many days, and merge others into later ones", HelpName = "DAYS" };
+    private readonly Option<int?> _daily = new("--keep-daily")
+    {
+        Description = "keep the last backup of this many days, and prune the others",
+        HelpName = "DAYS",
+    };
     private readonly Option<int?> _weekly = new("--keep-weekly") { Description = "also keep the last one of this many weeks", HelpName = "WEEKS" };
     private readonly Option<int?> _monthly = new("--keep-monthly") { Description = "also keep the last one of this many months", HelpName = "MONTHS" };
     private readonly Option<int?> _last = new("--keep-last") { Description = "also keep this many of the latest backups", HelpName = "COUNT" };

@@ -15,7 +15,11 @@ internal static class NodeCommands
 
     public static Command BuildConfirm(Func<ParseResult, Session> open)
     {
-        var command = new CommandWithExamples("confirm", "Keep the bridge made by kctl create network --move-host-ip. Without this command, the address of the host returns to its network card after 60 s, and the network is deleted.", "kctl confirm");
+        var command = new CommandWithExamples(
+            "confirm",
+            "Keep the bridge made by kctl create network --move-host-ip. Without this command, the address of the host returns to its NIC after 60 s, "
+                + "and the network is deleted.",
+            "kctl confirm");
         return command.Does(open, (_, session) => session.PrintReceipt(session.Client.ConfirmNode()));
     }
 

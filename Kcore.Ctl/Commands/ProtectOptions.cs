@@ -7,9 +7,14 @@ internal static class ProtectOptions
 {
     public static Option<bool?> Protect() => new("--protect")
     {
-        Description = "keep a copy of all disks on another node, which starts the VM if its node fails. --protect=false keeps no copy",
+        Description = "high availability (HA): keep a replica of all disks on another node, which starts the VM if its node fails. "
+            + "--protect=false keeps no replica",
         Arity = ArgumentArity.ZeroOrOne,
     };
 
-    public static Option<string?> CopyOn() => new("--copy-on") { Description = "the node with the copy (default: chosen by Kcore); implies --protect", HelpName = "NODE" };
+    public static Option<string?> CopyOn() => new("--copy-on", "--replica-on")
+    {
+        Description = "the node with the replica (default: chosen by Kcore); implies --protect",
+        HelpName = "NODE",
+    };
 }

@@ -17,7 +17,11 @@ internal static class PublishCommands
             Description = "HOSTPORT:NIC:GUESTPORT[/udp]: port of the host; VM, NIC or floating address; port of the guest",
         };
         var network = new Option<string?>("--network") { Description = "its network, if the guest has several", HelpName = "NETWORK" };
-        var target = new Option<string?>("--target-node") { Description = "vxlan: publish the port only on this node (default: on every node of the network)", HelpName = "NODE" };
+        var target = new Option<string?>("--target-node")
+        {
+            Description = "vxlan: forward the port only on this node (default: on every node of the network)",
+            HelpName = "NODE",
+        };
         var command = new CommandWithExamples(
             "publish",
             "Forward a port of the hosts to a guest, so that other computers can connect to it. The port follows the guest to another host.",
@@ -42,7 +46,7 @@ internal static class PublishCommands
     public static Command BuildUnpublish(Func<ParseResult, Session> open)
     {
         var ports = new Argument<string[]>("PORT") { Arity = ArgumentArity.ZeroOrMore, Description = "port of the host, such as 443 or 53/udp" };
-        var network = new Option<string?>("--network") { Description = "the network of the guest, if several publish this port", HelpName = "NETWORK" };
+        var network = new Option<string?>("--network") { Description = "the network of the guest, if several forward this port", HelpName = "NETWORK" };
         var command = new CommandWithExamples("unpublish", "Stop forwarding a port of the hosts to a guest.", "kctl unpublish 443", "kctl unpublish 53/udp --network private") { ports, network };
         return command.Does(open, (parsed, session) =>
         {
@@ -57,9 +61,9 @@ internal static class PublishCommands
                 CreateNetworkRequest now = found switch
                 {
                     [var only] => only,
-                    [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"no network publishes port {port}", [], "kctl get networks -o yaml")),
+                    [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"no network forwards port {port}", [], "kctl get networks -o yaml")),
                     [var first, ..] => throw CommandFailure.Invalid(
-                        $"{found.Length} networks publish port {port}",
+                        $"{found.Length} networks forward port {port}",
                         first.TargetNode is { } node ? $"kctl set network {first.Name} --unpublish {port} --target-node {node}" : $"kctl set network {first.Name} --unpublish {port}",
                         [.. found.Select(n => n.TargetNode is null ? n.Name : $"{n.Name} on node {n.TargetNode}")]),
                 };
@@ -77,7 +81,11 @@ internal static class PublishCommands
         CreateNetworkRequest[] found = NetworkSpecs.Present(session.Client, network);
         CreateNetworkRequest now = found is [var only] ? only
             : Array.Find(found, n => n.TargetNode == node)
-            ?? throw new CommandFailure(new Problem(ErrorCode.NotFound, $"network '{network}' {(found.Length == 0 ? "does not publish ports" : $"is not on node {node}")}", [], "kctl get networks"));
+            ?? throw new CommandFailure(new Problem(
+                ErrorCode.NotFound,
+                $"network '{network}' {(found.Length == 0 ? "does not forward ports" : $"is not on node {node}")}",
+                [],
+                "kctl get networks"));
         ImmutableArray<string> present = now.Publish ?? [];
         return isDry
             ? SetNetwork.Check(session.Client, now with { Publish = [.. present, .. rules.Where(r => !present.Contains(WithProtocol(r)))] })

@@ -20,7 +20,7 @@ internal static class RepositoryOptions
     /// <param name="more">Continues the description.</param>
     public static Option<string?> CopyTo(string more = "") => new(CopyFlag)
     {
-        Description = $"also copy the backups to a repository of restic at another site: sftp:, s3:, rest:, rclone: or local:{more}",
+        Description = $"also keep an offsite copy of the backups in a repository of restic: sftp:, s3:, rest:, rclone: or local:{more}",
         HelpName = "REPOSITORY",
     };
 
@@ -32,7 +32,7 @@ internal static class RepositoryOptions
 
     public static Option<int?> KeepDays() => new("--copy-keep-days")
     {
-        Description = "prune copies that are this many days older than the latest one of their VM; 0, the default, prunes nothing",
+        Description = "prune offsite copies that are this many days older than the latest one of their VM; 0, the default, prunes nothing",
         HelpName = "DAYS",
     };
 

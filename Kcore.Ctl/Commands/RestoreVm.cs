@@ -14,11 +14,15 @@ internal static class RestoreVm
     public static Command Build(Func<ParseResult, Session> open)
     {
         Argument<string[]> names = new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "names of the VMs in the backup" };
-        var all = new Option<bool>("--all") { Description = "the VMs that existed last, with the networks, groups and schedules of a lost cluster" };
+        var all = new Option<bool>("--all") { Description = "the VMs that existed last, with the networks, firewall groups and schedules of a lost cluster" };
         Option<string?> from = RepositoryOptions.From(), passwordFile = RepositoryOptions.PasswordFile(), backup = Backup();
         Option<string?> schedule = ScheduleRestore.Option();
         var limit = new RateOption();
-        var other = new Option<string?>("--as") { Description = "restore a copy with this name; it gets other addresses and its own identity", HelpName = "NEW" };
+        var other = new Option<string?>("--as")
+        {
+            Description = "restore a clone with this name; it gets other addresses and its own identity",
+            HelpName = "NEW",
+        };
         var stopped = new Option<bool>("--stopped") { Description = "do not start the VM" };
         var target = new Option<string?>("--target-node")
         {
@@ -39,7 +43,7 @@ internal static class RestoreVm
         };
         var command = new CommandWithExamples(
             "vm",
-            "Create VMs from backups, with their networks and groups if these are missing.",
+            "Create VMs from backups, with their networks and firewall groups if these are missing.",
             "kctl restore vm web-01 --schedule nightly",
             "kctl restore vm web-01 --from /mnt/backup --as test-01 --network lab",
             "kctl restore vm --all --from sftp:backup@far.example:/srv/kcore --password-file /root/restic-password")

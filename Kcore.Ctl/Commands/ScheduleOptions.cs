@@ -28,7 +28,7 @@ internal sealed class ScheduleOptions
     private readonly Option<bool> _new = new("--new") { Description = "allow a directory that is on the system disk of this node and has no backups yet" };
     private readonly RateOption _limit = new();
     private readonly Option<bool> _check = new("--check") { Description = "after each backup, read all backups of the VM, as kctl backup check does" };
-    private readonly Option<bool> _boot = new("--boot") { Description = "like --check, and start each new backup as a temporary copy" };
+    private readonly Option<bool> _boot = new("--boot") { Description = "like --check, and start each new backup as a temporary clone" };
     private readonly KeepOptions _keep;
     private readonly Option<string?> _copyTo;
     private readonly Option<string?> _passwordFile = RepositoryOptions.PasswordFile();
@@ -45,7 +45,7 @@ internal sealed class ScheduleOptions
         Option[] all = [_to, _at, _every, _zone, _nodes, _vms, _allVms, _new, _limit, _check, _boot];
         Array.ForEach([.. all.Where(o => !isNew || o != _allVms)], command.Add);
         _keep = new KeepOptions(command);
-        _copyTo = RepositoryOptions.CopyTo(isNew ? "" : $"; {NoCopy} ends the copies");
+        _copyTo = RepositoryOptions.CopyTo(isNew ? "" : $"; {NoCopy} ends the offsite copies");
         Array.ForEach<Option>([_copyTo, _passwordFile, _copyKeepDays], command.Add);
 
         string Note(string text) => isNew ? $" ({text})" : "";

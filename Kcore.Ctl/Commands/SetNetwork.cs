@@ -33,7 +33,10 @@ internal static class SetNetwork
             HelpName = "NODE",
         };
         var command = new CommandWithExamples(
-            "network", "Change settings or published ports of a network. Its guests stay connected.", "kctl set network lab --publish 8080:web-01:80", "kctl set network private --dhcp --isolated=false")
+            "network",
+            "Change settings or forwarded ports of a network. Its guests stay connected.",
+            "kctl set network lab --publish 8080:web-01:80",
+            "kctl set network private --dhcp --isolated=false")
         {
             name, publish, unpublish, externalIp, uplink, router, nat, isolated, dhcp, adopt, ipv6, ipv6Prefix, target,
         };
@@ -45,7 +48,7 @@ internal static class SetNetwork
             ImmutableArray<string> ports = now.Publish ?? [];
             if (Array.Find(removed, r => !ports.Any(p => IsPort(p, r))) is { } unknown)
             {
-                throw CommandFailure.Invalid($"network '{network}' does not publish port {unknown}", $"kctl describe network {network}", [.. ports]);
+                throw CommandFailure.Invalid($"network '{network}' does not forward port {unknown}", $"kctl describe network {network}", [.. ports]);
             }
 
             ChangeNetworkRequest change = new()

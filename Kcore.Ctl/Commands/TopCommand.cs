@@ -12,7 +12,11 @@ internal static class TopCommand
     {
         Argument<string?> kind = new("KIND") { Arity = ArgumentArity.ZeroOrOne, Description = "guests (default) or nodes" };
         var command = new CommandWithExamples(
-            "top", "Show how much guests or nodes use: processors (100% means that all are busy), memory, traffic, and dropped packets.", "kctl top", "kctl top --watch", "kctl top nodes") { kind, Watching.Option };
+            "top",
+            "Show how much guests or nodes use: CPUs (100% means that all are busy), memory, traffic, and dropped packets.",
+            "kctl top",
+            "kctl top --watch",
+            "kctl top nodes") { kind, Watching.Option };
         command.SetAction(parsed => parsed.GetValue(kind)?.Trim().ToLowerInvariant() switch
         {
             null or "" or "guest" or "guests" or "vm" or "vms" => Run(open(parsed), UsageText.WriteGuests),

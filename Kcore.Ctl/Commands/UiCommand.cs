@@ -13,7 +13,11 @@ internal static class UiCommand
 {
     public static Command Build(Func<ParseResult, KcoreClient> clientOf, Surroundings surroundings)
     {
-        var port = new Option<int>("--port") { Description = "port on loopback (default: a free one). The address of the page then stays the same, so that it can be bookmarked", HelpName = "PORT" };
+        var port = new Option<int>("--port")
+        {
+            Description = "port on loopback (default: a free one). The address of the web UI then stays the same, so that it can be bookmarked",
+            HelpName = "PORT",
+        };
         var noBrowser = new Option<bool>("--no-browser") { Description = "only print the address" };
         var command = new CommandWithExamples("ui", "Show and control the cluster in a browser, until Ctrl-C.", "kctl ui", "kctl ui --port 8006 --no-browser") { port, noBrowser };
         command.SetAction(parsed => (int)Serve(surroundings, clientOf(parsed), parsed.GetValue(port), !parsed.GetValue(noBrowser)));
@@ -48,7 +52,7 @@ internal static class UiCommand
             surroundings.Out.WriteLine($"The same browser can use this address also after a restart of the command: {server.Access.Origin}{server.Access.Root}");
         }
 
-        surroundings.Out.WriteLine("Ctrl-C ends the page.");
+        surroundings.Out.WriteLine("Ctrl-C ends the web UI.");
         surroundings.Out.Flush();
         server.RunAsync(surroundings.Interrupted).GetAwaiter().GetResult();
         return ExitCode.Done;

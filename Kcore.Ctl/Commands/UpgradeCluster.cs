@@ -16,7 +16,7 @@ internal static class UpgradeCluster
         var package = new Option<string[]>("--package") { Description = "the .deb file to install; once for each architecture", HelpName = "FILE" };
         var reboot = new Option<bool>("--reboot") { Description = "afterwards, move the VMs off each host, reboot it, and move them back" };
         var dryRun = new Option<bool>("--dry-run") { Description = "only check the hosts and print the steps" };
-        var timeout = new Option<string?>("--timeout") { Description = "limit of each wait for a host or a copy (default 30m)", HelpName = "DURATION" };
+        var timeout = new Option<string?>("--timeout") { Description = "timeout of each wait for a host or a replica (default 30m)", HelpName = "DURATION" };
         var command = new CommandWithExamples(
             "upgrade",
             "Install a package on all hosts, one after the other, by ssh as root. It stops at the first problem, and continues if you repeat it.",

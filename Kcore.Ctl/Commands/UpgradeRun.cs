@@ -10,7 +10,7 @@ namespace Kcore.Ctl.Commands;
 /// <param name="patience">The limit of each wait.</param>
 internal sealed class UpgradeRun(Session session, HostShell shell, UpgradePlan plan, string servingNode, TimeSpan patience) : IDisposable
 {
-    /// <summary>While a node is below this feature level, the newer nodes make no copies (docs/upgrade.md).</summary>
+    /// <summary>While a node is below this feature level, the newer nodes make no copies (docs/guide/upgrade.md).</summary>
     private const int LabelledCopiesLevel = 13;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -102,7 +102,7 @@ internal sealed class UpgradeRun(Session session, HostShell shell, UpgradePlan p
         .Where(v => v.Protected is not null)
         .Select(Client.DetailOf)
         .Where(v => v.Copy is { IsComplete: false })
-        .Select(v => $"VM '{v.Summary.Name}' is not protected: {v.Copy!.Reason ?? "its copy is being made"}")
+        .Select(v => $"VM '{v.Summary.Name}' is not protected: {v.Copy!.Reason ?? "its replica is being made"}")
         .FirstOrDefault();
 
     /// <param name="look">Returns what is missing, or null.</param>

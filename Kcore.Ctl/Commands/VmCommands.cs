@@ -49,7 +49,7 @@ internal static class VmCommands
     public static Command BuildSet(Func<ParseResult, Session> open)
     {
         Argument<string?> name = Name();
-        var cpus = new Option<int?>("--cpus", "--cpu") { Description = "virtual processors, from the next start", HelpName = "COUNT" };
+        var cpus = new Option<int?>("--cpus", "--cpu") { Description = "vCPUs, from the next start", HelpName = "COUNT" };
         var memory = new Option<string?>("--memory") { Description = "4G or 4096M, from the next start; a bare number is MiB", HelpName = "SIZE" };
         var disk = new Option<string?>("--disk") { Description = "40G, at once; a bare number is GiB. A disk can only grow", HelpName = "SIZE" };
         var restart = new Option<string?>("--restart") { Description = "on-failure: start the VM again after a crash of the hypervisor; always: also after its guest has shut itself down; never: do not start it again", HelpName = "WHEN" };
@@ -82,7 +82,7 @@ internal static class VmCommands
         Option<string?> password = PasswordOption.Create("password of the default user, for the console, from the next start; '' removes it");
         var command = new CommandWithExamples(
             "vm",
-            "Change the size, description, labels, SSH keys, password, protection, CD drives or permitted addresses of a VM.",
+            "Change the size, description, labels, SSH keys, password, high availability, CD drives or permitted addresses of a VM.",
             "kctl set vm web-01 --cpus 4 --memory 8G",
             "kctl set vm db-01 --disk 80G --protect --label env=prod",
             "kctl set vm web-01 --ssh-key ~/.ssh/id_ed25519.pub")
@@ -91,7 +91,7 @@ internal static class VmCommands
         };
         command.AddGroup("Size", cpus, memory, disk);
         command.AddGroup("Description and login", description, labels, removals, keys, password);
-        command.AddGroup("Protection and start", protect, copyOn, restart, start.After, start.AfterTimeout);
+        command.AddGroup("High availability and start", protect, copyOn, restart, start.After, start.AfterTimeout);
         command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, start.CpuType, spoofing, vlans, network);
         return command.Does(open, (parsed, session) =>
         {
@@ -171,7 +171,11 @@ internal static class VmCommands
         var dryRun = new Option<bool>("--dry-run") { Description = "only check whether the VM can move, and name the node that would get it" };
         var limits = new MoveLimitFlags();
         var command = new CommandWithExamples(
-            "vm", "Move a VM to another node. A running VM continues, and keeps its addresses and connections.", "kctl move vm web-01", "kctl move vm web-01 --to node-b", "kctl move vm web-01 --offline")
+            "vm",
+            "Move a VM to another node. A running VM moves by live migration, and keeps its addresses and connections. kctl migrate vm does the same.",
+            "kctl move vm web-01",
+            "kctl move vm web-01 --to node-b",
+            "kctl move vm web-01 --offline")
         {
             name, to, offline, dryRun, limits.Bandwidth, limits.Timeout,
         };

@@ -34,7 +34,7 @@ internal static class VmReceipts
         IEnumerable<string> pending = receipt.Fields.OrEmpty().Select(field => field switch
         {
             "cpu" or "memoryBytes" => "CPUs and memory",
-            "cpuType" => "processor type",
+            "cpuType" => "CPU type",
             "sshKeys" => "SSH keys",
             "password" => "password",
             _ => null,

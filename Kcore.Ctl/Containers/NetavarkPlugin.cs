@@ -71,7 +71,8 @@ internal sealed class NetavarkPlugin(KcoreClient client, PublishedPorts ports)
                 TearDown(netns, new Container(Read(surroundings.Input())));
                 return null;
             default:
-                throw CommandFailure.Invalid("podman calls this program with create, setup, teardown or info", next: null, "see docs/containers.md of Kcore");
+                throw CommandFailure.Invalid(
+                    "podman calls this program with create, setup, teardown or info", next: null, "see docs/guide/containers.md of Kcore");
         }
     }
 

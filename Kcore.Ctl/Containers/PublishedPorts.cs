@@ -59,7 +59,7 @@ internal sealed class PublishedPorts(Func<ProgramCall, int> run)
                 ["ips"] = address is null ? [] : new JsonArray(new JsonObject { ["address"] = address }),
             },
         };
-        string program = StandardPlugins.Find("portmap", path, "publishing a port needs");
+        string program = StandardPlugins.Find("portmap", path, "port forwarding needs");
         using var answer = new MemoryStream();
         int code = run(new ProgramCall(program, [], new MemoryStream(Encoding.UTF8.GetBytes(configuration.ToJsonString())))
         {
@@ -79,7 +79,7 @@ internal sealed class PublishedPorts(Func<ProgramCall, int> run)
         if (code != 0)
         {
             string reason = ErrorIn(answer) ?? $"portmap ended with code {code}";
-            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"ports were not published: {reason}", [], null));
+            throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"ports were not forwarded: {reason}", [], null));
         }
     }
 

@@ -59,7 +59,7 @@ internal static class BackupText
             .Add("At", TimesOf(backup))
             .Add("Nodes", string.Join(", ", spec.Nodes ?? []))
             .Add("VMs", spec.Vms is { } some ? string.Join(", ", some) : "all")
-            .Add("Keeps", (kept.Length, spec.KeepLast ?? 0) switch
+            .Add("Retention", (kept.Length, spec.KeepLast ?? 0) switch
             {
                 (0, 0) => "all backups",
                 (0, var count) => $"the latest {count} backups",
@@ -72,7 +72,7 @@ internal static class BackupText
         if (spec.CopyTo is not null)
         {
             lines
-                .Add("Copy to", spec.CopyTo)
+                .Add("Offsite copy", spec.CopyTo)
                 .Add("Copy keeps", spec.CopyKeepDays is { } days ? $"{days} days" : "all copies")
                 .Add("Last copy", backup.LastCopy is { } copy ? $"{EventText.Time(copy)} ({TimeText.Age(times.Now - copy)} ago)" : "-");
         }
@@ -112,6 +112,6 @@ internal static class BackupText
             schedule.Name, vm.Vm, vm.State, times.Of(vm.Latest), vm.Backups == 0 ? "" : $"{vm.Backups}",
             vm.TotalBytes == 0 ? "" : ByteSize.Text(vm.TotalBytes),
             .. HasCopy(schedules) ? [times.Of(vm.Copied)] : Array.Empty<string>(),
-            vm.Failure is { } failure ? $"{failure.Node}: {failure.Reason}" : vm.CopyFailure is { } copy ? $"copy, {copy.Node}: {copy.Reason}" : "",
+            vm.Failure is { } failure ? $"{failure.Node}: {failure.Reason}" : vm.CopyFailure is { } copy ? $"offsite copy, {copy.Node}: {copy.Reason}" : "",
         ]))));
 }

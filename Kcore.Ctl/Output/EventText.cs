@@ -14,7 +14,7 @@ internal static class EventText
         " (by ",
         details.GetValueOrDefault("login") is { } login ? $"{login} as {user}" : user,
         $" on {details.GetValueOrDefault("userNode")}",
-        details.GetValueOrDefault("via") == "page" ? ", web page)" : ")");
+        details.GetValueOrDefault("via") == "page" ? ", web UI)" : ")");
 
     /// <summary>Formats a time as UTC with microseconds, so that event lines of several hosts can be sorted as text.</summary>
     public static string Time(DateTimeOffset time) =>

@@ -17,7 +17,7 @@ internal static class GroupText
     {
         if (groups.IsEmpty)
         {
-            output.WriteLine("There are no groups. Create one: kctl create group web --member 'web-*'");
+            output.WriteLine("There are no firewall groups. Create one: kctl create group web --member 'web-*'");
             return;
         }
 

@@ -62,7 +62,7 @@ internal static class NetworkText
 
         if (!network.Published.OrEmpty().IsEmpty)
         {
-            labels.Add("Published ports", $"{network.Published.Length}")
+            labels.Add("Forwarded ports", $"{network.Published.Length}")
                 .Indent(network.Published.SelectMany(p => PortText.Lines(p, network.PublishedUrls?.FirstOrDefault(u => u.Port == p)?.Urls)));
         }
 

@@ -21,7 +21,7 @@ internal static class StatusText
             .Indent(findings.Any(f => f.Details is not null) ? findings.Where(f => f.Severity != "warning").SelectMany(f => LinesOf(f, "")) : degraded)
             .Indent(findings.Where(f => f.Severity == "warning").SelectMany(f => LinesOf(f, "warning: ")))
             .Add("Node", $"{status.Node} ({status.NodeId}), kcored {status.Version}")
-            .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{(drained == 0 ? "" : $", {drained} drained")}")
+            .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{(drained == 0 ? "" : $", {drained} in maintenance mode")}")
             .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {m.Address,-15}  {StateOf(m)}"))
             .Indent(Advice(members));
         if (status.Vms?.Where(v => v is not null).ToArray() is { } vms)
@@ -53,11 +53,11 @@ internal static class StatusText
     private static string AgesOf(ScheduleStatus schedule, DateTimeOffset now)
     {
         string Age(string what, DateTimeOffset? time) => time is { } last ? $"last {what} {TimeText.Age(now - last)} ago" : $"no {what} of all VMs yet";
-        return $"{schedule.Name}: {Age("backup", schedule.LastSuccess)}{(schedule.HasCopy ? $", {Age("copy", schedule.LastCopy)}" : "")}";
+        return $"{schedule.Name}: {Age("backup", schedule.LastSuccess)}{(schedule.HasCopy ? $", {Age("offsite copy", schedule.LastCopy)}" : "")}";
     }
 
     private static string StateOf(MemberLine member) =>
-        $"{member.Status}{(member.Witness == true ? ", witness" : "")}{(member.Drained == true ? ", drained" : "")}";
+        $"{member.Status}{(member.Witness == true ? ", witness" : "")}{(member.Drained == true ? ", in maintenance mode" : "")}";
 
     /// <summary>Two servers are a valid cluster, so the advice is no warning.</summary>
     private static string[] Advice(ImmutableArray<MemberLine> members) =>

@@ -74,7 +74,7 @@ internal static class VmText
             .Add("CPU", vm.Cpu == 1 ? "1 core" : $"{vm.Cpu} cores")
             .Add("Mem", ByteSize.Text(vm.MemoryBytes))
             .Add("Address", vm.Address is null ? $"not known yet ({network})" : $"{vm.Address} ({network})");
-        (hasScreen ? labels.Add("Screen", $"kctl console vm {vm.Name} --graphical") : labels).Write(output);
+        (hasScreen ? labels.Add("VNC", $"kctl console vm {vm.Name} --graphical") : labels).Write(output);
     }
 
     public static void WriteReceipt(TextWriter output, VmReceipt receipt)
@@ -87,7 +87,7 @@ internal static class VmText
 
         foreach (string kept in receipt.KeptDisks ?? [])
         {
-            output.WriteLine(Printable.Of($"  Kept disk: {kept} (kctl delete disk {kept})"));
+            output.WriteLine(Printable.Of($"  Detached disk: {kept} (kctl delete disk {kept})"));
         }
 
         if (receipt.Snapshots is { } count)
@@ -168,7 +168,7 @@ internal static class VmText
         {
             labels.Add("System", $"{system}, boots by {spec.Firmware switch { "bios" => "BIOS", "secure-boot" => "UEFI with Secure Boot", _ => "UEFI" }}");
             HardwareText.Add(labels, spec);
-            labels.Add("Screen", $"kctl console vm {summary.Name} --graphical");
+            labels.Add("VNC", $"kctl console vm {summary.Name} --graphical");
             labels.Add("ISO files", $"{(spec.Isos ?? []).Length}").Indent((spec.Isos ?? []).Select(i => i.Image).OfType<string>());
         }
 
@@ -198,7 +198,7 @@ internal static class VmText
 
         if (vm.Published is { IsDefault: false } ports)
         {
-            labels.Add("Published", ports.IsEmpty ? "(none)" : $"{ports.Length}")
+            labels.Add("Forwarded", ports.IsEmpty ? "(none)" : $"{ports.Length}")
                 .Indent(ports.SelectMany(p => PortText.Lines($"{p.Network}  {p.Rule}", p.Urls)));
         }
     }
@@ -217,8 +217,8 @@ internal static class VmText
         copy.IsComplete ? $"yes: node {copy.Node} starts the VM if its node fails"
         : copy.Reason is { } reason ? $"no: {reason}"
         : copy.Progress is { TotalBytes: { } total } progress
-            ? $"no: the disk is being copied to node {copy.Node} ({ByteSize.Text(progress.DoneBytes, total)})"
-        : "no: its copy is not complete yet";
+            ? $"no: the disk is being replicated to node {copy.Node} ({ByteSize.Text(progress.DoneBytes, total)})"
+        : "no: its replica is not complete yet";
 
     private static string AssignmentOf(VmNicInfo nic) => nic.Assignment == "static" ? "static vxlan assignment" : nic.Assignment ?? "";
 

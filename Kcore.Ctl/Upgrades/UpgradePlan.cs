@@ -61,8 +61,8 @@ internal sealed record UpgradePlan(ImmutableArray<DebianPackage> Packages, Immut
     {
         UpgradeAction.Install => $"install {Version} on node {step.Host.Name}",
         UpgradeAction.Drain => $"drain node {step.Host.Name}",
-        UpgradeAction.Reboot => $"reboot node {step.Host.Name}{(step.Host.StaysDrained ? ", which stays drained" : "")}",
-        _ => $"refill node {step.Host.Name}",
+        UpgradeAction.Reboot => $"reboot node {step.Host.Name}{(step.Host.StaysDrained ? ", which stays in maintenance mode" : "")}",
+        _ => $"end the maintenance mode of node {step.Host.Name}",
     };
 
     private static UpgradeAction[] RebootOf(UpgradeHost host, string version) => (host.NeedsReboot(version), host) switch

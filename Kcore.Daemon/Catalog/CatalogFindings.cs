@@ -92,7 +92,10 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         {
             string vms = string.Join(", ", running.Select(v => v.Fact.Name));
             yield return new Finding(
-                new("vms", "drained-with-vms"), Severity.Warning, $"node {name} is drained, but VMs still run on it: {vms}", $"kctl node drain {name} --move")
+                new("vms", "drained-with-vms"),
+                Severity.Warning,
+                $"node {name} is in maintenance mode, but VMs still run on it: {vms}",
+                $"kctl node drain {name} --move")
             {
                 Vms = [.. running.Select(v => v.Fact.Name)],
             };

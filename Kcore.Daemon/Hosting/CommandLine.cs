@@ -27,13 +27,13 @@ internal static class CommandLine
         ("--metrics", "Node:Metrics", "ADDRESS:PORT for Prometheus (default: metrics are on the socket only)"),
         ("--log-level", "Node:LogLevel", "trace, debug, info (default), warn or error"),
         ("--gossip-port", "Cluster:GossipPort", "Port for messages between nodes, UDP and TCP (default: 7946)"),
-        ("--raft-port", "Cluster:RaftPort", "Port for the log of the cluster, TCP (default: 7947)"),
+        ("--raft-port", "Cluster:RaftPort", "Port for the Raft log, TCP (default: 7947)"),
         ("--join", "Cluster:Join", "Addresses of cluster members, if multicast does not reach them: HOST[:PORT][,...]"),
         ("--discovery", "Cluster:Discovery", "mdns (default): search for nodes on the local network; off: use only --join"),
         ("--cluster-key-file", "Cluster:KeyFile", "File with the cluster key (default: /etc/kcore/cluster.key)"),
         ("--found", "Cluster:Found", "If no node answers: create a cluster (auto, the default), or wait for one (never)"),
         ("--membership-profile", "Membership:Profile", "Time until a silent node is considered dead: about 4 s (lan, the default) or 10 s (lan-safe)"),
-        ("--gateway-interface", "Dataplane:GatewayInterface", "Network card for outgoing traffic of guests (default: the one of the default route)"),
+        ("--gateway-interface", "Dataplane:GatewayInterface", "Host NIC for outgoing traffic of guests (default: the one of the default route)"),
         ("--wireguard-port", "Dataplane:WireguardPort", "Port for encrypted networks, UDP (default: 51820)"),
         ("--vm-data-dir", "Vms:DataDir", "Directory for disks and images of VMs (default: /var/lib/kcore-vm)"),
     ];
@@ -52,7 +52,7 @@ internal static class CommandLine
         var config = new Option<string?>("--config") { Description = $"Configuration file in YAML (default: {DefaultConfigFile}, if it exists)" };
         var disableVxlan = new Option<bool>("--disable-vxlan") { Description = "Do not use vxlan networks on this node" };
         var noDefaultNetwork = new Option<bool>("--no-default-network") { Description = "Do not create the network 'default' on this node" };
-        var witness = new Option<bool>("--witness") { Description = "Only vote: take no VMs, copies, NICs or tunnels" };
+        var witness = new Option<bool>("--witness") { Description = "Only vote: take no VMs, replicas, NICs or tunnels" };
         var root = new RootCommand("The daemon of Kcore. It manages the VMs and networks of its host. Normally systemd starts it (kcored.service), and kctl controls it.")
         {
             config, disableVxlan, noDefaultNetwork, witness,
@@ -115,15 +115,18 @@ internal static class CommandLine
     {
         var config = new Option<string?>("--config") { Description = $"Configuration file in YAML (default: {DefaultConfigFile}, if it exists)" };
         var dataDirectory = new Option<string?>("--data-dir") { Description = "Directory with the state of this node (default: /var/lib/kcore)" };
-        var show = new Option<bool>("--show") { Description = "Change nothing, and print how up to date this node's copy of the log is" };
+        var show = new Option<bool>("--show") { Description = "Change nothing, and print how up to date this node's copy of the Raft log is" };
         var survivors = new Option<string[]>("--survivor")
         {
-            Description = "A node with a copy of the log, and what --show prints there; repeatable",
+            Description = "A node with a copy of the Raft log, and what --show prints there; repeatable",
             HelpName = "NODE=TERM:INDEX",
         };
-        var lost = new Option<string[]>("--lost") { Description = "A node whose disk, and copy of the log, is lost; repeatable", HelpName = "NODE" };
+        var lost = new Option<string[]>("--lost") { Description = "A node whose disk, and copy of the Raft log, is lost; repeatable", HelpName = "NODE" };
         var yes = new Option<bool>("--yes") { Description = "Restore the cluster. Without this option, the command only says what it would do" };
-        var command = new Command("recover", "Restore a cluster after most voters lost their disks, from this node's copy of the log. Voters are the nodes that keep this log. Stop kcored first.")
+        var command = new Command(
+            "recover",
+            "Restore a cluster after most voters lost their disks, from this node's copy of the Raft log. Voters are the nodes that keep this log. "
+                + "Stop kcored first.")
         {
             config, dataDirectory, show, survivors, lost, yes,
         };

@@ -109,7 +109,10 @@ internal sealed partial class ThreadUrgency
 
     private static partial class Log
     {
-        [LoggerMessage(1015, LogLevel.Information, "The thread '{Name}' runs at ordinary priority ({Cause}): if the host runs short of processor time, this node may respond slowly")]
+        [LoggerMessage(
+            1015,
+            LogLevel.Information,
+            "The thread '{Name}' runs at ordinary priority ({Cause}): if the host runs short of CPU time, this node may respond slowly")]
         public static partial void NotRaised(ILogger logger, string name, string cause);
     }
 }

@@ -222,7 +222,8 @@ internal sealed partial class ClusterLedger(
         int needed = _catalog?.Current.Current.View.LogLevel ?? 0;
         if (request.Software.Level < needed)
         {
-            return $"node {request.Name} runs a version of Kcore that cannot read this cluster's log (feature level {request.Software.Level}, needed: {needed}); upgrade kcored on {request.Name}, it then joins by itself";
+            return $"node {request.Name} runs a version of Kcore that cannot read this Raft log (feature level {request.Software.Level}, needed: {needed}); "
+                + $"upgrade kcored on {request.Name}, it then joins by itself";
         }
 
         if (NameHolder(node, request.Name) is { } taken)
@@ -335,7 +336,7 @@ internal sealed partial class ClusterLedger(
         catch (Exception e) when (e is CorruptStoreException or NewerVersionException or IOException or UnauthorizedAccessException)
         {
             // Continue without the log. Existing networks and allocated addresses do not need it.
-            string damage = $"the log in {directory} cannot be used: {e.Message}";
+            string damage = $"the Raft log in {directory} cannot be used: {e.Message}";
             _holding.Replace(new LedgerHolding(null, damage));
             _isCorrupt = e is CorruptStoreException;
             if (damage != told)
@@ -421,16 +422,16 @@ internal sealed partial class ClusterLedger(
 
     private static partial class Log
     {
-        [LoggerMessage(1201, LogLevel.Error, "The log in {Directory} cannot be used: {Cause}. Existing networks and addresses keep working")]
+        [LoggerMessage(1201, LogLevel.Error, "The Raft log in {Directory} cannot be used: {Cause}. Existing networks and addresses keep working")]
         public static partial void Damaged(ILogger logger, string directory, string cause);
 
         [LoggerMessage(1202, LogLevel.Warning, "This cluster was not dissolved into cluster {Target:x32}: {Cause}")]
         public static partial void NotDissolved(ILogger logger, UInt128 target, string cause);
 
-        [LoggerMessage(1203, LogLevel.Warning, "The log in {Directory} belongs to another node or cluster and is deleted")]
+        [LoggerMessage(1203, LogLevel.Warning, "The Raft log in {Directory} belongs to another node or cluster and is deleted")]
         public static partial void Foreign(ILogger logger, string directory);
 
-        [LoggerMessage(1204, LogLevel.Warning, "The log was moved to {Path}; this node requests a new copy from the cluster")]
+        [LoggerMessage(1204, LogLevel.Warning, "The Raft log was moved to {Path}; this node requests a new copy from the cluster")]
         public static partial void SetAside(ILogger logger, string path);
 
         [LoggerMessage(1205, LogLevel.Information, "Before stopping, the leader's seat went to {Leader}")]

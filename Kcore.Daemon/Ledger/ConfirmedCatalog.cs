@@ -33,7 +33,7 @@ internal sealed class ConfirmedCatalog(ClusterLedger ledger, ClusterLoop cluster
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
     /// <summary>The catalog of this node, without asking the log.</summary>
-    public ConfirmedView Unasked => new(catalog.Current.Current, "the log was not asked whether anything newer was committed");
+    public ConfirmedView Unasked => new(catalog.Current.Current, "the Raft log was not asked whether anything newer was committed");
 
     /// <summary>Returns within <paramref name="patience"/>, even if the log did not confirm the catalog.</summary>
     /// <exception cref="OperationCanceledException">The caller cancelled the read.</exception>
@@ -71,7 +71,8 @@ internal sealed class ConfirmedCatalog(ClusterLedger ledger, ClusterLoop cluster
             if (mark is not null)
             {
                 return new ConfirmedView(
-                    catalog.Current.Current, $"the log is at index {mark.Value.Index}, and this node's catalog did not reach it within {patience.TotalSeconds:0.#} s");
+                    catalog.Current.Current,
+                    $"the Raft log is at index {mark.Value.Index}, and this node's catalog did not reach it within {patience.TotalSeconds:0.#} s");
             }
 
             sight.Failed();

@@ -33,7 +33,7 @@ internal sealed partial class AdoptionLoop(
         AttachmentSet set = read.Read(table.Current);
         bool hasDevices = !state.GuestPorts.IsEmpty || set.Watched.Any(r => r is { Port: not null, Releasing: false });
         CatalogView view = read.Read(catalog.Current, s => hasDevices ? s.View : null).View;
-        string? refusal = self.IsWitness ? "the node is a witness" : identity.TakesGuests ? null : "the node is drained: kctl node drain --undo";
+        string? refusal = self.IsWitness ? "the node is a witness" : identity.TakesGuests ? null : "the node is in maintenance mode: kctl node drain --undo";
         AdoptionStep[] due =
         [
             .. AdoptionRules.Due(state.GuestPorts, set, view, self.Id, nic => IsOff(nic, state), faults.RefusalOf)

@@ -221,10 +221,10 @@ internal sealed partial class LeaseLoop(
         [LoggerMessage(1215, LogLevel.Error, "NIC {Nic} on {Network} lost {Address} and requests another address: {Cause}")]
         public static partial void Lost(ILogger logger, string nic, string network, IPAddress address, string cause);
 
-        [LoggerMessage(1210, LogLevel.Warning, "The log refuses {Address} for NIC {Nic} on {Network}: {Cause}")]
+        [LoggerMessage(1210, LogLevel.Warning, "The Raft log refuses {Address} for NIC {Nic} on {Network}: {Cause}")]
         public static partial void Refused(ILogger logger, string nic, string network, string address, string cause);
 
-        [LoggerMessage(1214, LogLevel.Warning, "The log has decided about the address of NIC {Nic} on {Network}, but this node cannot store it: {Cause}")]
+        [LoggerMessage(1214, LogLevel.Warning, "The Raft log has decided about the address of NIC {Nic} on {Network}, but this node cannot store it: {Cause}")]
         public static partial void NotStored(ILogger logger, string nic, string network, string cause);
 
         [LoggerMessage(1212, LogLevel.Warning, "The lease of NIC {Nic} on {Network} was already gone: {Cause}")]

@@ -129,7 +129,8 @@ internal static class MoveCheck
         NodeFact node = now.View.Nodes[to];
         if (node.Drained && !now.View.NeedsNicsOf(nic, to))
         {
-            throw Precondition($"node {node.Name} is drained and takes no NICs", $"kctl node drain {node.Name} --undo", "--to can name another node");
+            throw Precondition(
+                $"node {node.Name} is in maintenance mode and takes no NICs", $"kctl node drain {node.Name} --undo", "--to can name another node");
         }
 
         CheckNetwork(network, to, node.Name, node.VxlanDisabled);
@@ -154,9 +155,10 @@ internal static class MoveCheck
         if (!now.View.Leases.TryGetValue(nic.Fact.AttachmentId, out LeaseFact? lease))
         {
             throw Precondition(
-                $"the address of NIC '{nic.Fact.Name}' is not a lease of the cluster's log: {(nic.Fact.Address is null ? "it has none yet" : "it is from the emergency reserve of its node, or older than a recovery")}",
+                $"the address of NIC '{nic.Fact.Name}' is not a lease of the Raft log: "
+                    + $"{(nic.Fact.Address is null ? "it has none yet" : "it is from the emergency reserve of its node, or older than a recovery")}",
                 $"kctl describe nic {nic.Fact.Name} --network {network.Name}",
-                "it can move as soon as the log has its address");
+                "it can move as soon as the Raft log has its address");
         }
 
         if (lease.Orphaned)

@@ -323,7 +323,7 @@ internal sealed class MoveService(
         }
         catch (RefusedException e) when (e.Problem.Code == ErrorCode.Unavailable)
         {
-            throw quorum.NoQuorum($"the cluster's log decides which node has NIC '{nic}', and it does not answer; the request may still take effect", "");
+            throw quorum.NoQuorum($"the Raft log decides which node has NIC '{nic}', and it does not answer; the request may still take effect", "");
         }
     }
 

@@ -125,7 +125,8 @@ internal sealed partial class NicLoop(
             };
         });
         return made is not null ? null : new StepFailure(
-            $"NIC {nic.Name} cannot move into network {network.Name} of this node: the node is drained, another NIC has its name or MAC, or there are too many of its name",
+            $"NIC {nic.Name} cannot move into network {network.Name} of this node: the node is in maintenance mode, another NIC has its name or MAC, "
+                + "or there are too many of its name",
             NeedsPause: false);
     }
 

@@ -38,7 +38,8 @@ internal sealed partial class NicService
             {
                 throw identity.Departure != Departure.None
                     ? MoveCheck.Precondition($"node {self.Name} is out of its cluster", "kctl node reset")
-                    : MoveCheck.Precondition($"node {self.Name} is drained and takes no new NICs", $"kctl node drain {self.Name} --undo", "other nodes take new NICs");
+                    : MoveCheck.Precondition(
+                        $"node {self.Name} is in maintenance mode and takes no new NICs", $"kctl node drain {self.Name} --undo", "other nodes take new NICs");
             }
 
             HostedNic[] named = [.. now.View.Named(network.Uid, request.Name)];
@@ -165,7 +166,7 @@ internal sealed partial class NicService
             throw MoveCheck.Precondition(
                 $"network '{network.Name}' sends its allowed port {allowed.Port}/{allowed.ProtocolName} to its only NIC, and has one",
                 $"kctl describe network {network.Name}",
-                $"NIC {present[0].Name}", "a network whose ports are published with --publish can have several NICs");
+                $"NIC {present[0].Name}", "a network whose ports are forwarded with --publish can have several NICs");
         }
 
         if (request.Address is { } wanted)

@@ -90,7 +90,7 @@ internal sealed class DiskService(
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"the file of disk '{disk}' is missing, and the other node would delete the copy of the disk, because VM '{name}' is protected",
+                $"the file of disk '{disk}' is missing, and the other node would delete the replica of the disk, because VM '{name}' is protected",
                 ["the file system of the disk is probably not mounted"],
                 $"kctl describe vm {name}");
         }
@@ -191,7 +191,8 @@ internal sealed class DiskService(
     private static VmDisk Find(VmRecord vm, string disk) =>
         vm.Disks.FirstOrDefault(d => d.Name == disk)
         ?? throw (disk == VmDisk.Boot
-            ? new RefusedException(ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk enlarges it"], $"kctl describe vm {vm.Name}")
+            ? new RefusedException(
+                ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk resizes it"], $"kctl describe vm {vm.Name}")
             : new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no disk '{disk}'", next: $"kctl get disks {vm.Name}"));
 
     /// <param name="tell">Tells the guest about the change. Null if <see cref="GuestDisks"/> does this.</param>

@@ -40,16 +40,16 @@ internal sealed class ReferenceRules(VmRecord vm, string newName, NodeId self, C
     public IEnumerable<string> NewGroups =>
         from known in now.View.Groups
         where !known.Includes(vm.Name) && known.Includes(newName)
-        select $"the rules of group '{known.Name}' apply to the VM from now on, because its members include the name '{newName}'";
+        select $"the rules of firewall group '{known.Name}' apply to the VM from now on, because its members include the name '{newName}'";
 
     /// <summary>Warnings for the objects that apply to the VM only under its old name.</summary>
     public ImmutableArray<string> Stale =>
     [
         .. from left in now.View.Groups
            where left.Includes(vm.Name) && !left.Includes(newName)
-           select $"the rules of group '{left.Name}' no longer apply to the VM; they do after: kctl set group {left.Name} --member {newName}",
+           select $"the rules of firewall group '{left.Name}' no longer apply to the VM; they do after: kctl set group {left.Name} --member {newName}",
         .. from port in Ports
-           select $"the published port {port.Rule} has the old name; to change it: "
+           select $"the forwarded port {port.Rule} has the old name; to change it: "
                + $"kctl unpublish {port.Rule.Port}/{port.Rule.ProtocolName} --network {port.Network}, then kctl publish {Renamed(port.Rule)}",
         .. from other in Waiting
            select $"VM '{other.Fact.Name}' waits for the old name when it starts; to change it: kctl set vm {other.Fact.Name} --after {newName}",

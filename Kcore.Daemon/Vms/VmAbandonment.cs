@@ -33,7 +33,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             await ownership.ProposeAsync(command, CancellationToken.None);
             if (command is LedgerCommand.EndCopy)
             {
-                events.Add("VmAbandoned", $"VM {name} of the dead node {node} was given up for a restore", self.Id.ToString(), null, ("vm", name));
+                events.Add("VmAbandoned", $"VM {name} of the dead node {node} was abandoned for a restore", self.Id.ToString(), null, ("vm", name));
             }
 
             // The node may have returned and taken its row back. Then the VM stays there.
@@ -55,7 +55,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot be given up, because node {older.Name} runs version {older.Version}",
+                $"VM '{vm}' cannot be abandoned, because node {older.Name} runs version {older.Version}",
                 [$"it is possible after an upgrade of kcored on {older.Name}", "the VM can also be restored after its dead node was removed"],
                 "kctl get nodes -o wide");
         }
@@ -70,7 +70,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             VmHolding? there = node == self.Id ? ownership.HoldingOf(vm.Fact.Id) : await ownership.AskAsync(node, vm.Fact.Id, token);
             if (now.View.Protections[vm.Fact.Id].Owner == node && there is not { Phase: null })
             {
-                throw new RefusedException(ErrorCode.FailedPrecondition, $"node {now.NameOf(node)} has taken VM '{name}' over", next: "kctl get vms");
+                throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{name}' has failed over to node {now.NameOf(node)}", next: "kctl get vms");
             }
 
             if (there is not { FlushedAt: null })
@@ -86,7 +86,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
 
     private async Task<CatalogSnapshot> ReadAsync(string vm, CancellationToken token) => await log.ReadAsync(ConfirmedCatalog.Patience, token) switch
     {
-        { Doubt: { } doubt } => throw quorum.NoQuorum($"VM '{vm}' cannot be given up, because the cluster's log must record it", doubt),
+        { Doubt: { } doubt } => throw quorum.NoQuorum($"VM '{vm}' cannot be abandoned, because the Raft log must record it", doubt),
         var confirmed => confirmed.Snapshot,
     };
 }

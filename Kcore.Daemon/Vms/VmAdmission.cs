@@ -29,7 +29,11 @@ internal sealed class VmAdmission(
     {
         if (identity.Duty != Duty.Serving)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is drained and takes no new VMs", ["--target-node can name another node"], $"kctl node drain {self.Name} --undo");
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {self.Name} is in maintenance mode and takes no new VMs",
+                ["--target-node can name another node"],
+                $"kctl node drain {self.Name} --undo");
         }
 
         CheckName(request.Name);
@@ -67,7 +71,7 @@ internal sealed class VmAdmission(
     {
         // The highest level comes first.
         (string? added, int level) = wanted.After is not null && wanted.After != present?.After ? ("a start order", StartOrder.Level)
-            : wanted.Processor is { Model: not VmProcessor.OfHost } && wanted.Processor != present?.Processor ? ("a processor type", VmProcessor.Level)
+            : wanted.Processor is { Model: not VmProcessor.OfHost } && wanted.Processor != present?.Processor ? ("a CPU type", VmProcessor.Level)
             : wanted.Hardware is not null && present is null ? ("imported hardware", VmRecord.HardwareLevel)
             : wanted.Description is not null && wanted.Description != present?.Description ? ("a description", VmRecord.LabelsLevel)
             : wanted.Labels is not null && wanted.Labels != present?.Labels ? ("labels", VmRecord.LabelsLevel)
@@ -113,7 +117,7 @@ internal sealed class VmAdmission(
         CheckOrder(vm with { Name = name }, present: null);
         if (!quorum.Current.HasQuorum && vm.Nics.Any(nic => now.View.Find(nic.Network, self.Id).IsOverlay))
         {
-            throw quorum.NoQuorum($"VM '{vm.Name}' was not renamed, because the cluster's log has the name of its address", "");
+            throw quorum.NoQuorum($"VM '{vm.Name}' was not renamed, because the Raft log has the name of its address", "");
         }
 
         foreach (VmNic nic in vm.Nics)
@@ -158,7 +162,7 @@ internal sealed class VmAdmission(
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' is protected, and node {now.NameOf(peer)} with its copy has no network '{network}'",
+                $"VM '{vm.Name}' is protected, and node {now.NameOf(peer)} with its replica has no network '{network}'",
                 ["kctl set vm --copy-on chooses another node"],
                 $"kctl describe network {network}");
         }

@@ -46,20 +46,20 @@ internal sealed class VmFailover(
 
     /// <param name="reason">Why the node has not, if that is known.</param>
     public static RefusedException Late(VmRecord vm, string node, string? reason = null) => new(
-        ErrorCode.Unavailable, $"node {node} has not taken VM '{vm.Name}' over within {Timeout.TotalSeconds:0} s", [reason ?? "its copy stays"],
+        ErrorCode.Unavailable, $"VM '{vm.Name}' has not failed over to node {node} within {Timeout.TotalSeconds:0} s", [reason ?? "its replica stays"],
         $"kctl describe vm {vm.Name}");
 
     public static RefusedException Unknown(VmRecord vm, string node) =>
-        new(ErrorCode.FailedPrecondition, $"the cluster's log knows no copy of VM '{vm.Name}' on node {node}", next: $"kctl describe vm {vm.Name}");
+        new(ErrorCode.FailedPrecondition, $"the Raft log knows no replica of VM '{vm.Name}' on node {node}", next: $"kctl describe vm {vm.Name}");
 
     public static RefusedException NeverComplete(VmRecord vm, string node) => new(
         ErrorCode.FailedPrecondition,
-        $"node {node} has no intact copy of all disks of VM '{vm.Name}' that was ever complete",
+        $"node {node} has no intact replica of all disks of VM '{vm.Name}' that was ever complete",
         ["a backup can replace its disks"],
         "kctl restore vm --help");
 
     private static RefusedException WithoutCopy(string vm, string? next = null) =>
-        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no copy on another node", ["a backup can replace its disks"], next ?? "kctl restore vm --help");
+        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no replica on another node", ["a backup can replace its disks"], next ?? "kctl restore vm --help");
 
     private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
     {
@@ -113,7 +113,7 @@ internal sealed class VmFailover(
             warnings = [age.Text(vm.Name, now.NameOf(peer))];
 
             // If the takeover fails, this copy must not count.
-            vms.Of(vm).Loss = "its copy is out of date";
+            vms.Of(vm).Loss = "its replica is out of date";
             if (!await TryReportAsync(vm, peer, CopyNews.Chosen, token))
             {
                 throw Unusable(vm, NeverComplete(vm, now.NameOf(peer)));
@@ -123,13 +123,13 @@ internal sealed class VmFailover(
         if (locals.Edit(vm, v => v.Protection is { } p ? v with { Protection = p with { IsAlone = false } } : v).Protection is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"another command has switched off the protection of VM '{vm.Name}'", next: $"kctl get vm {vm.Name}");
+                ErrorCode.FailedPrecondition, $"another command has switched off the high availability of VM '{vm.Name}'", next: $"kctl get vm {vm.Name}");
         }
 
         LocalVm local = locals.Of(vm);
         local.Status.Current.Process?.EndAtOnce();
         await ownership.ProposeAsync(new LedgerCommand.PutProtection(row with { IsComplete = true, IsClaimed = true }, row.ChangedIndex), token);
-        local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its copy, on request");
+        local.Event("VmClaimed", $" is about to go to node {now.NameOf(peer)} with its replica, on request");
         return warnings;
     }
 

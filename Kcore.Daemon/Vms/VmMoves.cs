@@ -147,7 +147,7 @@ internal sealed class VmMoves(
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' cannot move while it runs: {obstacle}",
+                $"VM '{vm.Name}' cannot be live-migrated: {obstacle}",
                 ["--offline stops the VM first and starts it there"],
                 $"kctl move vm {vm.Name} --to {now.NameOf(to)} --offline");
         }
@@ -165,7 +165,9 @@ internal sealed class VmMoves(
         if (!departure.TryCancel(vm))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is already being taken over by node {catalog.Current.Current.NameOf(begun.Peer)}", next: $"kctl get vm {vm.Name}");
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' is already failing over to node {catalog.Current.Current.NameOf(begun.Peer)}",
+                next: $"kctl get vm {vm.Name}");
         }
 
         await local.Status.WhenAsync(s => s.MoveEnd?.Attempt == begun.Attempt, token);

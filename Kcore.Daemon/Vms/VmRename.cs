@@ -84,8 +84,8 @@ internal sealed class VmRename(
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' cannot be renamed while another node keeps a copy under this name",
-                [$"kctl set vm {newName} --protect makes a new copy afterwards"],
+                $"VM '{vm.Name}' cannot be renamed while another node keeps a replica under this name",
+                [$"kctl set vm {newName} --protect makes a new replica afterwards"],
                 $"kctl set vm {vm.Name} --protect=false");
         }
 

@@ -52,7 +52,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         }
         catch (Exception e) when (IsOfFiles(e))
         {
-            string[] advice = IsFull(e) ? ["to make room, use lower --keep numbers, or give up backups by deleting their .yaml files"] : [];
+            string[] advice = IsFull(e) ? ["to free space, use lower --keep numbers, or remove backups by deleting their .yaml files"] : [];
             throw new ProblemException(new Problem(
                 ErrorCode.Unavailable,
                 $"VM '{vm}' was not backed up: {e.Message}",
@@ -119,7 +119,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         string?[] bases = [last, .. files[1..].Select(BackupChain.Begin)];
         if (_damaged is null && (_damaged = chain.DamageOfBases(last, [.. bases.OfType<string>()])) is not null)
         {
-            context.Report.Warn($"earlier backups of VM '{vm}' are damaged, so this one has the whole disks: {_damaged}");
+            context.Report.Warn($"earlier backups of VM '{vm}' are damaged, so this one is a full backup: {_damaged}");
         }
 
         bool isIncremental = _damaged is null && bases.All(basis => basis is null || DiskLayer.ChainOf(basis).Count < ChainMax);
@@ -198,7 +198,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         _ = Merge(chain, own, kept, context.Time.GetUtcNow());
         if (chain.FileCount < before)
         {
-            context.Report.Warn($"{directory} is full, so older backups of VM '{vm}' were merged before the new one");
+            context.Report.Warn($"{directory} is full, so older backups of VM '{vm}' were pruned before the new one");
         }
 
         return chain.FileCount < before;
@@ -214,7 +214,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
         }
         catch (Exception e) when (IsOfFiles(e))
         {
-            context.Report.Warn($"older backups of VM '{vm}' are not merged yet: {e.Message}; {Earlier(chain)}");
+            context.Report.Warn($"older backups of VM '{vm}' are not pruned yet: {e.Message}; {Earlier(chain)}");
             return e.Message;
         }
     }

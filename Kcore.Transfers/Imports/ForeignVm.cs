@@ -30,7 +30,7 @@ internal sealed class ForeignVm
 
     // Reasons that several formats share.
     public const string OwnProcessor = "the VM gets the best model that all hosts can run";
-    public const string OwnDevices = "the VM gets Kcore's screen, console, tablet, balloon and channel for the guest agent";
+    public const string OwnDevices = "the VM gets Kcore's VNC console, serial console, tablet, balloon and channel for the guest agent";
     public const string OwnTuning = "Kcore chooses caches, queues and threads";
     public const string EmptyDrives = "the CD drives are empty";
 

@@ -66,7 +66,7 @@ internal sealed class ImportPlan
     private long Memory()
     {
         long bytes = Math.Max(MemoryMin, _vm.MemoryBytes / ByteSize.MiB * ByteSize.MiB);
-        Kept.Add($"processors: {_vm.Cpus}");
+        Kept.Add($"vCPUs: {_vm.Cpus}");
         Note(bytes == _vm.MemoryBytes, $"memory: {ByteSize.Text(bytes)}", $"memory: {bytes >> 10} KiB replace {_vm.MemoryBytes >> 10} KiB");
         return bytes;
     }

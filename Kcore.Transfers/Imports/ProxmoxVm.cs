@@ -40,7 +40,7 @@ internal sealed class ProxmoxVm(Setting config)
         _vm.Replace(ForeignVm.OwnProcessor, config, "cpu");
         _vm.Replace(ForeignVm.OwnDevices, config, "vga", "serial0", "tablet", "balloon", "agent");
         _vm.Replace("a VM that runs starts again with its host", config, "onboot");
-        _vm.Replace("Kcore arranges the processors", config, config.Count("sockets") > 1 || IsOn(config["numa"]) ? ["sockets", "numa"] : []);
+        _vm.Replace("Kcore arranges the vCPUs", config, config.Count("sockets") > 1 || IsOn(config["numa"]) ? ["sockets", "numa"] : []);
         config.Skip("cores", "scsihw", "meta", "digest", "lock", "parent");
         return _vm;
     }

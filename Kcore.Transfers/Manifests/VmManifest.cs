@@ -12,7 +12,7 @@ internal static class VmManifest
         string? from = spec.Text("from"), renamedFrom = spec.Text("renamedFrom");
         CreateVmRequest request = Request(name, spec) with { Labels = labels };
         return from is not null && request.Disks is not null
-            ? throw spec.WrongAt("from", "and disks exclude each other: a copy has the disks of its original")
+            ? throw spec.WrongAt("from", "and disks exclude each other: a clone has the disks of its original")
             : new Manifest.Vm(request) { Place = place, From = from, RenamedFrom = renamedFrom };
     }
 

@@ -64,7 +64,7 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
             ["backup", "--json", "--host", Host, "--tag", TagOf(vm), "--exclude", $"*{BackupFolder.Unfinished}*", "--", folder], directory);
         int code = restic.Wait(
             line => last = TryRead(line, ResticJson.Default.ResticLine) ?? last,
-            _ => context.Report.Progress(new TransferProgress($"copy of {vm.Name}", Math.Min(last?.BytesDone ?? 0, bytes), bytes)));
+            _ => context.Report.Progress(new TransferProgress($"offsite copy of {vm.Name}", Math.Min(last?.BytesDone ?? 0, bytes), bytes)));
         if (code == Incomplete && last?.SnapshotId is { } incomplete)
         {
             // A restore takes the latest snapshot.

@@ -41,7 +41,7 @@ internal sealed class BootCheck(TransferContext context, TimeSpan timeout)
                 CopyOn = null,
             };
             return stored.Source(context, isClone: true).Create(context, request).Value.Vm is { State: "Failed" } vm
-                ? throw Dead($"its copy does not start: {vm.Reason}")
+                ? throw Dead($"its clone does not start: {vm.Reason}")
                 : Wait(name, stored.Request.Name);
         }
         finally
@@ -109,10 +109,10 @@ internal sealed class BootCheck(TransferContext context, TimeSpan timeout)
             {
                 string end = elapsed >= timeout ? $"within {timeout.TotalSeconds:0.#} s" : $"before it ended ({ping.Reason ?? ping.State})";
                 string? last = console.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).LastOrDefault();
-                throw Dead($"its copy showed no sign of life {end}{(last is null ? "" : $"; its console ends with: {last[..Math.Min(last.Length, 120)]}")}");
+                throw Dead($"its clone showed no sign of life {end}{(last is null ? "" : $"; its console ends with: {last[..Math.Min(last.Length, 120)]}")}");
             }
 
-            context.Report.Activity($"copy of VM '{original}': waiting for a sign of life, {elapsed.TotalSeconds:0} s");
+            context.Report.Activity($"clone of VM '{original}': waiting for a sign of life, {elapsed.TotalSeconds:0} s");
             context.Pause(Interval);
             context.Token.ThrowIfCancellationRequested();
         }

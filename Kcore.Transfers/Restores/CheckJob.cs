@@ -59,7 +59,7 @@ public sealed record CheckJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vm
         SingleBackup[] backups = [.. place.Of(folder).Select(file => ListJob.Describe(context, vm, file, () => BackupContent.Check(context, file, known)))];
         if (backups.Where(b => b.Damage is not null).ToArray() is [var first, ..] damaged)
         {
-            string good = backups.LastOrDefault(b => b.Damage is null) is { } whole ? $"the latest whole one is {whole.Name}" : "none is whole";
+            string good = backups.LastOrDefault(b => b.Damage is null) is { } whole ? $"the latest intact one is {whole.Name}" : "none is intact";
             faults.Add($"{damaged.Length} of {backups.Length} backups of VM '{vm}' are damaged, and {good}: {first.Damage}");
         }
 

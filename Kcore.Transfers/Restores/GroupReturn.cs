@@ -18,7 +18,7 @@ internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes
         bool isComplete = CreateMissing(stored, Needed(was, vm), present).All(g => !Includes(g, vm) || g is { Allow: null, Outgoing: null });
         foreach (CreateGroupRequest old in was.Where(g => Includes(g, vm) && present.Any(p => p.Name == g.Name && !Includes(p, vm))))
         {
-            notes.Warn($"VM '{vm}' is no longer a member of group '{old.Name}', so the rules of this group do not apply to it");
+            notes.Warn($"VM '{vm}' is no longer a member of firewall group '{old.Name}', so the rules of this group do not apply to it");
         }
 
         return isComplete;
@@ -36,13 +36,13 @@ internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes
         string[] joined = [.. present.Where(g => Includes(g, copy)).Select(g => g.Name)];
         foreach (string group in joined)
         {
-            notes.Warn($"the name '{copy}' makes the copy a member of group '{group}': it has the permissions of the group, and gets its clients");
+            notes.Warn($"the name '{copy}' makes the clone a member of firewall group '{group}': it has the permissions of the group, and gets its clients");
         }
 
         IEnumerable<CreateGroupRequest> limiting = present.Concat(GroupsOf(stored)).Where(g => Includes(g, vm) && g is not { Allow: null, Outgoing: null });
         foreach (string group in limiting.Select(g => g.Name).Except(joined, StringComparer.Ordinal))
         {
-            notes.Warn($"the rules of group '{group}' apply to VM '{vm}', but not to its copy '{copy}'");
+            notes.Warn($"the rules of firewall group '{group}' apply to VM '{vm}', but not to its clone '{copy}'");
         }
 
         return joined.Length == 0;
@@ -73,7 +73,7 @@ internal sealed class GroupReturn(TransferContext context, ReceiptWarnings notes
             string? obstacle = Array.Find(guests, nic => Includes(group, nic)) is { } other ? $"it would also apply to '{other}'" : TryCreate(group);
             if (obstacle is not null)
             {
-                notes.Warn($"group '{group.Name}' is not restored, because {obstacle}; {BackupFolder.ManifestOf(stored.Backup)} has its rules");
+                notes.Warn($"firewall group '{group.Name}' is not restored, because {obstacle}; {BackupFolder.ManifestOf(stored.Backup)} has its rules");
                 refused.Add(group);
             }
         }

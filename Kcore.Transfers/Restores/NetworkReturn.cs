@@ -107,7 +107,7 @@ internal sealed class NetworkReturn(TransferContext context, ReceiptWarnings not
 
         if (!isWanted)
         {
-            notes.Warn($"network '{network}' no longer publishes {rule}; to publish it again: kctl set network {network} --publish {here}");
+            notes.Warn($"network '{network}' no longer forwards {rule}; to forward it again: kctl set network {network} --publish {here}");
             return;
         }
 
@@ -116,12 +116,12 @@ internal sealed class NetworkReturn(TransferContext context, ReceiptWarnings not
             context.Client.SetNetwork(network, new ChangeNetworkRequest { Publish = [here] }, present.TargetNode);
             if (here != rule)
             {
-                notes.Warn($"port {rule} is now published on node {node}, because the cluster has no node {rule.Split(':')[0]}");
+                notes.Warn($"port {rule} is now forwarded on node {node}, because the cluster has no node {rule.Split(':')[0]}");
             }
         }
         catch (ProblemException failure) when (failure.IsRefusal)
         {
-            notes.Warn($"port {rule} of network '{network}' is not published: {failure.Problem.Message}");
+            notes.Warn($"port {rule} of network '{network}' is not forwarded: {failure.Problem.Message}");
         }
     }
 }

@@ -33,7 +33,7 @@ internal static class ScheduleHint
         if (spec.CopyTo is { } repository)
         {
             string vms = job.IsAll ? "--all" : string.Join(' ', job.Vms.Select(ShellWord.Of));
-            yield return $"or use the copy at the other site: kctl restore vm {vms} --from {ShellWord.Of(repository)} --password-file FILE{job.Options()}";
+            yield return $"or use the offsite copy: kctl restore vm {vms} --from {ShellWord.Of(repository)} --password-file FILE{job.Options()}";
         }
     }
 

@@ -95,7 +95,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
                 throw new ProblemException(new Problem(
                     ErrorCode.FailedPrecondition,
                     $"the backup of VM '{folder}' is damaged: {found}",
-                    [whole is null ? "the directory has no whole backup" : $"the latest whole backup is {Path.GetFileName(whole)}"],
+                    [whole is null ? "the directory has no intact backup" : $"the latest intact backup is {Path.GetFileName(whole)}"],
                     whole is not null ? instead(place.SourceOf(whole)) : place.IsRemote ? null : $"ls -lR {own}"));
             }
         }

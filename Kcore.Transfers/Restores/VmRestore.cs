@@ -87,7 +87,7 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
                 ErrorCode.AlreadyExists,
                 $"{subject} exists on node {present.Node}",
                 [
-                    "--as restores a copy beside it",
+                    "--as restores a clone beside it",
                     $"--replace{(isRenamed ? " with its present name" : "")} gives it the disks of the backup, and keeps its present disks as a snapshot",
                 ],
                 again(job with { As = $"{present.Name}-2", OwnerIsOff = false, Replaces = false, Forces = false, AcceptsOtherMachine = false })));

@@ -60,7 +60,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         new NetworkReturn(context, notes, node, names).Create(stored, request, isElsewhere);
 
         var groups = new GroupReturn(context, notes);
-        string? obstacle = !(isClone ? groups.Compare(stored, request.Name) : groups.Create(stored)) ? "because of its groups"
+        string? obstacle = !(isClone ? groups.Compare(stored, request.Name) : groups.Create(stored)) ? "because of its firewall groups"
             : plan is { Vm.MayBeDeleted: true } ? "because its backup is much older than others, so it may have been deleted"
             : null;
         bool wouldRun = !job.IsStopped && request.DesiredState != "stopped";
@@ -84,7 +84,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         }
         else if (wouldRun && isClone && request.Nics!.Value.FirstOrDefault(n => (was.Nics ?? []).Any(w => w.Network == n.Network)) is { } shared)
         {
-            notes.Warn($"the copy runs its services and jobs on network '{shared.Network}', as VM '{was.Name}' does; --stopped or --network prevents this");
+            notes.Warn($"the clone runs its services and jobs on network '{shared.Network}', as VM '{was.Name}' does; --stopped or --network prevents this");
         }
 
         if (isElsewhere && !isClone && plan is null)
@@ -124,7 +124,7 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         try
         {
             ChangeReceipt receipt = context.Client.AbandonVm(lost ?? name).Value;
-            notes.Note($"gave up VM '{receipt.Name}' on node {receipt.Node}; if that host returns, it keeps the disks");
+            notes.Note($"abandoned VM '{receipt.Name}' on node {receipt.Node}; if that host returns, it keeps the disks");
             Array.ForEach([.. receipt.Warnings ?? []], notes.Warn);
         }
         catch (ProblemException failure) when (lost is null && failure.Problem.Code == ErrorCode.NotFound)
@@ -154,7 +154,8 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         if (lacksGroups)
         {
             notes.Warn(
-                $"an older version made the backup of VM '{was.Name}', so it has no groups and no schedules; the rules of a lost group no longer apply");
+                $"an older version made the backup of VM '{was.Name}', so it has no firewall groups and no schedules; "
+                    + "the rules of a lost group no longer apply");
         }
 
         if (stored.Record.Tpm is null && was is { Os: "windows", Hardware: null })

@@ -56,7 +56,7 @@ internal static class BackupLocks
         }
         catch (IOException e) when (e.HResult == WouldBlock)
         {
-            throw new IOException($"a restore or a copy reads {folder}, so the next backup merges them", e);
+            throw new IOException($"a restore or an offsite copy reads {folder}, so the next backup prunes them", e);
         }
     }
 

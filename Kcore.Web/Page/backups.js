@@ -30,7 +30,7 @@ const run = (schedule, vms) => send("POST", `/v1/backups/${escape(schedule)}/run
  */
 const row = (title, schedule, vm) => ({
   cells: [
-    title, [state(vm.state), failure(vm.failure), failure(vm.copyFailure, "The copy to the other site failed: ")], ago(vm.latest),
+    title, [state(vm.state), failure(vm.failure), failure(vm.copyFailure, "The offsite copy failed: ")], ago(vm.latest),
     vm.latest && `${count(vm.backups, "backup")}, ${size(vm.totalBytes)}`,
   ],
   actions: [
@@ -71,8 +71,9 @@ export function backups(data, redraw) {
         button("Delete", () => deleteSchedule(s), { id: `delete-${s.name}`, class: "button danger" }),
       ],
       details([
-        ["State", state(s.state)], ["Runs", `every day at ${timesOf(s)}, to ${s.spec.to} on ${s.spec.nodes?.join(", ")}`], ["Keeps", keepRule(s.spec)],
-        ["Copies to", s.spec.copyTo], ["Last copy", s.spec.copyTo && ago(s.lastCopy)],
+        ["State", state(s.state)], ["Runs", `every day at ${timesOf(s)}, to ${s.spec.to} on ${s.spec.nodes?.join(", ")}`],
+        ["Retention", keepRule(s.spec)],
+        ["Offsite copy", s.spec.copyTo], ["Last offsite copy", s.spec.copyTo && ago(s.lastCopy)],
       ]),
       list(["VM", ...TITLES], s.vms.map(vm => row(vm.state === "Deleted" ? vm.vm : link("vms", vm.vm), s.name, vm))))),
   ];

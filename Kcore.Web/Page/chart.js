@@ -75,7 +75,7 @@ function charts({ node, guest, points, intervalSeconds: seconds }, { cpu, memory
   /** @type {(name: string, member: "cpu" | "memoryBytes" | "received" | "sent" | "dropped") => Series} */
   const of = (name, member) => ({ name, values: points.map(p => p.cpu === undefined ? undefined : p[member] ?? 0) });
   return [
-    chart("Processors", seconds, [of("busy", "cpu")], v => `${Math.min(percent(v, cpu), 100)} %`, cpu),
+    chart("CPU", seconds, [of("busy", "cpu")], v => `${Math.min(percent(v, cpu), 100)} %`, cpu),
     chart("Memory", seconds, [of(guest ? "used, with the hypervisor" : "used", "memoryBytes")], size, memoryBytes),
     chart(guest ? "Traffic" : "Traffic of guests", seconds, [of("received", "received"), of("sent", "sent")], v => `${size(v)}/s`),
     points.some(p => p.dropped) && chart("Dropped packets", seconds, [of("dropped", "dropped")], v => `${v < 10 ? v.toFixed(1) : Math.round(v)}/s`),

@@ -11,16 +11,16 @@ import { nodesWithRoom } from "./room.js";
  * @param {string} path The route of the VM.
  * @param {Kcore.SnapshotInfo[]} snapshots
  */
-export const copyVm = (data, vm, path, snapshots) => open(`Copy ${vm.name}`, [
-  field("Name of the copy", "name", { required: true, maxlength: 63, value: `${vm.name}-copy`, autofocus: true }),
+export const copyVm = (data, vm, path, snapshots) => open(`Clone ${vm.name}`, [
+  field("Name of the clone", "name", { required: true, maxlength: 63, value: `${vm.name}-copy`, autofocus: true }),
   snapshots.length > 0 && choice("Disks", "snapshot",
     [{ value: "", label: "as they are now" }, ...snapshots.map(s => ({ value: s.name, label: `as in the snapshot ${s.name}` }))], ""),
   choice("Node", "targetNode", nodesWithRoom(data), vm.node),
-  choice("Afterwards", "stopped", [{ value: "", label: "start the copy" }, { value: "true", label: "leave it off" }], ""),
-  quiet("The copy gets the disks and settings of the VM, and a host name and addresses of its own. It is not protected."),
-], "Copy", async ({ name = "", snapshot, targetNode, stopped }, report) => {
+  choice("Afterwards", "stopped", [{ value: "", label: "start the clone" }, { value: "true", label: "leave it off" }], ""),
+  quiet("The clone gets the disks and settings of the VM, and a host name and addresses of its own. It is not protected."),
+], "Clone", async ({ name = "", snapshot, targetNode, stopped }, report) => {
   const warnings = new Set(), page = `#/vms/${escape(name)}`;
   await long(`${path}/copy`, { name, snapshot: snapshot || undefined, targetNode, stopped: stopped ? true : undefined }, report, warnings);
-  warnOnPage(`Copy ${vm.name}`, page, `${name} was created`, warnings);
+  warnOnPage(`Clone ${vm.name}`, page, `${name} was created`, warnings);
   return page;
 });

@@ -30,7 +30,7 @@ export function networkChoices(data) {
 /** @param {Kcore.ImageInfo[]} images */
 const systemFields = images => [
   choice("Start from", "source", [
-    { value: "cloud", label: "a cloud image, without a screen" }, { value: "disk", label: "another disk image, with a screen" },
+    { value: "cloud", label: "a cloud image, without a VNC console" }, { value: "disk", label: "another disk image, with a VNC console" },
     { value: "iso", label: "an ISO file that installs a system" },
   ], "cloud"),
   imageFields("Image or ISO file", "", { required: true }), imageList(images),
@@ -72,7 +72,7 @@ export async function createVm(data) {
     hint(form => networks.some(n => n.value === form.network && n.type === "nat") && `On this network, the VM can neither move nor be protected. ${advice}`),
     hint(form => Boolean(form.os) && data.networks.some(n => n.name === form.network && n.dhcp === false)
       && `This network has no DHCP server, so the installer gets no address. To turn one on: kctl set network ${form.network} --dhcp`),
-    choice("Node", "node", [...data.nodes.length > 1 ? [{ value: "", label: "the one with the most room" }] : [], ...nodes], preselected),
+    choice("Node", "node", [...data.nodes.length > 1 ? [{ value: "", label: "the one with the most free memory" }] : [], ...nodes], preselected),
     data.nodes.length > 2 && protection(false),
     loginFields(),
     labelFields(),

@@ -6,14 +6,14 @@ import { copied } from "./parts.js";
 
 /** The node chooses the size of a new disk, if the user does not. */
 export const sizes = (cpu, memoryBytes, diskBytes) => h("div", { class: "pair" },
-  field("Processors", "cpu", { type: "number", min: 1, required: true, value: cpu }),
+  field("vCPUs", "cpu", { type: "number", min: 1, required: true, value: cpu }),
   sizeField("Memory (GiB, or 512M)", "memory", memoryBytes),
   sizeField("Disk in GiB", "disk", diskBytes, diskBytes ? {} : { required: false, placeholder: "automatic" }));
 
 export const sizesOf = form => ({ cpu: Number(form.cpu), memoryBytes: bytesOf(form.memory), storageSizeBytes: bytesOf(form.disk) });
 
 export const protection = value => choice("If its node fails", "protect", [
-  { value: "", label: "it returns with the node" }, { value: "true", label: "it starts on another node, which keeps a copy of its disks" },
+  { value: "", label: "it returns with the node" }, { value: "true", label: "it starts on another node, which keeps a replica of its disks" },
 ], value ? "true" : "");
 
 /** @param more the details of the VM */
@@ -22,8 +22,8 @@ export function changeVm(vm, path, more, isOn) {
     sizes(vm.cpu, vm.memoryBytes, vm.diskBytes),
     choice("After the VM has ended by itself", "restart", [{ value: "on-failure", label: "restart it after a crash" }, { value: "always", label: "restart it always, also if its guest has switched it off" }, { value: "never", label: "leave it off" }], more.restart),
     protection(more.copy),
-    hint(form => Boolean(form.protect) && !more.copy && "Snapshots are not copied to the other node."),
-    h("p", { class: "quiet" }, "A disk can only grow.", isOn && " Processors and memory change at the next start."),
+    hint(form => Boolean(form.protect) && !more.copy && "Snapshots are not replicated to the other node."),
+    h("p", { class: "quiet" }, "A disk can only grow.", isOn && " vCPUs and memory change at the next start."),
   ], "Change", async form => {
     const now = { ...sizesOf({ cpu: vm.cpu, memory: sizeText(vm.memoryBytes), disk: sizeText(vm.diskBytes) }), restart: more.restart,
       protect: Boolean(more.copy) };
@@ -45,7 +45,12 @@ export async function changeIsos(vm, path, spec) {
   open(`ISO files of ${vm.name}`, [
     ["First CD drive", "Second CD drive"].map((label, i) => imageFields(label, i, { placeholder: "empty", value: isos[i]?.image, sha256: isos[i]?.sha256 })), imageList(images),
     choice("At its next start, the VM tries first", "boot", [{ value: "disk", label: "the disk" }, { value: "iso", label: "the CD drives" }], boot),
-    h("p", { class: "quiet" }, os ? "The running system sees a change of the files at once. To eject a file, clear its field." : "The VM gets its CD drives and a screen at its next start."),
+    h(
+      "p",
+      { class: "quiet" },
+      os
+        ? "The running system sees a change of the files at once. To eject a file, clear its field."
+        : "The VM gets its CD drives and a VNC console at its next start."),
   ], "Change", async (form, report) => {
     const isEqual = (a, b) => a.image === b.image && a.sha256 === b.sha256;
     const wanted = [0, 1].map(i => imageOf(form, i)).filter(i => i.image), isSame = wanted.length === isos.length && wanted.every((w, i) => isEqual(w, isos[i]));

@@ -35,9 +35,9 @@ async function attachTo(vm, path) {
   ], "Attach", async form => { await send("POST", `${path}/disks`, { ...diskIn(form), from: form.from || undefined }); });
 }
 
-const enlarge = (disk, path) => open(`Enlarge ${disk.name}`, [
-  sizeField("Size in GiB", "size", disk.sizeBytes), h("p", { class: "quiet" }, "A disk can only grow. Then enlarge the file system in the guest."),
-], "Enlarge", async form => {
+const enlarge = (disk, path) => open(`Resize ${disk.name}`, [
+  sizeField("Size in GiB", "size", disk.sizeBytes), h("p", { class: "quiet" }, "A disk can only grow. Then resize the file system in the guest."),
+], "Resize", async form => {
   const { reason } = await send("PATCH", path, { sizeBytes: bytesOf(form.size) });
   showWarnings(disk.name, reason && [reason]);
 });
@@ -65,7 +65,7 @@ export function disksOf(vm, name, path, redraw) {
           [d.name, !remark && h("div", { class: "quiet device" }, `/dev/disk/by-id/virtio-${d.name}`)], used(d),
           [state(d.state), remark && h("div", { class: "warn" }, remark, d.reason && `: ${d.reason}`)],
         ],
-        actions: d.state !== "Detaching" && [button("Enlarge", () => enlarge(d, own), { id: `enlarge-${d.name}` }),
+        actions: d.state !== "Detaching" && [button("Resize", () => enlarge(d, own), { id: `enlarge-${d.name}` }),
           button("Detach", () => detach(d, own), { id: `detach-${d.name}` })],
       };
     }), report.missing.length === 0 && "There are no data disks."));
@@ -91,7 +91,7 @@ export function disks(data, redraw) {
   return [
     head("Disks"),
     incomplete(answer.value?.missing ?? []),
-    kept.length > 0 && h("section", { class: "card", id: "kept" }, h("h2", null, "Kept disks"),
+    kept.length > 0 && h("section", { class: "card", id: "kept" }, h("h2", null, "Detached disks"),
       h("p", null, "They belong to no virtual machine, because they were detached, or their VM was deleted or has failed over to another node."),
       list(["Disk", "Size", "Node"], kept.map(d => ({
         cells: [[d.name, d.reason && h("div", { class: "quiet" }, d.reason)], used(d), link("nodes", d.node)],

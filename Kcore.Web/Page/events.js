@@ -38,7 +38,7 @@ const placeOf = (data, event) => data.nodes.find(n => n.id === event.node)?.name
  * @param {Kcore.EventInfo} event
  */
 const actorOf = ({ details: { user, login, userNode, via } }) =>
-  user && `${login ? `${login} as ` : ""}${user}${userNode ? ` on ${userNode}` : ""}${via === "page" ? ", web page" : ""}`;
+  user && `${login ? `${login} as ` : ""}${user}${userNode ? ` on ${userNode}` : ""}${via === "page" ? ", web UI" : ""}`;
 
 /**
  * Returns a function that shows the message of an event. A problem that a later event has solved loses its colour.

@@ -36,7 +36,7 @@ async function removeMember(data, name, member) {
   if (exposed.length === 0) return remove();
   open(`Remove ${member} from ${name}?`, [
     h("p", null, groups.some(g => g.name === name && g.spec.allow) ? "Everybody may then connect to these guests, because no other group limits that:"
-      : "These guests are then in no group:"),
+      : "These guests are then in no firewall group:"),
     h("ul", null, exposed.map(guest => h("li", null, guest))),
   ], "Remove", remove, true);
 }
@@ -51,7 +51,7 @@ const outgoingFields = (hint, properties) => [
   h("p", { class: "quiet" }, hint),
 ];
 
-const createGroup = data => open("Create a group", [
+const createGroup = data => open("Create a firewall group", [
   field("Name", "name", { required: true, maxlength: 63, autofocus: true }), memberField(data), ruleFields("If the field is empty, everybody may connect."),
   outgoingFields("If the field is empty, they may connect to everything."),
 ], "Create", async form => {
@@ -69,7 +69,9 @@ export function groups(data, redraw) {
     { title: "NICs", value: r => r.nics, number: true },
     { title: "Who may connect", value: r => r.spec.allow ? r.spec.allow.join(" ") || "nobody" : "everybody", text: true },
     { title: "May connect to", value: r => r.spec.outgoing ? r.spec.outgoing.join(" ") || "nothing" : "everything", text: true },
-  ], answer.value ?? [], redraw, answer.error?.message ?? (answer.value ? "There are no groups, so guests accept connections from everybody." : "Loading …"))];
+  ], answer.value ?? [], redraw, answer.error?.message ?? (answer.value
+    ? "There are no firewall groups, so guests accept connections from everybody."
+    : "Loading …"))];
 }
 
 /** Connections that were refused at the members. A member can be in several groups, so the rule belongs to the group that refused the connection. */
@@ -96,9 +98,9 @@ export function group(data, name, redraw) {
   const { spec, rules } = found, guests = guestNames(data), key = nic => `${nic.name} ${nic.network} ${nic.node}`, members = new Set(found.members.map(key));
   const users = all?.filter(g => g.name !== name && g.spec.allow?.some(rule => sourceOf(rule) === name)) ?? [];
   return [
-    head(name, button("Delete", () => confirmLoss(`Delete the group ${name}?`, [
+    head(name, button("Delete", () => confirmLoss(`Delete the firewall group ${name}?`, [
       spec.allow ? "its rules. Everybody may then connect to its members, unless they are in another group with rules" : "the list of its members",
-      ...users.map(g => `the connections that the group ${g.name} allows from ${name}`),
+      ...users.map(g => `the connections that the firewall group ${g.name} allows from ${name}`),
     ], "Delete", async () => { await send("DELETE", `/v1/groups/${escape(name)}`); return "#/groups"; }), { class: "button danger" })),
     h("section", { class: "card", id: "members" },
       h("div", { class: "head" }, h("h2", null, "Members"),
@@ -113,7 +115,7 @@ export function group(data, name, redraw) {
         form => add(name, "allow", words(form.rules))))),
       list(["Rule", "Admitted connections"], rules.map(({ rule, admitted }) => ({
         cells: [[rule, all && sourceOf(rule) && !all.some(g => g.name === sourceOf(rule))
-          && h("div", { class: "warn" }, `There is no group ${sourceOf(rule)}, so this rule admits nobody.`)], admitted],
+          && h("div", { class: "warn" }, `There is no firewall group ${sourceOf(rule)}, so this rule admits nobody.`)], admitted],
         actions: button("Remove", () => change(name, now => ({ allow: now.allow?.filter(r => r !== rule) })), { id: `disallow-${rule}` }),
       })), spec.allow ? "Nobody may connect to the members." : "Everybody may connect to the members."),
       found.unanswered.map(text => h("p", { class: "warn" }, `Counts are missing: ${text}`))),

@@ -18,7 +18,7 @@ import { freeOf } from "./room.js";
 /** @import { Data } from "./data.js" */
 
 /** @param {Kcore.NodeSummary} node */
-const stateOf = node => [state(node.status), node.witness && ", witness", node.drained && h("span", { class: "warn" }, ", drained")];
+const stateOf = node => [state(node.status), node.witness && ", witness", node.drained && h("span", { class: "warn" }, ", in maintenance mode")];
 
 /**
  * Tells a cluster of two servers what a witness would give it.
@@ -27,7 +27,7 @@ const stateOf = node => [state(node.status), node.witness && ", witness", node.d
 export function witnessAdvice(data) {
   const members = data.nodes.filter(n => n.status !== "left");
   return members.length === 2 && members.every(n => n.status === "alive" && !n.witness) && h("p", { class: "quiet" },
-    "With a witness, VMs could be protected and either host could fail. It is a small third host that only votes: ",
+    "With a witness, VMs could have high availability and either host could fail. It is a small third host that only votes: ",
     h("code", null, "kctl node install --ssh root@HOST --witness"));
 }
 
@@ -48,8 +48,8 @@ export function nodeTable(data, redraw) {
     { title: "State", value: r => r.status, cell: stateOf, isGroup: true },
     { title: "Address", value: r => r.address },
     {
-      title: "Processors", value: r => r.usage ? r.usage.cpu / r.usage.processors : -1,
-      cell: ({ usage: u }) => u && [`${percent(u.cpu, u.processors)} % of ${u.processors}`, bar(u.cpu, u.processors, "Processors in use")],
+      title: "CPUs", value: r => r.usage ? r.usage.cpu / r.usage.processors : -1,
+      cell: ({ usage: u }) => u && [`${percent(u.cpu, u.processors)} % of ${u.processors}`, bar(u.cpu, u.processors, "CPU in use")],
     },
     {
       title: "Memory", value: r => r.usage ? r.usage.memoryBytes - r.usage.usedMemoryBytes : -1,
@@ -82,13 +82,13 @@ async function sendDrain(name, request) {
 function drain(data, name, undo) {
   const vms = data.vms.filter(vm => undo ? vm.drainedFrom === name && vm.node !== name : vm.node === name);
   const ways = undo ? [`return to ${name}`, "stay where they are"] : ["move to other nodes, and continue meanwhile", "stay on the node"];
-  open(undo ? `End the drain of ${name}` : `Drain ${name}`, [
-    h("p", null, undo ? "The node accepts new guests again." : "A drain prepares the node for maintenance. It then accepts no new guests."),
+  open(undo ? `End the maintenance mode of ${name}` : `Drain ${name}`, [
+    h("p", null, undo ? "The node accepts new guests again." : "A drain puts the node into maintenance mode. It then accepts no new guests."),
     vms.length > 0 && [
       choice(`Virtual machines (${vms.length})`, "move", [{ value: "true", label: ways[0] }, { value: "", label: ways[1] }], "true"),
       h("p", { class: "quiet" }, "The moves continue if you close this page."),
     ],
-  ], undo ? "End the drain" : "Drain", form => sendDrain(name, { undo, move: Boolean(form.move) }));
+  ], undo ? "End maintenance mode" : "Drain", form => sendDrain(name, { undo, move: Boolean(form.move) }));
 }
 
 /**
@@ -98,7 +98,7 @@ function drain(data, name, undo) {
  * @param {Kcore.TaskInfo[]} tasks
  */
 function leftovers(name, vms, tasks) {
-  if (vms.length === 0) return h("section", { class: "card good", id: "drained" }, "The node is drained, and has no VMs.");
+  if (vms.length === 0) return h("section", { class: "card good", id: "drained" }, "The node is in maintenance mode, and has no VMs.");
   const last = tasks.filter(t => t.kind === "drain" && t.node === name).sort((a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt)).at(-1);
   return h("section", { class: "card problems warn", id: "drained" },
     h("div", { class: "head" }, h("h2", null, `${count(vms.length, "VM")} ${vms.length === 1 ? "is" : "are"} still on this node`),
@@ -121,14 +121,14 @@ export function node(data, name, redraw) {
   const usage = data.usage.nodes.find(n => n.node === name), own = data.vms.filter(vm => vm.node === name), isAlive = found.status === "alive";
   return [
     head(name,
-      isAlive && (found.drained || !found.witness) && button(found.drained ? "End the drain" : "Drain", () => drain(data, name, found.drained)),
+      isAlive && (found.drained || !found.witness) && button(found.drained ? "End maintenance mode" : "Drain", () => drain(data, name, found.drained)),
       name !== data.status.node && button("Remove", () => removeNode(data, found), { class: "button danger" })),
-    found.witness && h("p", { class: "quiet" }, "This node is a witness. It only votes, and takes no VMs, copies or NICs."),
+    found.witness && h("p", { class: "quiet" }, "This node is a witness. It only votes, and takes no VMs, replicas or NICs."),
     found.drained && leftovers(name, own, tasksOf(data, redraw)?.tasks ?? []),
     h("div", { class: "columns" },
       h("section", { class: "card", id: "facts" }, details([
         ["State", stateOf(found)], ["Address", found.address], ["Role", found.role], ["Version", found.version], ["Path to this node", more?.path?.state],
-        ["Processors", usage?.processors],
+        ["CPUs", usage?.processors],
         ["Memory", usage && [freeOf(usage.usedMemoryBytes, usage.memoryBytes), givenTo(usage) && `, ${givenTo(usage)} given to VMs`]],
         ["Disk", usage && freeOf(usage.usedDiskBytes, usage.diskBytes)],
         ["Warnings", more?.warnings?.map(text => h("div", { class: "warn" }, text))],

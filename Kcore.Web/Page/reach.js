@@ -65,14 +65,14 @@ const port = (label, name) => field(label, name, { type: "number", min: 1, max: 
  */
 function publish(data, network, guest) {
   const isShared = network.type === "vxlan", guests = data.nics.filter(n => n.network === network.name).map(n => n.name);
-  open("Publish a port", [
+  open("Forward a port", [
     isShared && choice("Node", "node", [{ value: "", label: "all nodes" }, ...data.nodes.filter(n => !n.witness).map(n => n.name)], ""),
     h("div", { class: "pair" },
       port(`Port of ${isShared ? "the node" : network.spec.targetNode}`, "port"), choice("Protocol", "protocol", ["tcp", "udp"], "tcp")),
     h("div", { class: "pair" }, field("Guest", "nic", { required: true, list: "guests", value: guest }), port("Port of the guest", "to")),
     h("datalist", { id: "guests" }, guests.map(name => h("option", { value: name }))),
     unmatched(guests, "nic"),
-  ], "Publish", form => setPorts(network, {
+  ], "Forward", form => setPorts(network, {
     publish: [`${form.node ? `${form.node}:` : ""}${form.port}:${form.nic}:${form.to}${form.protocol === "udp" ? "/udp" : ""}`],
   }));
 }
@@ -86,7 +86,7 @@ const isAddress = target => target.includes(".");
 /** @param {NetworkSpec} network */
 const portsOf = network => (network.spec.publish ?? []).map(rule => {
   const [to, guest = "", from, node] = rule.split(":").reverse();
-  const actions = button("Unpublish", () => setPorts(network, { unpublish: [rule] }), { id: `unpublish-${network.name}-${rule}` });
+  const actions = button("Stop forwarding", () => setPorts(network, { unpublish: [rule] }), { id: `unpublish-${network.name}-${rule}` });
   return { to, guest, from, node: node ?? (network.type === "vxlan" ? "all nodes" : network.spec.targetNode), actions };
 });
 
@@ -97,10 +97,10 @@ const portsOf = network => (network.spec.publish ?? []).map(rule => {
  */
 export function publishedPorts(data, network) {
   const guests = data.nics.filter(n => n.network === network.name).map(n => n.name);
-  return card("ports", "Published ports", button("Publish a port", () => publish(data, network)), list(
+  return card("ports", "Forwarded ports", button("Forward a port", () => publish(data, network)), list(
     ["Port", "Node", "Guest", "Port of the guest"],
     portsOf(network).map(p => ({ cells: [p.from, p.node, isAddress(p.guest) ? p.guest : marked(guests, p.guest), p.to], actions: p.actions })),
-    `Other computers cannot reach the guests${network.type === "vxlan" ? " without a route" : ""}, until you publish a port.`));
+    `Other computers cannot reach the guests${network.type === "vxlan" ? " without a route" : ""}, until you forward a port.`));
 }
 
 /**
@@ -115,11 +115,12 @@ export function reachOf(data, vm, redraw) {
   const groups = all?.filter(g => g.spec.members?.some(member => matches(member, vm.name))) ?? [];
   const own = new Set(data.nics.filter(n => n.name === vm.name && n.node === vm.node).map(n => n.network));
   const networks = publishingNetworks(redraw).filter(n => own.has(n.name) && (n.type === "vxlan" || n.spec.targetNode === vm.node)), [first] = networks;
-  return card("reach", "Who can reach it", first && button("Publish a port", () => publish(data, first, vm.name)),
+  return card("reach", "Who can reach it", first && button("Forward a port", () => publish(data, first, vm.name)),
     list(["Through", "Who may connect"], [
       ...groups.map(g => ({ cells: [["group ", link("groups", g.name)], g.spec.allow ? g.spec.allow.join(", ") || "nobody" : "not limited"] })),
       ...networks.flatMap(portsOf).filter(p => p.guest === vm.name)
         .map(p => ({ cells: [`port ${p.from} of ${p.node}`, `everybody, to port ${p.to}`], actions: p.actions })),
     ]),
-    all && !groups.some(g => g.spec.allow) && h("p", null, "No group limits connections to this VM, so everybody who reaches its networks may connect."));
+    all && !groups.some(g => g.spec.allow) && h(
+      "p", null, "No firewall group limits connections to this VM, so everybody who reaches its networks may connect."));
 }

@@ -58,7 +58,7 @@ export async function restore(schedule, { vm, state }) {
   const silent = vms.find(v => v.name === vm && v.state === "Unknown")?.node;
   const ways = [
     ...silent ? [{ value: "lost", label: "The VM itself, on another node" }] : [],
-    { value: "new", label: isGone ? "The whole VM" : "A copy beside the VM" },
+    { value: "new", label: isGone ? "The whole VM" : "A clone beside the VM" },
     ...isGone || silent ? [] : [{ value: "replace", label: "Replace the disks of the VM" }],
     ...vms.length > 0 && disks.length > 0 ? [{ value: "disk", label: "One disk, read-only, to fetch files" }] : [],
   ];
@@ -69,7 +69,8 @@ export async function restore(schedule, { vm, state }) {
     choice("Restore", "how", ways, silent ? "lost" : "new"),
     only("how", "new",
       field("Name of the restored VM", "as", { required: true, maxlength: 63, value: isGone ? vm : `${vm}-restored`, autofocus: true }),
-      quiet(isGone ? "With its old name, the VM returns with its addresses, if they are free." : `${vm} stays as it is. The copy gets addresses of its own.`)),
+      quiet(
+        isGone ? "With its old name, the VM returns with its addresses, if they are free." : `${vm} stays as it is. The clone gets addresses of its own.`)),
     silent && only("how", "lost",
       choice(`Node ${silent} does not answer`, "ownerIsOff",
         [{ value: "", label: "The host may still run" }, { value: "true", label: "The host is switched off" }], ""),

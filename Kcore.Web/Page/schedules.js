@@ -57,7 +57,7 @@ export function editSchedule(data, present) {
     quiet("Each run prunes the other backups of the schedule, except those made by hand. If the four fields are empty, all are kept."),
     h("div", { class: "pair" },
       choice("After each backup", "check", [
-        { value: "", label: "do nothing" }, { value: "read", label: "read all backups" }, { value: "boot", label: "also start a temporary copy" },
+        { value: "", label: "do nothing" }, { value: "read", label: "read all backups" }, { value: "boot", label: "also start a temporary clone" },
       ], spec.boot ? "boot" : spec.check ? "read" : ""),
       field("Limit for the transfer", "limit", { placeholder: "none, or for example 100M", value: spec.limit })),
     !present && choice("First backup", "first", [{ value: "now", label: "now, by hand, to test the directory" }, { value: "", label: "at that time" }], "now"),

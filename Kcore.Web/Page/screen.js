@@ -12,7 +12,8 @@ export function screen(vm) {
   const connect = async () => {
     let RFB;
     try { RFB = (await import("./novnc/core/rfb.js")).default; } catch {
-      say("The node that serves this page does not have noVNC, which draws the screen. Install it there, and load this page again: apt-get install novnc");
+      say(
+        "The node that serves this page does not have noVNC, which draws the VNC console. Install it there, and load this page again: apt-get install novnc");
       return;
     }
     if (isClosed) return;

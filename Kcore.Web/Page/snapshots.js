@@ -33,7 +33,7 @@ function leftBehind(data, vm, redraw) {
   const report = read("/v1/disks", redraw, data.nodes.length).value;
   const kept = report?.disks.filter(d => !d.vm && d.name.split("-").some(part => `vm-${part}` === vm.id)) ?? [];
   return kept.length > 0 && h("p", null,
-    "Earlier snapshots and disks of this VM are now ", h("a", { href: "#/disks" }, "kept disks"), ". You can attach them, but cannot roll back to them: ",
+    "Earlier snapshots and disks of this VM are now ", h("a", { href: "#/disks" }, "detached disks"), ". You can attach them, but cannot roll back to them: ",
     kept.map((d, i) => [i > 0 && ", ", `${d.name} on node `, link("nodes", d.node)]));
 }
 
@@ -66,5 +66,5 @@ export function snapshotsOf(data, vm, path, { snapshots, disks, copy }, redraw) 
         button("Delete", () => remove(s), { id: `delete-${s.name}`, class: "button danger" }),
       ],
     })), "There are no snapshots. A snapshot keeps the disks as they are now, on the same node."),
-    copy && (leftBehind(data, vm, redraw) || quiet("Snapshots are not copied. After a failover, they stay on the former node as kept disks.")));
+    copy && (leftBehind(data, vm, redraw) || quiet("Snapshots are not replicated. After a failover, they stay on the former node as detached disks.")));
 }

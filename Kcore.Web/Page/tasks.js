@@ -11,7 +11,7 @@ import { table } from "./table.js";
 const SHOWN_MAX = 3;
 
 /** Kinds whose names in the API do not explain themselves. */
-const KINDS = new Map([["copy", "clone"], ["offsite", "off-site copy"]]);
+const KINDS = new Map([["copy", "clone"], ["offsite", "offsite copy"]]);
 
 /**
  * @param {Data} data

@@ -35,9 +35,10 @@ function overview(data, _, { redraw }) {
     problems(data),
     h("div", { class: "cards" },
       card("Nodes", `${alive} of ${data.nodes.length}`,
-        [h("span", { class: alive === data.nodes.length ? "good" : "bad" }, "alive"), drained > 0 && h("span", { class: "warn" }, `, ${drained} drained`)]),
+        [h("span", { class: alive === data.nodes.length ? "good" : "bad" }, "alive"),
+          drained > 0 && h("span", { class: "warn" }, `, ${drained} in maintenance mode`)]),
       card("Virtual machines", `${running} of ${data.vms.length}`, ["running", troubled(data.vms)]),
-      used("Processors", `${percent(sum("cpu"), sum("processors"))} %`, "cpu", "processors", String),
+      used("CPU", `${percent(sum("cpu"), sum("processors"))} %`, "cpu", "processors", String),
       used("Memory", size(sum("usedMemoryBytes")), "usedMemoryBytes", "memoryBytes", size),
       used("Disk", size(sum("usedDiskBytes")), "usedDiskBytes", "diskBytes", size)),
     h("div", { class: "columns" },
@@ -75,7 +76,7 @@ export const views = {
       const shown = screen(name);
       return {
         element: [
-          head(`Screen of ${name}`, button("Ctrl+Alt+Del", shown.reset), button("Full screen", shown.fill),
+          head(`VNC console of ${name}`, button("Ctrl+Alt+Del", shown.reset), button("Full screen", shown.fill),
             h("a", { class: "button", href: `#/vms/${escape(name)}` }, "Close")), shown.element,
           h("p", { class: "quiet" }, "The system in the VM sets the layout of the keyboard."),
         ], close: shown.close,

@@ -42,7 +42,7 @@ function protectionOf(summary, copy) {
   if (copy.isComplete) return ["yes: node ", link("nodes", copy.node), " starts the VM if its node fails"];
   return h("span", { class: "warn" }, copy.reason ? `no: ${copy.reason}`
     : copy.progress ? `no: ${progressText(copy.progress)}`
-    : summary.state === "Stopped" ? "not while it is stopped" : "no: its copy is not complete yet");
+    : summary.state === "Stopped" ? "not while it is stopped" : "no: its replica is not complete yet");
 }
 
 /**
@@ -64,7 +64,7 @@ const facts = (summary, more, path) => h("section", { class: "card", id: "facts"
   ["Warnings", more?.warnings?.map(text => h("div", { class: "warn" }, text))],
   ["Node", link("nodes", summary.node)],
   ["Protected", more && protectionOf(summary, more.copy)],
-  ["Processors", processorsOf(summary)], ["Memory", memoryOf(summary)],
+  ["vCPUs", processorsOf(summary)], ["Memory", memoryOf(summary)],
   ["Disk", more?.disks.slice(0, 1).map(d => `${size(d.usedBytes)} of ${size(d.sizeBytes)} used${d.image ? `, from ${d.image}` : ""}`)],
   ["ISO files", more?.spec?.isos && [
     more.spec.isos.map(iso => h("div", null, iso.image)), button("Eject", () => ejectIsos(summary, path), { class: "button small" }),
@@ -89,13 +89,13 @@ export function vm(data, address, redraw) {
     head(plain,
       isOff(summary) && button("Start", () => send("POST", `${path}/start`), { class: "button primary" }),
       h("a", { class: runs ? "button primary" : "button", href: `#/console/${escape(name)}` }, runs ? "Console" : "Last output"),
-      more?.spec?.os && runs && h("a", { class: "button", href: `#/screen/${escape(name)}` }, "Screen"),
+      more?.spec?.os && runs && h("a", { class: "button", href: `#/screen/${escape(name)}` }, "VNC console"),
       runs && [button("Shut down", () => stopVms([name], "stop")), button("Restart", () => stopVms([name], "restart"))],
       summary.state !== "Unknown" && [
         button("Change", () => changeVm(summary, path, more, runs), { disabled: !more }),
         more?.spec && button("ISO files", () => changeIsos(summary, path, more.spec)),
         data.nodes.length > 1 && button("Move", () => moveVm(data, summary, more?.nics ?? [])),
-        button("Copy", () => copyVm(data, summary, path, more?.snapshots ?? []), { disabled: !more }),
+        button("Clone", () => copyVm(data, summary, path, more?.snapshots ?? []), { disabled: !more }),
         button("Rename", () => renameVm(summary, path)),
       ],
       button("Delete", () => deleteVms(data, [summary], true), { class: "button danger" })),

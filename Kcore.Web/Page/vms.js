@@ -102,7 +102,7 @@ export function vmTable(data, vms, redraw, id = "vms") {
     },
     { title: "Node", value: r => r.node, cell: r => link("nodes", r.node) },
     { title: "Address", value: r => r.address ?? "", cell: r => r.address },
-    { title: "Processors", value: r => r.cpu, cell: processorsOf, number: true },
+    { title: "vCPUs", value: r => r.cpu, cell: processorsOf, number: true },
     { title: "Load", value: load, cell: r => load(r) < 0 ? null : `${load(r)} %`, number: true },
     { title: "Memory", value: r => r.memoryBytes, cell: memoryOf, number: true },
     { title: "Disk", value: r => r.diskBytes, cell: r => size(r.diskBytes), number: true },

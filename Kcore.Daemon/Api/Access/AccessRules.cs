@@ -21,7 +21,9 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
             if (!HttpMethods.IsGet(request.Method))
             {
                 throw new RefusedException(
-                    ErrorCode.PermissionDenied, $"'{user}' may not restore networks, published ports, groups or schedules", ["this needs the role admin"]);
+                    ErrorCode.PermissionDenied,
+                    $"'{user}' may not restore networks, forwarded ports, firewall groups or schedules",
+                    ["this needs the role admin"]);
             }
         }
         else if (request.RouteValues["name"] is string vm && !vms.Contains(vm, StringComparer.Ordinal))
@@ -83,7 +85,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
     {
         if (found.Length == 0 || !found.All(disk => account.Covers(disk.FormerVm)))
         {
-            throw Denied($"use the kept disk '{name}'", "a pattern that matches the VM that had the disk");
+            throw Denied($"use the detached disk '{name}'", "a pattern that matches the VM that had the disk");
         }
     }
 

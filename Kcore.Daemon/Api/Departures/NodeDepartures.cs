@@ -61,8 +61,8 @@ internal sealed class NodeDepartures(
             events.Add(
                 request.Undo ? "NodeUndrained" : "NodeDrained",
                 request.Undo
-                    ? $"the drain of node {self.Name} has ended: it accepts new NICs again"
-                    : $"node {self.Name} is drained: it accepts no new NICs",
+                    ? $"node {self.Name} has left maintenance mode: it accepts new NICs again"
+                    : $"node {self.Name} is in maintenance mode: it accepts no new NICs",
                 self.Id.ToString());
         }
 
@@ -189,7 +189,7 @@ internal sealed class NodeDepartures(
                 throw new RefusedException(
                     ErrorCode.Unavailable,
                     $"node {self.Name} votes, and no other node can take its place",
-                    ["the command can be repeated when another node is alive and has the log"],
+                    ["the command can be repeated when another node is alive and has the Raft log"],
                     "kctl cluster status");
             }
         }

@@ -78,7 +78,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"node '{name}' votes, and the other voters alone are no majority ({others} of {voters.Length} are alive)",
+                $"node '{name}' votes, and the other voters alone are no quorum ({others} of {voters.Length} are alive)",
                 [
                     .. voters.Select(v => $"voter {now.NameOf(v)}: {now.StatusOf(v)}"),
                     isAlive ? "a node that leaves passes its vote on first" : "another voter has to come back first",

@@ -42,7 +42,9 @@ internal sealed class DrainMoves(string node, DrainRequest drain, ImmutableArray
             wasKnown |= isKnown;
             if (_isCancelled || (wasKnown && !isKnown))
             {
-                string cause = _isCancelled ? "the task was cancelled" : drain.Undo ? $"node {node} was drained again" : $"the drain of node {node} has ended";
+                string cause = _isCancelled
+                    ? "the task was cancelled"
+                    : drain.Undo ? $"node {node} was drained again" : $"node {node} has left maintenance mode";
                 left.Add((vm.Name, new Problem(ErrorCode.FailedPrecondition, cause, [], null)));
                 continue;
             }

@@ -30,7 +30,7 @@ internal sealed class BackupEndpoints(
         Delete<ChangeReceipt>(Admin, "/v1/backups/{name}", "deleteSchedule", "Deletes a schedule. Its backups stay.")
             .Answers(call => schedules.DeleteAsync(call.Name, call.Token)),
         Post<RunBackupRequest, ChangeReceipt>(Operator, "/v1/backups/{name}/run", "runSchedule",
-            "Begins backups of some or all VMs of a schedule. The schedule never merges these backups.")
+            "Begins backups of some or all VMs of a schedule. The schedule never prunes these backups.")
             .Answers((call, request) => schedules.RunAsync(call.Name, request, call.Token)).Shows(Shown.All),
         Post<RestoreBackupRequest, VmProgress>(Operator, "/v1/backups/{name}/restore", "restoreBackup",
             "Restores a VM or one of its disks in a task of a live node that has the directory. `as` creates a clone.")

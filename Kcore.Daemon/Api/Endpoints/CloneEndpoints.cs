@@ -67,7 +67,7 @@ internal sealed class CloneEndpoints(
             Owner = caller is var (user, group) ? (user, group) : default,
             ChangesNetworks = request.Settings?.Nics is not null,
         };
-        await call.FollowAsync(tasks.Start(new TaskPlan("copy", name, $"copy VM {source} to {name}", async (task, token) =>
+        await call.FollowAsync(tasks.Start(new TaskPlan("copy", name, $"clone VM {source} to {name}", async (task, token) =>
         {
             task.Report(new VmProgress { State = "Copying" });
             task.Keep(new VmProgress { Vm = (await workers.RunAsync(order, grant, task, token)).Vm });
@@ -80,7 +80,7 @@ internal sealed class CloneEndpoints(
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which copies VMs only with kctl",
+                $"node {older.Name} runs version {older.Version}, which clones VMs only with kctl",
                 [$"upgrade kcored on {older.Name}, or run the command there"],
                 $"kctl create vm {name} --from {source}");
         }

@@ -33,7 +33,7 @@ internal sealed class ConsoleEndpoints(
         Upgrade(Operator, "/v1/vms/{name}/console", "openConsole",
             "Connects to the serial line, beginning with its last 64 KiB. The protocol is `kcore-console`.")
             .Writes(call => AttachAsync(call.Http, locals.Find(call.Name).Name)).Through(vmRoutes.OwnerAsync),
-        Upgrade(Operator, "/v1/vms/{name}/screen", "openScreen", "Connects to screen, keyboard and mouse by RFB. The protocol is `kcore-screen`.")
+        Upgrade(Operator, "/v1/vms/{name}/screen", "openScreen", "Connects to the VNC console by RFB. The protocol is `kcore-screen`.")
             .Writes(call => ScreenAsync(call.Http, locals.Find(call.Name))).Through(vmRoutes.OwnerAsync),
         Get<Stream>(Operator, "/v1/vms/{name}/log?follow!", "getVmLog", "Returns the output of the serial line.")
             .Writes(call => LogAsync(call.Http, locals.Find(call.Name).Name)).Through(vmRoutes.OwnerAsync),
@@ -63,7 +63,10 @@ internal sealed class ConsoleEndpoints(
         if (vm.Os is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has no screen, because it was created from the image of a disk", ["it gets one with its first ISO file: kctl set vm --iso"], $"kctl console vm {vm.Name}");
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' has no VNC console, because it was created from the image of a disk",
+                ["it gets one with its first ISO file: kctl set vm --iso"],
+                $"kctl console vm {vm.Name}");
         }
 
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
@@ -122,8 +125,10 @@ internal sealed class ConsoleEndpoints(
         catch (IOException)
         {
             throw consoles.Find(vm.Name) is null
-                ? new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not run, so its screen is off", next: $"kctl start vm {vm.Name}")
-                : new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' gets its screen when it starts the next time", next: $"kctl restart vm {vm.Name}");
+                ? new RefusedException(
+                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not run, so its VNC console is off", next: $"kctl start vm {vm.Name}")
+                : new RefusedException(
+                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' gets its VNC console when it starts the next time", next: $"kctl restart vm {vm.Name}");
         }
     }
 

@@ -16,16 +16,16 @@ internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, DiskLi
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<DiskReport>(Viewer, "/v1/disks?vm&local!", "listDisks",
-            "Lists the disks of VMs and the kept ones. `state` is `Attached`, `Waiting`, `Detaching` or `Kept`. `formerVm` had a kept disk last.")
+            "Lists the disks of VMs and the detached ones. `state` is `Attached`, `Waiting`, `Detaching` or `Kept`. `formerVm` had a detached disk last.")
             .Answers(call => lists.ListAsync(call.Text("vm"), call.Flag("local"), call.Caller, call.Token)).Shows(Shown.Disks),
-        Post<AttachDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks", "attachDisk", "Attaches a new disk, or with `from` a kept one.")
+        Post<AttachDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks", "attachDisk", "Attaches a new disk, or with `from` a detached one.")
             .Answers((call, request) => disks.AttachAsync(call.Name, request, call.Token)).Through(vmRoutes.OwnerAsync),
-        Patch<SetDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks/{disk}", "setDisk", "Enlarges a data disk.")
+        Patch<SetDiskRequest, DiskInfo>(Operator, "/v1/vms/{name}/disks/{disk}", "setDisk", "Resizes a data disk. A disk can only grow.")
             .Answers((call, request) => disks.SetAsync(call.Name, call.Value("disk"), request, call.Token)).Through(vmRoutes.OwnerAsync),
         Delete<DiskInfo>(Operator, "/v1/vms/{name}/disks/{disk}", "detachDisk",
             "Detaches and keeps a data disk. Its state is `Detaching` while the guest uses it, or `Lost` if its file was missing.")
             .Answers(call => disks.DetachAsync(call.Name, call.Value("disk"), call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmDiskDetached"),
-        Delete<ChangeReceipt>(Operator, "/v1/kept-disks/{disk}?targetNode", "deleteKeptDisk", "Deletes a kept disk with its data.")
+        Delete<ChangeReceipt>(Operator, "/v1/kept-disks/{disk}?targetNode", "deleteKeptDisk", "Deletes a detached disk with its data.")
             .Answers(call => disks.Delete(call.Value("disk"))).Through(HolderAsync).Shows(Shown.All),
     ];
 
@@ -40,7 +40,7 @@ internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, DiskLi
             DiskInfo[] found = [.. (await lists.KeptAsync(name, call.Caller, call.Token)).DistinctBy(d => d.Node)];
             node = found.Length <= 1 ? found.FirstOrDefault()?.Node : throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"{found.Length} nodes have a kept disk '{name}'",
+                $"{found.Length} nodes have a detached disk '{name}'",
                 [.. found.Select(d => d.Node)],
                 $"kctl delete disk {name} --target-node {found[0].Node}");
         }

@@ -15,13 +15,13 @@ internal sealed class GroupEndpoints(GroupService groups, GroupReports reports, 
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
-        Get<ImmutableArray<GroupSummary>>(Viewer, "/v1/groups", "listGroups", "Lists the groups of guests.")
+        Get<ImmutableArray<GroupSummary>>(Viewer, "/v1/groups", "listGroups", "Lists the firewall groups.")
             .Answers(_ => reports.List()).Shows(Shown.Groups),
-        Post<CreateGroupRequest, ChangeReceipt>(OperatorOfAll, "/v1/groups?update!&dryRun!", "createGroup", "Creates a group.")
+        Post<CreateGroupRequest, ChangeReceipt>(OperatorOfAll, "/v1/groups?update!&dryRun!", "createGroup", "Creates a firewall group.")
             .Answers((call, request) => groups.CreateAsync(request, call.Flag("update"), call.Flag("dryRun"), call.Token)).Shows(Shown.All),
-        Get<GroupDetail>(Viewer, "/v1/groups/{name}?local!", "getGroup", "Describes a group with its members, counts and refused connections.")
+        Get<GroupDetail>(Viewer, "/v1/groups/{name}?local!", "getGroup", "Describes a firewall group with its members, counts and refused connections.")
             .Answers(DescribeAsync).Shows(Shown.Group),
-        Delete<ChangeReceipt>(OperatorOfAll, "/v1/groups/{name}", "deleteGroup", "Deletes a group.")
+        Delete<ChangeReceipt>(OperatorOfAll, "/v1/groups/{name}", "deleteGroup", "Deletes a firewall group.")
             .Answers(call => groups.DeleteAsync(call.Name, call.Token)).Shows(Shown.All),
     ];
 

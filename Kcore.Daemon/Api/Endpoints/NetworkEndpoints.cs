@@ -37,7 +37,7 @@ internal sealed class NetworkEndpoints(
         Get<NetworkDetail>(Viewer, "/v1/networks/{name}?targetNode", "getNetwork", "Describes a network.")
             .Answers(call => reports.Describe(call.Name, call.Query["targetNode"])).Shows(Shown.Detail),
         Post<ChangeNetworkRequest, ChangeReceipt>(Admin, "/v1/networks/{name}?targetNode", "setNetwork",
-            "Adds and removes published ports, and changes the given settings.")
+            "Adds and removes forwarded ports, and changes the given settings.")
             .Answers((call, request) => changes.ChangeAsync(call.Name, call.Query["targetNode"], request, call.Caller, call.Token)),
         Delete<ChangeReceipt>(Admin, "/v1/networks/{name}?targetNode", "deleteNetwork",
             "Deletes a network. With `targetNode`, it is removed from this node only.")

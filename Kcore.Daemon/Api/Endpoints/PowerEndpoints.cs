@@ -32,7 +32,7 @@ internal sealed class PowerEndpoints(
             .Answers(call => failover.RunAsync(call.Name, new FailoverConsent(call.Flag("force"), call.Flag("ownerIsOff"))))
             .Through((context, serve) => vmRoutes.ServeAsync(context, serve, failover.Locate)),
         Post<ChangeReceipt>(Operator, "/v1/vms/{name}/abandon?dryRun!", "abandonVm",
-            "Gives up a VM of a dead node, so that a restore can use its name and its addresses. The caller confirms that the host is off. If the host "
+            "Abandons a VM of a dead node, so that a restore can use its name and its addresses. The caller confirms that the host is off. If the host "
             + "returns, it does not start the VM, and keeps its disks.")
             .Answers(call => abandonment.RunAsync(call.Name, call.Flag("dryRun"), call.Token)),
     ];

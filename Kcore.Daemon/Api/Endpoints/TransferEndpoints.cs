@@ -37,7 +37,7 @@ internal sealed class TransferEndpoints(VmRoutes vmRoutes, TargetNode target, Di
         Post<Stream, ChangeReceipt>(Admin, "/v1/vms/{name}/transfers/{id}/tpm", "transferTpm", "Receives the state of the TPM of a transfer.")
             .Answers((call, _) => ReceiveAsync(call, tpm => restores.AddTpm(call.Name, call.Value("id"), tpm))).Through(vmRoutes.OwnerAsync),
         Post<Stream, ChangeReceipt>(Admin, "/v1/vms/{name}/transfers/{id}", "completeTransfer",
-            "Receives the UEFI variables, and makes the disks a snapshot or a kept disk.")
+            "Receives the UEFI variables, and makes the disks a snapshot or a detached disk.")
             .Answers(async (call, _) => Receipt("received", await restores.CompleteAsync(call.Name, call.Value("id"), await call.BytesAsync(), call.Token)))
             .Through(vmRoutes.OwnerAsync),
     ];

@@ -23,7 +23,7 @@ internal sealed class WitnessCheck(NodeIdentity identity, VmTable vms, Attachmen
 
     private readonly ImmutableArray<string> _guests =
     [
-        .. vms.Current.Current.Records.Values.Select(vm => vm.Phase == VmPhase.Standby ? $"the copy of VM {vm.Name}" : $"VM {vm.Name}"),
+        .. vms.Current.Current.Records.Values.Select(vm => vm.Phase == VmPhase.Standby ? $"the replica of VM {vm.Name}" : $"VM {vm.Name}"),
         .. attachments.Current.Current.Wanted.Where(nic => vms.Current.Current.Find(nic.Name) is null).Select(nic => $"NIC {nic.Name} on {nic.NetworkName}"),
         .. Containers(identity.Id, catalog),
     ];

@@ -102,10 +102,10 @@ internal sealed class NodeMetrics(
     {
         text.Gauge("kcore_quorum", "Whether enough voters are seen to give out addresses.", new Sample(log.Quorum ? 1 : 0));
         text.Gauge("kcore_quorum_margin_voters", "How many more voters may fail before no address can be given out.", new Sample(log.Margin));
-        text.Gauge("kcore_log_leader", "Whether this node leads the cluster's log.", new Sample(log.Role == "leader" ? 1 : 0));
-        text.Gauge("kcore_log_term", "Term of the log this node knows of.", new Sample(log.Term));
-        text.Gauge("kcore_log_commit_index", "Last entry of the log that this node knows to be committed.", new Sample(log.Commit));
-        text.Gauge("kcore_log_applied_index", "Last entry of the log that this node has applied.", new Sample(log.Applied));
+        text.Gauge("kcore_log_leader", "Whether this node leads the Raft log.", new Sample(log.Role == "leader" ? 1 : 0));
+        text.Gauge("kcore_log_term", "Term of the Raft log this node knows of.", new Sample(log.Term));
+        text.Gauge("kcore_log_commit_index", "Last entry of the Raft log that this node knows to be committed.", new Sample(log.Commit));
+        text.Gauge("kcore_log_applied_index", "Last entry of the Raft log that this node has applied.", new Sample(log.Applied));
     }
 
     private void AddDataplane(MetricsText text, ReconcileStatus pass)
@@ -164,7 +164,7 @@ internal sealed class NodeMetrics(
     /// <summary>Uses the standard names for metrics of a process.</summary>
     private static void AddProcess(MetricsText text)
     {
-        text.Counter("process_cpu_seconds_total", "Processor time of kcored.", new Sample(Environment.CpuUsage.TotalTime.TotalSeconds));
+        text.Counter("process_cpu_seconds_total", "CPU time of kcored.", new Sample(Environment.CpuUsage.TotalTime.TotalSeconds));
         text.Gauge("process_resident_memory_bytes", "Memory of kcored.", new Sample(Environment.WorkingSet));
     }
 }

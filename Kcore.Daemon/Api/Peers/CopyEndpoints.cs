@@ -74,7 +74,9 @@ internal sealed class CopyEndpoints(
 
         // The announcement of older versions. They send no history, so nothing here may be overwritten for them.
         NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, (_, _) => throw new RefusedException(
-            ErrorCode.Unavailable, $"node {self.Name} keeps the copy only after an upgrade of kcored on the node of the VM", next: "kctl get nodes -o wide"));
+            ErrorCode.Unavailable,
+            $"node {self.Name} keeps the replica only after an upgrade of kcored on the node of the VM",
+            next: "kctl get nodes -o wide"));
     }
 
     /// <summary>For older nodes, which do not know <see cref="ReplicaStreams"/>.</summary>

@@ -14,7 +14,7 @@ internal static class WebProgram
     private const int FirstUnprivilegedPort = 1024;
 
     public static ProgramDescription Describe(string kcored, WebDirectory directory, int port, string user) =>
-        new("kcore-web.service", "Kcore web page and API over HTTPS", kcored, [Verb, directory.Root, port.ToString(CultureInfo.InvariantCulture)])
+        new("kcore-web.service", "Kcore web UI and API over HTTPS", kcored, [Verb, directory.Root, port.ToString(CultureInfo.InvariantCulture)])
         {
             User = user,
             Output = directory.Log,

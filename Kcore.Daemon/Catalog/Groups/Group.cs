@@ -56,7 +56,8 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         string name = ObjectName.Check(request.Name, "group");
         if (name.Equals(GroupRule.Anybody, StringComparison.OrdinalIgnoreCase) || IsNobody(name))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"a group cannot be called '{name}', because this word has another meaning in rules");
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"a firewall group cannot be called '{name}', because this word has another meaning in rules");
         }
 
         ImmutableArray<string> members = [.. (request.Members is { IsDefault: false } given ? given : []).Select(Member).Distinct(StringComparer.Ordinal)];

@@ -22,13 +22,16 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         if (bytes > SettingFact.ValueBytesMax)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"group '{wanted.Name}' has too many members and rules: {bytes} of {SettingFact.ValueBytesMax} bytes", ["db-* stands for all names that begin with db-"], "kctl get groups");
+                ErrorCode.InvalidArgument,
+                $"firewall group '{wanted.Name}' has too many members and rules: {bytes} of {SettingFact.ValueBytesMax} bytes",
+                ["db-* stands for all names that begin with db-"],
+                "kctl get groups");
         }
 
         NodeFact[] older = [.. OlderNodes.AllBelow(wanted.NeededLevel, now).Select(n => n.Value)];
         if (older.Length > 0)
         {
-            string what = older.Any(n => n.Level < Group.Level) ? "groups" : "outgoing rules";
+            string what = older.Any(n => n.Level < Group.Level) ? "firewall groups" : "outgoing rules";
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"node {older[0].Name} runs version {older[0].Version}, which does not know {what}",
@@ -48,7 +51,11 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
         }
         else if (!updates)
         {
-            throw new RefusedException(ErrorCode.AlreadyExists, $"group '{wanted.Name}' exists already, with other members or rules", ["kctl apply and kctl set group change it"], $"kctl describe group {wanted.Name}");
+            throw new RefusedException(
+                ErrorCode.AlreadyExists,
+                $"firewall group '{wanted.Name}' exists already, with other members or rules",
+                ["kctl apply and kctl set group change it"],
+                $"kctl describe group {wanted.Name}");
         }
 
         if (!isDry)
@@ -56,7 +63,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
             await ClusterSetting.SetAsync(self, cluster, catalog, Group.SettingOf(wanted.Name), wanted.Text, token);
             CreateGroupRequest before = present?.Spec ?? new CreateGroupRequest { Name = wanted.Name };
             string changes = ChangeText.Between(before, wanted.Spec, ApiJson.Default.CreateGroupRequest);
-            events.Add(present is null ? "GroupCreated" : "GroupChanged", $"group '{wanted.Name}': {changes}", self.Id.ToString(), wanted.Name);
+            events.Add(present is null ? "GroupCreated" : "GroupChanged", $"firewall group '{wanted.Name}': {changes}", self.Id.ToString(), wanted.Name);
         }
 
         return Receipt((isDry, present) switch { (true, null) => "would create", (true, _) => "would update", (_, null) => "created", _ => "updated" }, wanted, now);
@@ -68,7 +75,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
     {
         Group group = catalog.Current.Current.View.FindGroup(name.Trim());
         await ClusterSetting.SetAsync(self, cluster, catalog, Group.SettingOf(group.Name), "", token);
-        events.Add("GroupDeleted", $"group '{group.Name}' deleted", self.Id.ToString(), group.Name);
+        events.Add("GroupDeleted", $"firewall group '{group.Name}' deleted", self.Id.ToString(), group.Name);
         return new ChangeReceipt("deleted", "Group", group.Name, self.Name);
     }
 
@@ -76,8 +83,8 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
     {
         ImmutableArray<string> missing =
         [
-            .. group.Rules.Where(IsMissing).Select(r => $"group '{r.Group}' does not exist yet, so the rule {r.Text} admits nobody"),
-            .. group.Outgoing.Where(IsMissing).Select(r => $"group '{r.Group}' does not exist yet, so the outgoing rule {r.Text} allows nothing"),
+            .. group.Rules.Where(IsMissing).Select(r => $"firewall group '{r.Group}' does not exist yet, so the rule {r.Text} admits nobody"),
+            .. group.Outgoing.Where(IsMissing).Select(r => $"firewall group '{r.Group}' does not exist yet, so the outgoing rule {r.Text} allows nothing"),
         ];
         return new ChangeReceipt(verb, "Group", group.Name, self.Name)
         {

@@ -57,7 +57,7 @@ internal sealed partial class NetworkService
         IEnumerable<string> added = Rules(request.Publish), removed = Rules(request.Unpublish);
         if (ObjectName.Check(requested, "network") == DefaultName)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "network 'default' cannot be changed and publishes no ports", next: "kctl get networks");
+            throw new RefusedException(ErrorCode.InvalidArgument, "network 'default' cannot be changed and forwards no ports", next: "kctl get networks");
         }
 
         Network network = ToChange(requested, targetNode).Network;

@@ -239,7 +239,10 @@ internal sealed partial class NetworkService(
         LocalWrite write = FactCodec.Publish(claim);
         if (write.Value.Length > WireLimits.ValueBytes)
         {
-            throw new RefusedException(ErrorCode.ResourceExhausted, $"network '{name}' has too many published ports and excluded addresses: {write.Value.Length} of {WireLimits.ValueBytes} bytes", next: $"kctl describe network {name}");
+            throw new RefusedException(
+                ErrorCode.ResourceExhausted,
+                $"network '{name}' has too many forwarded ports and excluded addresses: {write.Value.Length} of {WireLimits.ValueBytes} bytes",
+                next: $"kctl describe network {name}");
         }
 
         await cluster.PutAsync([write], token);

@@ -48,7 +48,7 @@ internal static class PortChecks
                     && On(network.Spec, host, now).Any(r => rule.Overlaps(r) && Addresses(r, network.Spec).Contains(external));
                 if (Array.Find(others, Takes) is { } other)
                 {
-                    throw InUse(ErrorCode.AlreadyExists, rule, $"port {rule.Port}/{rule.ProtocolName} of {external} is published by network '{other.Name}'");
+                    throw InUse(ErrorCode.AlreadyExists, rule, $"port {rule.Port}/{rule.ProtocolName} of {external} is forwarded by network '{other.Name}'");
                 }
 
                 bool udp = rule.Protocol == TransportProtocol.Udp;
@@ -91,7 +91,7 @@ internal static class PortChecks
             {
                 throw new RefusedException(
                     ErrorCode.AlreadyExists,
-                    $"port {port}/tcp is published by network '{network.Name}'",
+                    $"port {port}/tcp is forwarded by network '{network.Name}'",
                     [rule.ToString(), "another port is possible"],
                     $"kctl describe network {network.Name}");
             }

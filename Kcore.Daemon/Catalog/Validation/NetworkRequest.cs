@@ -207,7 +207,10 @@ internal static class NetworkRequest
     {
         if (type == NetworkType.Bridge)
         {
-            throw Invalid("a bridge network publishes no ports: its guests are reached at their own addresses", $"publish: {ports.Text}", KctlCommand.Of(request with { Publish = null }));
+            throw Invalid(
+                "a bridge network forwards no ports: its guests are reached at their own addresses",
+                $"publish: {ports.Text}",
+                KctlCommand.Of(request with { Publish = null }));
         }
 
         if (type == NetworkType.Vxlan && ports.Rules.FirstOrDefault(r => r.Nic is null) is { } open)
@@ -217,7 +220,10 @@ internal static class NetworkRequest
 
         if (type == NetworkType.Vxlan && request.Isolated == true)
         {
-            throw Invalid("an isolated network publishes no ports: hosts do not pass packets on to its guests", $"publish: {ports.Text}", KctlCommand.Of(request with { Isolated = null }));
+            throw Invalid(
+                "an isolated network forwards no ports: hosts do not pass packets on to its guests",
+                $"publish: {ports.Text}",
+                KctlCommand.Of(request with { Isolated = null }));
         }
 
         if (type == NetworkType.Nat && ports.Rules.FirstOrDefault(r => r.Host is not null) is { } rule)

@@ -22,7 +22,7 @@ internal static class PublishText
         ];
         if (rules.Length > PortRules.Max)
         {
-            throw Invalid($"a network publishes at most {PortRules.Max} ports", $"given: {rules.Length}");
+            throw Invalid($"a network forwards at most {PortRules.Max} ports", $"given: {rules.Length}");
         }
 
         return Arrange(rules);
@@ -36,7 +36,7 @@ internal static class PublishText
         {
             throw new RefusedException(
                 ErrorCode.AlreadyExists,
-                $"port {twice.Key.Port}/{twice.First().ProtocolName} is published twice",
+                $"port {twice.Key.Port}/{twice.First().ProtocolName} is forwarded twice",
                 [.. twice.Select(r => r.ToString())],
                 "kctl create network --help");
         }
@@ -60,7 +60,7 @@ internal static class PublishText
             [_] => TransportProtocol.Tcp,
             [_, var name] when name.Equals("tcp", StringComparison.OrdinalIgnoreCase) => TransportProtocol.Tcp,
             [_, var name] when name.Equals("udp", StringComparison.OrdinalIgnoreCase) => TransportProtocol.Udp,
-            _ => throw Invalid("the protocol of a published port is tcp or udp", Shown(trimmed)),
+            _ => throw Invalid("the protocol of a forwarded port is tcp or udp", Shown(trimmed)),
         };
         string guest = Ipv4Text.TryParse(nic.Trim(), out _) ? nic.Trim() : ObjectName.Check(nic, "NIC");
         return new PublishRule(protocol, Port(port, trimmed), guest, Port(parts[0], trimmed))

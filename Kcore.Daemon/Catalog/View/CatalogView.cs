@@ -219,7 +219,8 @@ internal sealed record CatalogView
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public Group FindGroup(string name) =>
-        Groups.FirstOrDefault(g => g.Name == name) ?? throw new RefusedException(ErrorCode.NotFound, $"group '{name}' does not exist", next: "kctl get groups");
+        Groups.FirstOrDefault(g => g.Name == name)
+            ?? throw new RefusedException(ErrorCode.NotFound, $"firewall group '{name}' does not exist", next: "kctl get groups");
 
     private bool IsFree(string gateway)
     {

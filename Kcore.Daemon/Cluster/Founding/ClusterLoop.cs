@@ -336,7 +336,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
         [LoggerMessage(1146, LogLevel.Warning, "This node is no longer a member of cluster {Cluster:x32} ({Departure}). To let it join again: kctl node reset")]
         public static partial void Out(ILogger logger, UInt128? cluster, Departure departure);
 
-        [LoggerMessage(1147, LogLevel.Warning, "The cluster was recovered. This node changes from epoch {Old} to epoch {New} with a new copy of the log")]
+        [LoggerMessage(1147, LogLevel.Warning, "The cluster was recovered. This node changes from epoch {Old} to epoch {New} with a new copy of the Raft log")]
         public static partial void Followed(ILogger logger, uint old, uint @new);
 
         [LoggerMessage(1145, LogLevel.Error, "ClusterConflict: this is cluster {Cluster:x32}; {Other}. They keep working apart; move one side over")]

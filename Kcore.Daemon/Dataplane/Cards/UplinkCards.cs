@@ -112,7 +112,7 @@ internal sealed partial class UplinkCards(
 
     private static partial class Log
     {
-        [LoggerMessage(5342, LogLevel.Warning, "The MACs of the uplinks could not be stored, so a renamed card is not found after a restart: {Cause}")]
+        [LoggerMessage(5342, LogLevel.Warning, "The MACs of the uplinks could not be stored, so a renamed NIC is not found after a restart: {Cause}")]
         public static partial void NotStored(ILogger logger, string cause);
     }
 }

@@ -189,7 +189,7 @@ internal sealed partial class DesiredStateBuilder
             else if (!_published.Add(port.Key))
             {
                 // A key of a map can have only one value. A second element with the same key would make the whole transaction fail.
-                _refusals.Add(port.Refused(network, bridge, "another network of this node publishes it"));
+                _refusals.Add(port.Refused(network, bridge, "another network of this node forwards it"));
                 _isAlone = false;
             }
             else

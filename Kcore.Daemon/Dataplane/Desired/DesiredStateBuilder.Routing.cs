@@ -67,7 +67,7 @@ internal sealed partial class DesiredStateBuilder
         {
             string missing = routed.HasSubnet ? "an address for routing between hosts" : "a subnet";
             string? fault = routed.IsExhausted ? $"every subnet of {routed.Range} belongs to another node" : _transit?.Obstacle;
-            string reason = fault ?? $"the cluster's log has not assigned {missing} to this node yet";
+            string reason = fault ?? $"the Raft log has not assigned {missing} to this node yet";
             _refusals.Add(new Refusal(routed.Name, null, Blocks: true, "network", routed.Range.ToString(), reason) { IsPending = fault is null });
             return Take();
         }

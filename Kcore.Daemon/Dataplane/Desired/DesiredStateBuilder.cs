@@ -272,7 +272,7 @@ internal sealed partial class DesiredStateBuilder
             _ when !DeviceName.IsUsable(overlay.VxlanDevice) => $"\"{overlay.VxlanDevice}\" cannot be a device name",
             _ when overlay.Vni is 0 or > 0xff_ffff => $"VNI {overlay.Vni} is outside 1..16777215",
             _ when overlay.PrefixLength < 1 || overlay.PrefixLength > bits => $"prefix length {overlay.PrefixLength} is outside 1..{bits}",
-            _ when overlay.Encrypted && _mesh is null => "the cluster's log has not assigned an address in the encrypted mesh to this node yet",
+            _ when overlay.Encrypted && _mesh is null => "the Raft log has not assigned an address in the encrypted mesh to this node yet",
             _ when overlay.Encrypted && MeshPool.Contains(Plain(_self.Vtep)) => $"this node's address {_self.Vtep} lies in {MeshPool.Text}, which is kept for the encrypted mesh",
             _ when _vnis.Contains(overlay.Vni) => $"VNI {overlay.Vni} is used by another network of this node",
             _ when _devices.Contains(overlay.Bridge) || _devices.Contains(overlay.VxlanDevice) || overlay.Bridge == overlay.VxlanDevice =>

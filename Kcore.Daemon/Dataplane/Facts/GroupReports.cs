@@ -66,7 +66,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             yield return new Finding(
                 new("groups", "older-node"),
                 Severity.Failure,
-                $"node {older.Name} runs version {older.Version}, which does not apply the rules of groups: its guests accept every connection",
+                $"node {older.Name} runs version {older.Version}, which does not apply the rules of firewall groups: its guests accept every connection",
                 "kctl get nodes -o wide");
         }
         else if (now.View.Groups.Any(g => g.IsLimited) && OlderNodes.Below(Group.OutgoingLevel, now) is { } old)
@@ -74,7 +74,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             yield return new Finding(
                 new("groups", "older-node"),
                 Severity.Failure,
-                $"node {old.Name} runs version {old.Version}, which does not apply groups with outgoing rules",
+                $"node {old.Name} runs version {old.Version}, which does not apply firewall groups with outgoing rules",
                 "kctl get nodes -o wide");
         }
 
@@ -85,7 +85,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 yield return new Finding(
                     new("groups", "missing-group", $"group/{source}"),
                     Severity.Warning,
-                    $"group {group.Name} allows connections from group {source}, which does not exist",
+                    $"firewall group {group.Name} allows connections from group {source}, which does not exist",
                     $"kctl create group {source} --member '{source}-*'");
             }
 
@@ -94,7 +94,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 yield return new Finding(
                     new("groups", "missing-group", $"group/{target}"),
                     Severity.Warning,
-                    $"group {group.Name} allows connections to group {target}, which does not exist",
+                    $"firewall group {group.Name} allows connections to group {target}, which does not exist",
                     $"kctl create group {target} --member '{target}-*'");
             }
         }
@@ -105,7 +105,10 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
         foreach (RefusedConnection refused in Refused(now, traffic).OrderByDescending(r => r.Times).Take(FindingsMax))
         {
             // The numbers are not part of the text, because each new text is an event.
-            string who = refused.IsOutgoing == true ? $"{refused.From} may not connect to {refused.At}, {refused.Port}" : $"{refused.From} was refused at {refused.At}, {refused.Port}", why = $"no rule of group {refused.Group} allows it";
+            string who = refused.IsOutgoing == true
+                ? $"{refused.From} may not connect to {refused.At}, {refused.Port}"
+                : $"{refused.From} was refused at {refused.At}, {refused.Port}";
+            string why = $"no rule of firewall group {refused.Group} allows it";
             yield return new Finding(new("groups", "refused", who), Severity.Warning, $"{who}: {why}", $"kctl describe group {refused.Group}")
             {
                 Nature = FindingNature.Note,

@@ -160,7 +160,7 @@ internal static class OwnFacts
 
         if (!catalog.View.Mesh.ContainsKey(self))
         {
-            return (ObjectState.Pending, mesh.Failure is { } none ? Shortened(none) : "waits until the cluster's log assigns an address in the encrypted mesh");
+            return (ObjectState.Pending, mesh.Failure is { } none ? Shortened(none) : "waits until the Raft log assigns an address in the encrypted mesh");
         }
 
         (ObjectState state, string? reason) = StateOf(network, kernel, services);
@@ -210,7 +210,9 @@ internal static class OwnFacts
 
         return nic.Failure is { } failure ? (ObjectState.Failed, Shortened(failure))
             : record.IsArriving(catalog.View, catalog.Gossip.Members.Self) ? (ObjectState.Prepared, null)
-            : (ObjectState.Ready, record.State != NicState.Reserved ? null : "its address is from the emergency reserve; the cluster's log records it when there is a quorum");
+            : (
+                ObjectState.Ready,
+                record.State != NicState.Reserved ? null : "its address is from the emergency reserve; the Raft log records it when there is a quorum");
     }
 
     private static string Shortened(string text) => text.Length <= 160 ? text : text[..160];

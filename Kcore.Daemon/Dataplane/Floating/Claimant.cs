@@ -81,7 +81,7 @@ internal sealed class Claimant
         {
             yield return Warning(
                 $"'{nic}' claims the floating address {delayed.Address} again and again, so its claims are delayed; "
-                + "if two guests have the address at once, their firewalls or groups probably drop VRRP");
+                + "if two guests have the address at once, their firewalls or firewall groups probably drop VRRP");
         }
 
         if (_surplus is { } surplus && now - surplus.At < _reported)

@@ -66,7 +66,7 @@ internal sealed partial class HostBridgeLoop(
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"{card} is not a network card that could become a port of {bridge}",
+                $"{card} is not a physical NIC that could become a port of {bridge}",
                 ["without --move-host-ip, --uplink uses a bridge that exists"],
                 KctlCommand.Of(request with { MoveHostIp = null, Uplink = card }));
         }

@@ -26,7 +26,7 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
             $"this host has a device {bridge} already",
             "the new bridge needs this name; a network with another name gets another bridge",
             $"ip -details link show {bridge}"),
-        { CanBePort: false } => new($"{Name} is not a network card that could become a port of {bridge}", "name another one with --uplink", "ip -brief link"),
+        { CanBePort: false } => new($"{Name} is not a physical NIC that could become a port of {bridge}", "name another one with --uplink", "ip -brief link"),
         { IsWireless: true } => new(
             $"{Name} is a Wi-Fi NIC, and an access point accepts no frames with the MACs of guests",
             "name a wired NIC with --uplink, or use a nat network with port forwarding",

@@ -57,7 +57,8 @@ internal static class NeededPackets
             yield break;
         }
 
-        foreach ((string traffic, string protocol, ushort port) in ((string, string, ushort)[])[("gossip", "udp", gossip), ("gossip streams", "tcp", gossip), ("streams of the log", "tcp", log)])
+        (string, string, ushort)[] kinds = [("gossip", "udp", gossip), ("gossip streams", "tcp", gossip), ("streams of the Raft log", "tcp", log)];
+        foreach ((string traffic, string protocol, ushort port) in kinds)
         {
             yield return new(
                 string.Create(CultureInfo.InvariantCulture, $"{traffic} from other nodes ({protocol.ToUpperInvariant()} {port})"), _arriving, new(desired.Node.Self.UnderlayInterface, null, protocol, port, "new") { From = nodes });
@@ -136,7 +137,10 @@ internal static class NeededPackets
                 foreach (string device in exits)
                 {
                     ProbePacket call = new(device, to, port.ProtocolName, port.TargetPort, "new") { V6 = port.IsIpv6, To = Ranges([port.Target]), IsPublished = true };
-                    yield return new($"port {port.Port}/{port.ProtocolName} of {port.External}, published to a guest of {bridge}", ["forward"], call) { Bridge = bridge, Group = "published" };
+                    yield return new($"port {port.Port}/{port.ProtocolName} of {port.External}, forwarded to a guest of {bridge}", ["forward"], call)
+                    {
+                        Bridge = bridge, Group = "published",
+                    };
                 }
             }
         }

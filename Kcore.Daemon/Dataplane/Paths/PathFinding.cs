@@ -35,7 +35,8 @@ internal sealed record PathFinding(string What, string Remedy, string Next)
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"{sight.Loss} % of the {(sight.IsEncrypted ? "encrypted packets" : "packets")} to node {peer} ({sight.Address}) and back get lost"),
-            $"ip -s link show dev {local.Advertised.Interface} counts the errors of this host's card; if there are none, check the cables and switches between this host and node {peer}",
+            $"ip -s link show dev {local.Advertised.Interface} counts the errors of this host's NIC; if there are none, "
+                + $"check the cables and switches between this host and node {peer}",
             Next: $"ip -s link show dev {KctlCommand.Quoted(local.Advertised.Interface)}"),
 
         // After a smaller MTU was set, the state stays until the next full-size question.

@@ -64,7 +64,7 @@ internal static class OfflineRecovery
             }
 
             uint epoch = store.Epoch + 1;
-            output.WriteLine($"The cluster continues from the log of {store.Name} ({store.Last}) in epoch {epoch}, with {store.Name} as its only voter.");
+            output.WriteLine($"The cluster continues from the Raft log of {store.Name} ({store.Last}) in epoch {epoch}, with {store.Name} as its only voter.");
             output.WriteLine("This log may lack addresses that the lost voters allocated: the next addresses of every network are held back until kctl cluster recover-finalize.");
             output.WriteLine("Nodes that return from an older epoch take part again after they have received a new copy of this log.");
             if (!request.Yes)
@@ -88,7 +88,7 @@ internal static class OfflineRecovery
         }
         catch (Exception e) when (e is CorruptStoreException or IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw new RecoveryRefusedException($"the log in {raft} cannot be used: {e.Message}");
+            throw new RecoveryRefusedException($"the Raft log in {raft} cannot be used: {e.Message}");
         }
     }
 
@@ -115,7 +115,8 @@ internal static class OfflineRecovery
             || recorded.Node != store.Identity.NodeUid
             || recorded.Cluster.Id != store.Identity.ClusterId)
         {
-            throw new RecoveryRefusedException("the log does not belong to this node's cluster; a node that left, was removed or was copied cannot be used for a recovery");
+            throw new RecoveryRefusedException(
+                "the Raft log does not belong to this node's cluster; a node that left, was removed or was copied cannot be used for a recovery");
         }
 
         RaftInitialState found = store.InitialState;
@@ -144,7 +145,7 @@ internal static class OfflineRecovery
 
         if (state.ClusterId == UInt128.Zero)
         {
-            throw new RecoveryRefusedException("this node's copy of the log is empty: the node never received it");
+            throw new RecoveryRefusedException("this node's copy of the Raft log is empty: the node never received it");
         }
 
         ILookup<MemberId, string> names = state.Nodes.ToLookup(n => n.Member, n => n.Name);
@@ -169,7 +170,7 @@ internal static class OfflineRecovery
     {
         output.WriteLine($"node         {store.Name}");
         output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"cluster      {store.Cluster:x32}, epoch {store.Epoch}{(store.IsInterrupted ? " (a recovery was interrupted: run it again)" : "")}"));
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"last entry   {store.Last} (term:index), known to be on a majority up to {store.Commit}"));
+        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"last entry   {store.Last} (term:index), known to be on a quorum up to {store.Commit}"));
         output.WriteLine($"members      {string.Join(", ", store.Others.Select(Describe).Prepend(Describe(new LogMemberName(store.Name, store.Votes)) + " (this node)"))}");
         output.WriteLine($"on others    --survivor {store.Name}={store.Last}");
 

@@ -47,7 +47,7 @@ public sealed partial class LedgerLoop<TResult, TChange>
     {
         if (_readsWaiting.Count >= _options.InboxCapacity)
         {
-            read.Answer(new ProposeException(ProposeFailure.Unavailable, "Too many reads wait for the cluster's log."));
+            read.Answer(new ProposeException(ProposeFailure.Unavailable, "Too many reads wait for the Raft log."));
             return;
         }
 

@@ -224,7 +224,7 @@ public sealed partial class LedgerLoop<TResult, TChange>
             while (_waiting.TryDequeue(out Proposal<TResult>? proposal))
             {
                 Refuse(proposal, new ProposeException(
-                    ProposeFailure.NotLeader, $"{_node.Leader} leads the cluster's log.", _node.Leader));
+                    ProposeFailure.NotLeader, $"{_node.Leader} leads the Raft log.", _node.Leader));
             }
         }
     }

@@ -150,7 +150,7 @@ public sealed partial class LedgerLoop<TResult, TChange>
             case TransferOutcome.Started or TransferOutcome.UnderWay:
                 break;
             case TransferOutcome.NotLeader:
-                throw new ProposeException(ProposeFailure.NotLeader, "This node does not lead the cluster's log.", _status.Leader);
+                throw new ProposeException(ProposeFailure.NotLeader, "This node does not lead the Raft log.", _status.Leader);
             default:
                 throw new ProposeException(ProposeFailure.Unavailable, "No other voter can become the leader.");
         }
@@ -180,7 +180,7 @@ public sealed partial class LedgerLoop<TResult, TChange>
     /// <summary>Adds an input whose caller waits for an answer. Returns null if it was added, otherwise the reason.</summary>
     private ProposeException? TakeOrRefuse(Input input) => TryEnqueue(input) switch
     {
-        EnqueueOutcome.Full => new ProposeException(ProposeFailure.Unavailable, "Too many requests wait for the cluster's log."),
+        EnqueueOutcome.Full => new ProposeException(ProposeFailure.Unavailable, "Too many requests wait for the Raft log."),
         EnqueueOutcome.Closed => Stopped(),
         _ => null,
     };
@@ -229,7 +229,7 @@ public sealed partial class LedgerLoop<TResult, TChange>
     };
 
     private static ProposeException Stopped() =>
-        new(ProposeFailure.Stopped, "This node currently does not take part in the cluster's log.");
+        new(ProposeFailure.Stopped, "This node currently does not take part in the Raft log.");
 
     private static ProposeException UnknownOutcome() =>
         new(ProposeFailure.UnknownOutcome, "The request was written but not confirmed in time. Repeat it to learn the outcome.");

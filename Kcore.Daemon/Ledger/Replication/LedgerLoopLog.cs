@@ -21,7 +21,7 @@ internal static partial class LedgerLoopLog
     [LoggerMessage(3005, LogLevel.Debug, "Snapshot at {Index} stored")]
     public static partial void SnapshotSaved(ILogger logger, ulong index);
 
-    [LoggerMessage(3006, LogLevel.Warning, "No snapshot was taken, the log keeps growing: {Cause}")]
+    [LoggerMessage(3006, LogLevel.Warning, "No snapshot was taken, the Raft log keeps growing: {Cause}")]
     public static partial void NoSnapshot(ILogger logger, string cause);
 
     [LoggerMessage(3007, LogLevel.Warning, "The disk of the Raft log is nearly full: {IsLow}. This node cannot lead while that is true")]

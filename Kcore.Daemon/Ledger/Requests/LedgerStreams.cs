@@ -203,7 +203,7 @@ internal sealed class LedgerStreams(ClusterLedger ledger, TimeProvider time)
         LedgerStatus status = open.Loop.Status;
         refusal = status.Role == RaftRole.Leader
             ? null
-            : new LedgerReply(ProposeFailure.NotLeader, default, "it is not the leader of the cluster's log", AnswerSender.NodeOf(status.Leader));
+            : new LedgerReply(ProposeFailure.NotLeader, default, "it is not the leader of the Raft log", AnswerSender.NodeOf(status.Leader));
         return refusal is null;
     }
 }

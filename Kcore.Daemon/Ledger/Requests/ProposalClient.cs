@@ -50,7 +50,7 @@ internal sealed class ProposalClient(ClusterLedger ledger, LeaderRoute route, Qu
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
             sight.Failed();
-            throw sight.NoQuorum("the cluster's log does not answer, so no new address can be given out", last);
+            throw sight.NoQuorum("the Raft log does not answer, so no new address can be given out", last);
         }
     }
 

@@ -49,7 +49,7 @@ public static class CommandCodec
         Of<Release>(54, 2, "recycling addresses of short-lived guests", static (ref f, c) => ReleaseFields(ref f, c) with { Holder = Anyone }, c => c.Holder == Anyone),
         Of<Release>(55, 3, "released addresses that belong to a name", static (ref f, c) => ReleaseFields(ref f, c) with { Holder = SameName }, c => c.Holder == SameName),
         Of<Release>(33, 0, "releasing addresses that were never granted", ReleaseFields),
-        Of<AdvanceClock>(35, 0, "the clock of the log", static (ref f, c) => new(f.U64(c?.Seen), f.U64(c?.Millis))),
+        Of<AdvanceClock>(35, 0, "the clock of the Raft log", static (ref f, c) => new(f.U64(c?.Seen), f.U64(c?.Millis))),
         Of<Reclaim>(36, 0, "reclaiming addresses", static (ref f, c) => new(f.Network(c?.Network))),
         Of<MarkOrphaned>(37, 0, "orphaned addresses", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid))),
         Of<Adopt>(38, 0, "adopting orphaned addresses", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid))),
@@ -73,9 +73,9 @@ public static class CommandCodec
         Of<AcknowledgeMove>(67, 0, "acknowledging moves", static (ref f, c) => new(f.Move(c?.Move), f.Node(c?.NodeUid))),
         Of<HandOverAll>(68, 4, "moving running VMs with several NICs", static (ref f, c) => new(MovesFields(ref f, c?.Moves))),
         Of<PutProtection>(69, 4, "protected VMs", static (ref f, c) => new(ProtectionTable.RowFields(ref f, c?.Row), f.U64(c?.Seen))),
-        Of<EndProtection>(70, 4, "ending the protection of VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen))),
-        Of<TakeOver>(71, 4, "taking over protected VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen), MovesFields(ref f, c?.Moves))),
-        Of<EndCopy>(72, EndCopy.Level, "rows that outlast the protection of a VM", static (ref f, c) =>
+        Of<EndProtection>(70, 4, "ending the high availability of VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen))),
+        Of<TakeOver>(71, 4, "the failover of protected VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen), MovesFields(ref f, c?.Moves))),
+        Of<EndCopy>(72, EndCopy.Level, "rows that outlast the high availability of a VM", static (ref f, c) =>
             new(f.Id(c?.Vm), f.U64(c?.Seen), (CopyEnding)f.U8((byte?)c?.Ending))),
         Of<RenameLease>(73, RenameLease.Level, "renaming VMs", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Text(c?.NicName))),
     ];

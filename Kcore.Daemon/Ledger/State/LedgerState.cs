@@ -86,7 +86,7 @@ public sealed partial class LedgerState : IStateMachine<LedgerResult, LedgerChan
         bool isCommand = CommandCodec.TryDecode(command.Span, out LedgerCommand? decoded, out bool isNewer);
         if (isNewer)
         {
-            throw new NewerVersionException($"Entry {index} of the log ({Describe(command.Span)})");
+            throw new NewerVersionException($"Entry {index} of the Raft log ({Describe(command.Span)})");
         }
 
         // Set this for refused commands as well, so that the value is the same on every member.

@@ -97,7 +97,7 @@ internal sealed class UpkeepLoop(ClusterLedger ledger, CatalogHub catalog, Propo
             case LedgerCommand.AbortMove abort when facts.View.Moves.FirstOrDefault(m => m.Move == abort.Move) is { } move:
                 events.Add(
                     "MoveAborted",
-                    $"the move of NIC {move.Nic.Name} to node {facts.NameOf(move.Nic.To)} did not finish and is given up",
+                    $"the move of NIC {move.Nic.Name} to node {facts.NameOf(move.Nic.To)} did not finish and is cancelled",
                     move.Nic.From.ToString(),
                     facts.View.NetworksByUid.GetValueOrDefault(move.Nic.Network)?.Name);
                 break;

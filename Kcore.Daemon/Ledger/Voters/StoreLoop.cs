@@ -86,7 +86,7 @@ internal sealed partial class StoreLoop(
 
     private static partial class Log
     {
-        [LoggerMessage(1230, LogLevel.Information, "Registered as {Member} with the cluster's log")]
+        [LoggerMessage(1230, LogLevel.Information, "Registered as {Member} with the Raft log")]
         public static partial void Registered(ILogger logger, MemberId member);
     }
 }

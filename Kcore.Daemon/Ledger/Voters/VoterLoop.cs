@@ -138,10 +138,10 @@ internal sealed partial class VoterLoop(ClusterLedger ledger, CatalogHub catalog
 
     private static partial class Log
     {
-        [LoggerMessage(1240, LogLevel.Information, "Changing the members that hold the log: {Reason}")]
+        [LoggerMessage(1240, LogLevel.Information, "Changing the members that hold the Raft log: {Reason}")]
         public static partial void Changing(ILogger logger, string reason);
 
-        [LoggerMessage(1241, LogLevel.Information, "Transferring the leadership to {Successor}, because this node is drained")]
+        [LoggerMessage(1241, LogLevel.Information, "Transferring the leadership to {Successor}, because this node is in maintenance mode")]
         public static partial void HandingOver(ILogger logger, MemberId successor);
     }
 }

@@ -100,8 +100,8 @@ internal static class VoterPolicy
         List<string> parts = [];
         Add("votes", to.Voters.Except(from.Voters));
         Add("no longer votes", from.Voters.Except(to.Voters));
-        Add("receives the log", to.Learners.Except(from.Learners).Except(from.Voters));
-        Add("no longer receives the log", from.Members.Except(to.Members).Except(from.Voters));
+        Add("receives the Raft log", to.Learners.Except(from.Learners).Except(from.Voters));
+        Add("no longer receives the Raft log", from.Members.Except(to.Members).Except(from.Voters));
         return string.Join("; ", parts);
 
         void Add(string what, IEnumerable<MemberId> members)

@@ -22,7 +22,7 @@ internal sealed class StoreRecovery
     {
         if (batch.HardState.Term < _hardState.Term)
         {
-            throw new CorruptStoreException($"The log goes back from term {_hardState.Term} to {batch.HardState.Term}.");
+            throw new CorruptStoreException($"The Raft log goes back from term {_hardState.Term} to {batch.HardState.Term}.");
         }
 
         _hasBatch = true;
@@ -44,7 +44,7 @@ internal sealed class StoreRecovery
         if (!_hasBatch)
         {
             // Creating a store writes the first batch before the identity, so a store without a batch has lost it.
-            throw new CorruptStoreException("The log is empty.");
+            throw new CorruptStoreException("The Raft log is empty.");
         }
 
         RaftSnapshot snapshot = stored?.Snapshot ?? RaftSnapshot.Empty;
@@ -60,7 +60,7 @@ internal sealed class StoreRecovery
             if (stored is not { IsInstalled: true } || (_entries.Count > 0 && _entries[0].Index > snapshot.Index + 1))
             {
                 throw new CorruptStoreException(
-                    $"The log (entries {Describe()}) does not fit the snapshot at {snapshot.Index}.");
+                    $"The Raft log (entries {Describe()}) does not fit the snapshot at {snapshot.Index}.");
             }
 
             _entries.Clear();
@@ -69,7 +69,7 @@ internal sealed class StoreRecovery
 
         ulong last = _entries.Count > 0 ? _entries[^1].Index : snapshot.Index;
         return _hardState.Commit > last
-            ? throw new CorruptStoreException($"Entry {_hardState.Commit} was committed and the log ends at {last}.")
+            ? throw new CorruptStoreException($"Entry {_hardState.Commit} was committed and the Raft log ends at {last}.")
             : new RaftInitialState(group, _hardState, snapshot, _entries);
     }
 
@@ -79,7 +79,7 @@ internal sealed class StoreRecovery
         {
             // The checksum is correct, so a newer version wrote this entry. Without it, this member would count other voters than the rest of the
             // cluster.
-            throw new NewerVersionException($"Entry {entry.Index} of the log (a change of the voters)");
+            throw new NewerVersionException($"Entry {entry.Index} of the Raft log (a change of the voters)");
         }
 
         if (_entries.Count > 0)
@@ -88,7 +88,7 @@ internal sealed class StoreRecovery
             ulong next = _entries[^1].Index + 1;
             if (entry.Index > next)
             {
-                throw new CorruptStoreException($"Entries {next} to {entry.Index - 1} of the log are missing.");
+                throw new CorruptStoreException($"Entries {next} to {entry.Index - 1} of the Raft log are missing.");
             }
 
             _entries.RemoveRange((int)(Math.Max(entry.Index, first) - first), (int)(next - Math.Max(entry.Index, first)));

@@ -66,13 +66,13 @@ internal sealed class WriteAheadLog : IDisposable
         {
             if (i > 0 && numbers[i] != numbers[i - 1] + 1)
             {
-                throw new CorruptStoreException($"Segment {numbers[i - 1] + 1} of the log is missing.");
+                throw new CorruptStoreException($"Segment {numbers[i - 1] + 1} of the Raft log is missing.");
             }
 
             log.Recover(numbers[i], isFirst: i == 0, isLast: i == numbers.Length - 1, replay);
         }
 
-        return log._open is null ? throw new CorruptStoreException("The log has no segment.") : log;
+        return log._open is null ? throw new CorruptStoreException("The Raft log has no segment.") : log;
     }
 
     /// <summary>Appends one batch and makes it durable.</summary>
@@ -169,7 +169,7 @@ internal sealed class WriteAheadLog : IDisposable
         isSegment &= reader.U64() == number;
         isSegment &= reader.U32() == Crc32C.Of(segment[..checkedBytes]);
         return isSegment && version > Version
-            ? throw new NewerVersionException($"Segment {number} of the log (format {version})")
+            ? throw new NewerVersionException($"Segment {number} of the Raft log (format {version})")
             : isSegment && version == Version;
     }
 
@@ -195,7 +195,7 @@ internal sealed class WriteAheadLog : IDisposable
             file.Dispose();
             if (!isLast || isFirst || HoldsBatch(segment, 0))
             {
-                throw new CorruptStoreException($"Segment {number} of the log has a damaged header.");
+                throw new CorruptStoreException($"Segment {number} of the Raft log has a damaged header.");
             }
 
             // The creation of this segment was interrupted. A segment contains batches only after its header is durable.
@@ -223,12 +223,12 @@ internal sealed class WriteAheadLog : IDisposable
             // were acknowledged.
             if (!isLast || HoldsBatch(segment, rest))
             {
-                throw new CorruptStoreException($"Segment {number} of the log is damaged at byte {rest}, with more behind it.");
+                throw new CorruptStoreException($"Segment {number} of the Raft log is damaged at byte {rest}, with more behind it.");
             }
 
             if (!LogBatchCodec.CanBeTorn(segment, rest, _salt))
             {
-                throw new CorruptStoreException($"The last batch of the log, at byte {rest} of segment {number}, was written whole and is damaged.");
+                throw new CorruptStoreException($"The last batch of the Raft log, at byte {rest} of segment {number}, was written whole and is damaged.");
             }
 
             segment.AsSpan(rest).Clear();

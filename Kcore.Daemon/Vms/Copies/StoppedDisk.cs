@@ -36,7 +36,7 @@ internal static class StoppedDisk
         }
         catch (Exception e) when (e is EndOfStreamException or InvalidDataException || (e is OperationCanceledException && !token.IsCancellationRequested))
         {
-            throw new IOException("the disk was not copied: the other node has ended the connection, or does not answer", e);
+            throw new IOException("the disk was not transferred: the other node has ended the connection, or does not answer", e);
         }
 
         async ValueTask ReadAsync(long at, Memory<byte> data)

@@ -73,5 +73,5 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
     }
 
     private string Text(string reason, IEnumerable<string> kept) =>
-        $" has a kept disk on node {self.Name} that may have the only copy of some data, because {reason}: {string.Join(", ", kept)}";
+        $" has a detached disk on node {self.Name} that may have the only copy of some data, because {reason}: {string.Join(", ", kept)}";
 }

@@ -53,7 +53,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
         : throw new RefusedException(
             ErrorCode.FailedPrecondition,
             $"disk '{lost.Name}' of VM '{vm.Name}' is missing: {lost.Path}",
-            ["without this disk, the VM can be copied"],
+            ["without this disk, the VM can be cloned"],
             $"kctl detach disk {vm.Name} {lost.Name}");
 
     /// <summary>Refuses a storage that is not there, because a new disk would be hidden as soon as its file system is mounted.</summary>

@@ -33,10 +33,10 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
     public DiskFile Find(string name) => All().Where(k => k.Name == name.Trim()).ToArray() switch
     {
         [var found] => found,
-        [] => throw new RefusedException(ErrorCode.NotFound, $"this node has no kept disk '{name.Trim()}'", next: "kctl get disks"),
+        [] => throw new RefusedException(ErrorCode.NotFound, $"this node has no detached disk '{name.Trim()}'", next: "kctl get disks"),
         [var first, ..] several => throw new RefusedException(
             ErrorCode.FailedPrecondition,
-            $"this node has {several.Length} kept disks '{name.Trim()}'",
+            $"this node has {several.Length} detached disks '{name.Trim()}'",
             [.. several.Select(d => d.Path), "another name for one of the files tells them apart"],
             $"mv {first.Path} {Path.ChangeExtension(first.Path, null)}-other{DiskStore.Extension}"),
     };

@@ -174,7 +174,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
             VmFiles files = directories.Of(vm.Name);
             return _store.AttachedOf(vm).Select(d => FaultOf(d.Path)).FirstOrDefault(f => f is not null)
                 ?? (!Owns(vm) ? $"its disk {files.Disk} belongs to another VM"
-                    : _labels.Of(vm)?.Role is not (null or DiskRole.Disk) ? $"its disk {files.Disk} is labelled as a copy"
+                    : _labels.Of(vm)?.Role is not (null or DiskRole.Disk) ? $"its disk {files.Disk} is labelled as a replica"
                     : null);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or RefusedException)

@@ -34,12 +34,20 @@ internal static class GuestHardware
     {
         if (hypervisor == HypervisorKind.CloudHypervisor)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm}' can have no screen and no CD drives, because Cloud Hypervisor has none", ["QEMU has them"], next);
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm}' can have no VNC console and no CD drives, because Cloud Hypervisor has none",
+                ["QEMU has them"],
+                next);
         }
 
         if (host.Architecture != Architecture.X64)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm}' can have a screen and CD drives only on a node with x86_64 processors", ["--target-node can name another node"], "kctl get nodes -o wide");
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm}' can have a VNC console and CD drives only on a node with x86_64 CPUs",
+                ["--target-node can name another node"],
+                "kctl get nodes -o wide");
         }
     }
 

@@ -137,7 +137,7 @@ internal sealed class QmpMonitor : IVmMonitor
         // QEMU refuses a resize during a job, but aborts if a bitmap is busy (bdrv_dirty_bitmap_truncate in block/dirty-bitmap.c).
         if ((await Blocks.NodesAsync(token)).Any(n => n.Name == node && n.HasBusyBitmap))
         {
-            throw new MonitorRefusedException("the disk is being read for a backup or a copy");
+            throw new MonitorRefusedException("the disk is being read for a backup or a transfer");
         }
 
         await ExecuteAsync("block_resize", new JsonObject { ["node-name"] = node, ["size"] = bytes }, token);

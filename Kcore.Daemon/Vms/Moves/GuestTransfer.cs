@@ -240,8 +240,8 @@ internal sealed class GuestTransfer(
     private MirrorJob[] JobsIn(MirrorJob[] jobs, int begun)
     {
         MirrorJob[] copies = [.. jobs.Where(j => disks.Any(d => d.Own(Copy) == j.Id))];
-        return copies.Length < begun ? throw new IOException("QEMU has ended the copy of a disk")
-            : copies.FirstOrDefault(j => j.Error is not null) is { } failed ? throw new IOException($"a disk was not copied: {failed.Error}")
+        return copies.Length < begun ? throw new IOException("QEMU has ended the transfer of a disk")
+            : copies.FirstOrDefault(j => j.Error is not null) is { } failed ? throw new IOException($"a disk was not transferred: {failed.Error}")
             : copies;
     }
 }

@@ -53,7 +53,7 @@ internal static partial class LiveGuests
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' cannot move to node {node} while it runs: {obstacle}",
+                $"VM '{vm.Name}' cannot be live-migrated to node {node}: {obstacle}",
                 ["--to can name another node", "--offline stops the VM first and starts it there"],
                 $"kctl move vm {vm.Name} --to {node} --offline");
         }
@@ -105,8 +105,8 @@ internal static partial class LiveGuests
         guest.Arguments.SkipWhile(a => a != "-cpu").ElementAtOrDefault(1)?.Split(',')[0] switch
         {
             null or VmProcessor.OfHost => guest.Processor!.Obstacle(processor),
-            _ when guest.Processor!.Vendor() != processor.Vendor() => $"its processor is from another vendor ({processor.Vendor()})",
-            var model => host.Processors?.Find(model) is null ? $"it cannot run the processor type {model}" : null,
+            _ when guest.Processor!.Vendor() != processor.Vendor() => $"its CPU is from another vendor ({processor.Vendor()})",
+            var model => host.Processors?.Find(model) is null ? $"it cannot run the CPU type {model}" : null,
         };
 
     private static UefiFirmware? FirmwareOn(LiveGuest guest, HostCapabilities host) =>

@@ -91,7 +91,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' cannot move while it runs: its guest gets the disk '{waiting.Name}' only at its next start",
+                $"VM '{vm.Name}' cannot be live-migrated: its guest gets the disk '{waiting.Name}' only at its next start",
                 ["--offline stops the VM first and starts it there"],
                 $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
         }
@@ -100,7 +100,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' cannot move while it runs: its guest has not released the NIC on network '{leaving.Network}' yet",
+                $"VM '{vm.Name}' cannot be live-migrated: its guest has not released the NIC on network '{leaving.Network}' yet",
                 ["the command can be repeated then", "--offline stops the VM first and starts it there"],
                 $"kctl describe vm {vm.Name}");
         }

@@ -80,7 +80,7 @@ internal sealed class ReusedCopy(VmDirectories directories, VmDisks disks)
     public IEnumerable<long> DataBytesOf(VmRecord copy) =>
         _store.Of(copy).Select(d => d.Exists && Host.Files.LengthOf(d.Path) == d.Spec.Bytes ? d.DataBytes() : 0);
 
-    private static IOException Changed(VmRecord vm) => new($"the copy of VM '{vm.Name}' has changed during the move");
+    private static IOException Changed(VmRecord vm) => new($"the replica of VM '{vm.Name}' has changed during the move");
 
     private static bool CanLink(Disk copy)
     {

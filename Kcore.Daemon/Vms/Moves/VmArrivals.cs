@@ -54,7 +54,11 @@ internal sealed class VmArrivals(
         Witnesses.Exclude(self, "VMs");
         if (identity.Duty != Duty.Serving || identity.Departure != Departure.None)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is drained and takes no VMs", ["--to can name another node"], $"kctl node drain {self.Name} --undo");
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {self.Name} is in maintenance mode and takes no VMs",
+                ["--to can name another node"],
+                $"kctl node drain {self.Name} --undo");
         }
 
         if (table.Current.Current.Find(vm.Id) is { } former && former.Name != vm.Name)
@@ -70,7 +74,10 @@ internal sealed class VmArrivals(
         if (host.Architecture != architecture)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is made for {architecture} processors, and node {self.Name} has {host.Architecture}", ["--to can name another node"], "kctl get nodes");
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' is made for {architecture} CPUs, and node {self.Name} has {host.Architecture}",
+                ["--to can name another node"],
+                "kctl get nodes");
         }
 
         HypervisorKind kind = CheckHardware(vm, hasTpm, host);

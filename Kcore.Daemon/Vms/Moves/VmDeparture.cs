@@ -136,7 +136,11 @@ internal sealed class VmDeparture(
         {
             string cause = e is OperationCanceledException ? $"node {NameOf(move)} or the hypervisor did not answer in time" : e.Message;
             Problem problem = limit.IsOver ? TimedOut(vm, move, local.Status.Current.Progress) : (e as RefusedException)?.Problem
-                ?? new Problem(ErrorCode.Unavailable, $"VM '{vm.Name}' could not be copied to node {NameOf(move)}", [cause], $"kctl move vm {vm.Name} --to {NameOf(move)}");
+                ?? new Problem(
+                    ErrorCode.Unavailable,
+                    $"VM '{vm.Name}' could not be transferred to node {NameOf(move)}",
+                    [cause],
+                    $"kctl move vm {vm.Name} --to {NameOf(move)}");
             local.Report(s => s with { Progress = null, MoveProblem = problem });
             Advance(vm, MoveNews.Failed);
         }
@@ -234,7 +238,8 @@ internal sealed class VmDeparture(
 
             if ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is { } doubt)
             {
-                throw new RefusedException(ErrorCode.Unavailable, $"the cluster's log decides which node runs VM '{vm.Name}', and it does not answer", [doubt], "kctl cluster status");
+                throw new RefusedException(
+                    ErrorCode.Unavailable, $"the Raft log decides which node runs VM '{vm.Name}', and it does not answer", [doubt], "kctl cluster status");
             }
         }
         catch
@@ -335,7 +340,7 @@ internal sealed class VmDeparture(
             ImmutableArray<string> warnings =
             [
                 .. receipt.Warnings, .. local.Status.Current.MoveWarnings,
-                .. kept.Length == 0 ? (string[])[] : [$"kept disks stay on node {self.Name}: {string.Join(", ", kept)}"],
+                .. kept.Length == 0 ? (string[])[] : [$"detached disks stay on node {self.Name}: {string.Join(", ", kept)}"],
             ];
             local.Report(s => s with { MoveEnd = null, MoveReceipt = receipt with { Warnings = warnings }, Reason = null });
             Advance(vm, MoveNews.TakenOver);

@@ -131,7 +131,8 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version} of Kcore, which cannot take the TPM of VM '{vm.Name}' in a live move, a copy or a snapshot",
+                $"node {older.Name} runs version {older.Version} of Kcore, which cannot take the TPM of VM '{vm.Name}' in a live migration, "
+                    + "a replica or a snapshot",
                 [$"it can after an upgrade of kcored on {older.Name}"],
                 "kctl get nodes -o wide");
         }

@@ -34,7 +34,7 @@ internal sealed class CopyIntake(
             || vm.Protection is null || isClosed || (row.IsComplete && announcement.History is not null))
         {
             throw new RefusedException(
-                ErrorCode.Unavailable, $"node {self.Name} is not ready for the copy of VM '{vm.Name}' yet", ["the command can be repeated"],
+                ErrorCode.Unavailable, $"node {self.Name} is not ready for the replica of VM '{vm.Name}' yet", ["the command can be repeated"],
                 $"kctl describe vm {vm.Name}");
         }
 
@@ -75,7 +75,7 @@ internal sealed class CopyIntake(
         if (present is not { Phase: VmPhase.Standby } || present.Id != copy.Id || !HasSameDisks(present, copy))
         {
             throw new RefusedException(
-                ErrorCode.NotFound, $"node {self.Name} does not have this copy of VM '{copy.Name}'", next: $"kctl describe vm {copy.Name}");
+                ErrorCode.NotFound, $"node {self.Name} does not have this replica of VM '{copy.Name}'", next: $"kctl describe vm {copy.Name}");
         }
 
         FirmwareContent.Unpack(uefiVariables, directories.Of(copy.Name).FirmwareVariables);
@@ -154,8 +154,8 @@ internal sealed class CopyIntake(
         {
             throw new RefusedException(
                 ErrorCode.ResourceExhausted,
-                $"node {self.Name} cannot copy the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
-                    + $"it has copies of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {limit}",
+                $"node {self.Name} cannot replicate the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
+                    + $"it has replicas of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {limit}",
                 ["--copy-on can name another node"],
                 $"kctl describe vm {copy.Name}");
         }
@@ -171,7 +171,7 @@ internal sealed class CopyIntake(
                where missing > 0 || !disk.First.Exists
                select (_store.RootOf(disk.First.Spec.Storage), missing),
         ];
-        DiskSpace.Check(needed, $"a copy of the disk of VM '{copy.Name}' on node {self.Name}", isForGuests: true);
+        DiskSpace.Check(needed, $"a replica of the disk of VM '{copy.Name}' on node {self.Name}", isForGuests: true);
     }
 
     private static void MakeBootFile(VmRecord copy, VmFiles files, bool hasBoot)
@@ -212,8 +212,8 @@ internal sealed class CopyIntake(
 
         throw new RefusedException(
             ErrorCode.FailedPrecondition,
-            $"the copy of disk '{disk.Name}' is missing on node {self.Name}, so the file system of its storage '{disk.Storage}' is probably not mounted",
-            ["if the copy is lost, the VM gets a new one when you end its protection and protect it again"],
+            $"the replica of disk '{disk.Name}' is missing on node {self.Name}, so the file system of its storage '{disk.Storage}' is probably not mounted",
+            ["if the replica is lost, the VM gets a new one when you turn its high availability off and on again"],
             $"kctl set vm {present.Name} --protect=false");
     }
 

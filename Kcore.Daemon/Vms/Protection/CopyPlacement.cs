@@ -27,7 +27,8 @@ internal static class CopyPlacement
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot be protected: the cluster has {(nodes == 1 ? "one node" : $"{nodes} nodes")}, and only a majority of {MinNodes} can decide where the VM runs when one fails",
+                $"VM '{vm}' cannot be protected: the cluster has {(nodes == 1 ? "one node" : $"{nodes} nodes")}, "
+                    + $"and only a quorum of {MinNodes} nodes can decide where the VM runs when one fails",
                 [
                     "two servers and a witness are enough; a witness is a small host that only votes: kctl node install --ssh root@HOST --witness",
                     "backups also work with fewer nodes: kctl backup vm --help",
@@ -38,7 +39,7 @@ internal static class CopyPlacement
         if (now.View.Admissions.All(a => a.Node == self || now.IsWitness(a.Node)))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no copies", next: "kctl get nodes");
+                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas", next: "kctl get nodes");
         }
 
         CheckVersions(vm, now);
@@ -67,7 +68,7 @@ internal static class CopyPlacement
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot be protected: node {older.Name} runs version {older.Version}, which keeps copies without labels",
+                $"VM '{vm}' cannot be protected: node {older.Name} runs version {older.Version}, which keeps replicas without labels",
                 ["the command can be repeated after an upgrade"],
                 "kctl get nodes -o wide");
         }
@@ -97,8 +98,8 @@ internal static class CopyPlacement
             : able.OrderBy(n => now.View.Protections.Values.Count(p => p.Copy == n)).ThenBy(now.NameOf, StringComparer.Ordinal).Select(n => (NodeId?)n).FirstOrDefault()
                 ?? throw new RefusedException(
                     ErrorCode.FailedPrecondition,
-                    $"no node can keep a copy of the disk of VM '{vm.Name}'",
-                    ["a node for it has the networks of the VM, answers, and is neither drained nor a witness"],
+                    $"no node can keep a replica of the disk of VM '{vm.Name}'",
+                    ["a node for it has the networks of the VM, answers, and is neither in maintenance mode nor a witness"],
                     "kctl get nodes");
     }
 

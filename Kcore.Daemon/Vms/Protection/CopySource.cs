@@ -361,7 +361,7 @@ internal sealed class CopySource(
         // The copy must have exactly the disks of the guest.
         DiskReadings? guest = status.Disks;
         VmDisk? waiting = vm.Disks.FirstOrDefault(d => guest?.Waiting.ContainsKey(d.Name) == true);
-        known.DiskProblem = waiting is null ? null : (vm.Disks, $"disk '{waiting.Name}' cannot be copied yet: {guest!.Waiting[waiting.Name]}");
+        known.DiskProblem = waiting is null ? null : (vm.Disks, $"disk '{waiting.Name}' cannot be replicated yet: {guest!.Waiting[waiting.Name]}");
         return vm.Disks.IsEmpty || (guest?.Wanted == vm.Disks && waiting is null && !vm.Disks.Any(d => d.IsLeaving));
     }
 
@@ -443,5 +443,5 @@ internal sealed class CopySource(
     /// <summary>Whether a node gets UEFI variables only with announcements.</summary>
     private bool IsOlder(NodeId peer) => catalog.Current.Current.View.Nodes.GetValueOrDefault(peer) is { Level: < FirmwareFiles.Level };
 
-    private NodeId PeerOf(VmRecord vm) => table.Current.Current.Find(vm.Name)?.Protection?.Peer ?? throw new IOException("no node has the copy");
+    private NodeId PeerOf(VmRecord vm) => table.Current.Current.Find(vm.Name)?.Protection?.Peer ?? throw new IOException("no node has the replica");
 }

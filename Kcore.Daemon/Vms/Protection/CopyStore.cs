@@ -205,7 +205,9 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         if (!isWhole)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"the copy of VM '{vm.Name}' on node {self.Name} has lost its connection", next: $"kctl describe vm {vm.Name}");
+                ErrorCode.FailedPrecondition,
+                $"the replica of VM '{vm.Name}' on node {self.Name} has lost its connection",
+                next: $"kctl describe vm {vm.Name}");
         }
 
         DiskHistory history = IsIntact(vm, label) && report.History is { } sent ? sent : throw Missing(vm.Id);
@@ -277,7 +279,7 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
     private void Relabel(VmRecord vm, Func<DiskLabel, DiskLabel> change) => table.Change(now =>
     {
         DiskLabel label = (now.Find(vm.Name) is { } present ? LabelOf(present, vm) : null)
-            ?? throw new IOException($"the copy of VM '{vm.Name}' has lost its label");
+            ?? throw new IOException($"the replica of VM '{vm.Name}' has lost its label");
         _labels.Write(vm, change(label with { FlushedAt = label.FlushedAt is { } flushed ? Latest(vm, flushed) : null }));
         return null;
     });
@@ -364,7 +366,8 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id && v.Phase == VmPhase.Standby && v.Protection?.Copy == copy) ?? throw Missing(id);
 
     private RefusedException Unwritable(VmRecord vm, Exception cause) =>
-        new(ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the copy of VM '{vm.Name}': {cause.Message}", next: $"df {directories.Data}");
+        new(ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the replica of VM '{vm.Name}': {cause.Message}", next: $"df {directories.Data}");
 
-    private RefusedException Missing(UInt128 id) => new(ErrorCode.NotFound, $"node {self.Name} does not have this copy of the VM with the id {id:x32}", next: "kctl get vms");
+    private RefusedException Missing(UInt128 id) => new(
+        ErrorCode.NotFound, $"node {self.Name} does not have this replica of the VM with the id {id:x32}", next: "kctl get vms");
 }

@@ -126,7 +126,7 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
                 throw;
             }
 
-            throw new IOException($"the disk was not copied: {cause}", e);
+            throw new IOException($"the disk was not replicated: {cause}", e);
         }
         finally
         {

@@ -20,7 +20,7 @@ internal static class FailoverText
         string copy = now.NameOf(row.Copy), verb = vm.Fact.State == VmState.Stopped ? "moves to" : "starts on";
         string outlook = row switch
         {
-            _ when row.Owner != vm.Node => $"node {now.NameOf(row.Owner)} has taken the VM over",
+            _ when row.Owner != vm.Node => $"the VM has failed over to node {now.NameOf(row.Owner)}",
             { IsComplete: false } => $"the replica on node {copy} is out of date, so only kctl failover vm {vm.Fact.Name} can start the VM there",
             _ when !Answers(row.Copy) => $"node {copy}, which has the replica, does not answer either",
             _ when now.View.Voters.Count(Answers) * 2 <= now.View.Voters.Length => $"the VM {verb} node {copy} when most voters are up",

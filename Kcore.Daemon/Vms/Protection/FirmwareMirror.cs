@@ -53,7 +53,7 @@ internal sealed class FirmwareMirror
         var update = new FirmwareUpdate(variables is null ? nextVariables.Pack() : [], tpm is null ? nextTpm.Pack() : [], Host.Current.BootId, readAt);
         if (update is not { Variables: [], Tpm: [] } && !await TimeLimit.TryAsync(t => send(update, t), Timeout, time, token))
         {
-            throw new IOException("the node with the copy does not answer");
+            throw new IOException("the node with the replica does not answer");
         }
 
         _sent = (nextVariables, nextTpm);

@@ -145,7 +145,7 @@ internal sealed class ProtectedVms
     /// <inheritdoc cref="IRunPermit.Obstacle"/>
     public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || MayRun(Of(vm), vm.Protection, hypervisor)
         ? null
-        : "a copy of its disk is on another node, and the cluster's log has not confirmed yet that the VM may run here (kctl cluster status)";
+        : "a replica of its disk is on another node, and the Raft log has not confirmed yet that the VM may run here (kctl cluster status)";
 
     /// <summary>Forgets the VMs that have left this node.</summary>
     public void ForgetExcept(VmSet present)

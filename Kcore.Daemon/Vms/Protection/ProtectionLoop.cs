@@ -302,7 +302,7 @@ internal sealed class ProtectionLoop(
         guard.End(vm.Name, process);
         if (wasRunning)
         {
-            local.Event("VmFrozen", " stands still until the cluster's log confirms that no other node runs it");
+            local.Event("VmFrozen", " is paused until the Raft log confirms that no other node runs it");
         }
     }
 

@@ -102,7 +102,10 @@ internal sealed class ProtectionService(
         if (!await TimeLimit.TryAsync(t => ReleasedAsync(vm, vms.Of(vm), t), Timeout, time, token))
         {
             throw new RefusedException(
-                ErrorCode.Unavailable, $"VM '{vm.Name}' is protected, and the cluster's log does not confirm that it may change its disk without the copy", ["nothing was changed"], "kctl cluster status");
+                ErrorCode.Unavailable,
+                $"VM '{vm.Name}' is protected, and the Raft log does not confirm that it may change its disk without the replica",
+                ["nothing was changed"],
+                "kctl cluster status");
         }
 
         await change();
@@ -155,7 +158,7 @@ internal sealed class ProtectionService(
     private Finding? CopyFinding(VmRecord vm) => Describe(vm) is not { IsComplete: false } copy ? null : new Finding(
         FindingKey.OfVm("unprotected", vm.Name),
         Severity.Warning,
-        $"VM {vm.Name} is not protected: {copy.Reason ?? "its copy is not complete yet"}",
+        $"VM {vm.Name} is not protected: {copy.Reason ?? "its replica is not complete yet"}",
         copy.Reason == ProtectionVerdict.WithoutRow ? $"kctl set vm {vm.Name} --protect=false" : $"kctl describe vm {vm.Name}")
     {
         // A replica that is being made needs nobody.
@@ -178,15 +181,18 @@ internal sealed class ProtectionService(
         return fault is null || vm.Protection?.Peer is not { } peer ? null : new Finding(
             FindingKey.OfVm("disk-failing", vm.Name),
             Severity.Failure,
-            $"VM {vm.Name}: {fault}; it can continue with its copy on node {catalog.Current.Current.NameOf(peer)} (kctl failover vm {vm.Name})",
+            $"VM {vm.Name}: {fault}; it can continue with its replica on node {catalog.Current.Current.NameOf(peer)} (kctl failover vm {vm.Name})",
             $"kctl failover vm {vm.Name}");
     }
 
     private NodeId NodeFor(string vm, string copyOn, CatalogSnapshot now)
     {
         NodeId node = MoveCheck.FindNode(copyOn, now);
-        Witnesses.Exclude(node, now, "copies", "--copy-on");
+        Witnesses.Exclude(node, now, "replicas", "--copy-on");
         return node != self.Id ? node : throw new RefusedException(
-            ErrorCode.InvalidArgument, $"VM '{vm}' is on node {self.Name} itself, so its copy has to be on another one", ["without --copy-on, Kcore chooses the node"], "kctl get nodes");
+            ErrorCode.InvalidArgument,
+            $"VM '{vm}' is on node {self.Name} itself, so its replica has to be on another one",
+            ["without --copy-on, Kcore chooses the node"],
+            "kctl get nodes");
     }
 }

@@ -19,8 +19,8 @@ internal sealed record ProtectionEvidence(
 /// <summary>Decides whether a VM is protected: if its node lost its power now, nothing would be lost, and the VM would start elsewhere. Pure.</summary>
 internal static class ProtectionVerdict
 {
-    public const string Unguarded = "nothing would end its guest if kcored hangs, because the guard cannot be armed";
-    public const string WithoutRow = "the cluster's log does not know the VM, so another node may have replaced this one";
+    public const string Unguarded = "nothing would end its guest if kcored hangs, because fencing cannot be armed";
+    public const string WithoutRow = "the Raft log does not know the VM, so another node may have replaced this one";
 
     /// <summary>Interval between two requests for a confirmation.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
@@ -32,18 +32,18 @@ internal static class ProtectionVerdict
     public static string? Doubt(ProtectionEvidence e) => e switch
     {
         { Row: null } => WithoutRow,
-        { Row.IsComplete: false } => "the cluster's log does not count its copy",
-        _ when e.Row.Owner != e.Self || e.Row.IsClaimed => "another node is taking it over",
+        { Row.IsComplete: false } => "the Raft log does not count its replica",
+        _ when e.Row.Owner != e.Self || e.Row.IsClaimed => "it is failing over to another node",
         { Loss: { } loss } => loss,
-        { Peer: null } => "the node with its copy is not in the cluster",
-        { Peer.Status: not MemberStatus.Alive } => $"node {e.Peer.Name} with its copy does not answer",
-        _ when e.Confirmation.PeerEpoch != e.Peer.Epoch => $"node {e.Peer.Name} has not confirmed its copy since the last start of a daemon",
-        _ when e.Now - e.Confirmation.At >= Recent => $"node {e.Peer.Name} has not confirmed its copy in the last {Recent.TotalSeconds:0} s",
+        { Peer: null } => "the node with its replica is not in the cluster",
+        { Peer.Status: not MemberStatus.Alive } => $"node {e.Peer.Name} with its replica does not answer",
+        _ when e.Confirmation.PeerEpoch != e.Peer.Epoch => $"node {e.Peer.Name} has not confirmed its replica since the last start of a daemon",
+        _ when e.Now - e.Confirmation.At >= Recent => $"node {e.Peer.Name} has not confirmed its replica in the last {Recent.TotalSeconds:0} s",
         { Confirmation.Obstacle: { } obstacle } => obstacle,
         { IsMirrored: false } => $"the writes of its guest do not reach node {e.Peer.Name}",
         { IsGuarded: false } => Unguarded,
         _ when e.Voters.Count(v => v.IsSeen && v.Node != e.Self) <= e.Voters.Length / 2 =>
-            $"without its node, no majority of the voters would be left: {string.Join(", ", e.Voters.Select(v => $"{v.Name} ({v.Status})"))}",
+            $"without its node, no quorum would be left: {string.Join(", ", e.Voters.Select(v => $"{v.Name} ({v.Status})"))}",
         _ => null,
     };
 }

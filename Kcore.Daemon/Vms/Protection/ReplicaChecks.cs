@@ -20,7 +20,7 @@ internal sealed class ReplicaChecks(
     VmTable table, LocalVms locals, ProtectedVms vms, VmDirectories directories, VmDisks disks, CopySource source, VmGuard guard, ICatalog catalog,
     ICopyHost copies, TimeProvider time)
 {
-    public const string Differs = "its copy differs from its disks";
+    public const string Differs = "its replica differs from its disks";
 
     /// <summary>How long the other node may take to answer. It flushes a replica when its VM has stopped.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);

@@ -89,7 +89,7 @@ internal sealed class VmGuard(LocalNode self, VmRunner runner, VmUnits units, Ev
             {
                 events.Add(
                     "VmFenced",
-                    $"VM {vm} was killed by its guard, because kcored on node {self.Name} did not work while another node could take the VM over",
+                    $"VM {vm} was fenced (killed), because kcored on node {self.Name} did not work while the VM could fail over to another node",
                     self.Id.ToString(), null, ("vm", vm));
             }
         }

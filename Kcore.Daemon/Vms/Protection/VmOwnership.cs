@@ -144,7 +144,7 @@ internal sealed class VmOwnership(
             if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id)?.Owner == from)
             {
                 throw new RefusedException(
-                    ErrorCode.Unavailable, $"the cluster's log has not given VM '{vm.Name}' to its new node yet", next: "kctl cluster status");
+                    ErrorCode.Unavailable, $"the Raft log has not given VM '{vm.Name}' to its new node yet", next: "kctl cluster status");
             }
         }
     }
@@ -235,5 +235,5 @@ internal sealed class VmOwnership(
     };
 
     private static RefusedException NotOwner(VmRecord vm, ProtectionFact row, CatalogSnapshot now) =>
-        new(ErrorCode.FailedPrecondition, $"the cluster's log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'", next: "kctl get nodes");
+        new(ErrorCode.FailedPrecondition, $"the Raft log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'", next: "kctl get nodes");
 }

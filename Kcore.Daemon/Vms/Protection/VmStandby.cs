@@ -170,19 +170,19 @@ internal sealed class VmStandby(
         DiskRole? role = _labels.Of(vm)?.Role;
         if (role is DiskRole.OutdatedCopy or DiskRole.Arriving)
         {
-            return await RemoveAsync(vm, null, "the cluster's log names this node as the owner, and its copy is incomplete");
+            return await RemoveAsync(vm, null, "the Raft log names this node as the owner, and its replica is incomplete");
         }
 
         if (!Host.Files.Exists(directories.Of(vm.Name).Disk) || !disks.Owns(vm))
         {
-            throw new IOException($"the cluster's log names node {self.Name} as its owner, and its disk {directories.Of(vm.Name).Disk} is missing");
+            throw new IOException($"the Raft log names node {self.Name} as its owner, and its disk {directories.Of(vm.Name).Disk} is missing");
         }
 
         // From now on, the old node cannot complete a write, even if it wakes up later. So a sound copy has all writes of its epoch.
         await store.CloseAsync(vm.Id);
         if (role == DiskRole.Copy && !store.IsIntact(vm))
         {
-            throw new IOException($"the cluster's log names node {self.Name} as its owner, and another program has changed its replica there");
+            throw new IOException($"the Raft log names node {self.Name} as its owner, and another program has changed its replica there");
         }
 
         bool isSound = store.IsSound(vm);
@@ -205,10 +205,10 @@ internal sealed class VmStandby(
         });
         _claims.TryRemove(vm.Id, out _);
         local.Report(s => s with { State = VmState.Starting, Reason = null });
-        string what = role == DiskRole.Disk ? "its own" : "the copy of its";
+        string what = role == DiskRole.Disk ? "its own" : "the replica of its";
         string former = confirmed.Snapshot.NameOf(row.Copy);
         local.Event("VmTakenOver", $" {(vm.IsWanted ? "starts" : "is now")} on node {self.Name} with {what} {(vm.Disks.IsEmpty ? "disk" : "disks")}"
-            + (role == DiskRole.Disk ? ", because the cluster's log names this node" : $", instead of node {former}"),
+            + (role == DiskRole.Disk ? ", because the Raft log names this node" : $", instead of node {former}"),
             role == DiskRole.Disk ? [] : [("from", former)]);
         return TimeSpan.Zero;
     }

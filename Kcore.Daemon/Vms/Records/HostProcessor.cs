@@ -68,8 +68,9 @@ internal sealed record HostProcessor(string Model, ImmutableArray<string> Flags,
         string[] missing = (GuestFeatures, other.GuestFeatures) is ({ } needed, { } offered)
             ? [.. needed.Except(offered, StringComparer.Ordinal)]
             : [.. ForGuest().Flags.Except(other.Flags, StringComparer.Ordinal)];
-        return Model != other.Model ? $"its processor is another model ({other.Model} instead of {Model})"
-            : missing.Length > 0 ? $"its processor lacks {string.Join(", ", missing.Take(5))}{(missing.Length > 5 ? $" and {missing.Length - 5} more features" : "")}"
+        return Model != other.Model ? $"its CPU is another model ({other.Model} instead of {Model})"
+            : missing.Length > 0
+                ? $"its CPU lacks {string.Join(", ", missing.Take(5))}{(missing.Length > 5 ? $" and {missing.Length - 5} more features" : "")}"
             : other.Microcode < Microcode ? $"its microcode is older (0x{other.Microcode:x} instead of 0x{Microcode:x})"
             : null;
     }

@@ -33,7 +33,7 @@ internal static class ChangedSettings
             "boot" => Change("boot", v => v.BootsFromIso ? "iso" : "disk"),
             "allowSpoofing" => Change("spoofing allowed on", v => string.Join(", ", v.Nics.Where(n => n.AllowSpoofing).Select(n => n.Network))),
             "vlans" => Change("VLANs", v => string.Join(", ", v.Nics.Where(n => !n.Vlans.IsEmpty).Select(n => $"{n.Vlans} on {n.Network}"))),
-            "protect" or "copyOn" => Change("protection", ProtectionOf),
+            "protect" or "copyOn" => Change("high availability", ProtectionOf),
             "description" => Change("description", v => v.Description is null ? null : $"\"{v.Description}\""),
             "labels" => Change("labels", v => v.Labels),
             "sshKeys" => Change("SSH keys", KeysOf, isRenewed: before.SshKeysRevision != after.SshKeysRevision),
@@ -50,7 +50,7 @@ internal static class ChangedSettings
         string ProtectionOf(VmRecord vm) => vm.Protection switch
         {
             null => "off",
-            { IsChosen: true, Peer: { } peer } => $"on, with the copy on {nameOf(peer)}",
+            { IsChosen: true, Peer: { } peer } => $"on, with the replica on {nameOf(peer)}",
             _ => "on",
         };
     }

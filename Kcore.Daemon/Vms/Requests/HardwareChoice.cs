@@ -38,7 +38,7 @@ internal static class HardwareChoice
         string? obstacle = request.Firmware switch
         {
             VmFirmware.Bios when hypervisor == HypervisorKind.CloudHypervisor => "Cloud Hypervisor boots by UEFI",
-            VmFirmware.Bios when host.Architecture == Architecture.Arm64 => "this node has arm64 processors, which boot by UEFI",
+            VmFirmware.Bios when host.Architecture == Architecture.Arm64 => "this node has arm64 CPUs, which boot by UEFI",
             VmFirmware.Uefi when hypervisor != HypervisorKind.CloudHypervisor && host.Uefi is null => "this node has no UEFI firmware",
             VmFirmware.SecureUefi when request.Hardware?.Fixed.IsI440fx() == true => "the firmware for it needs the machine q35",
             VmFirmware.SecureUefi when hypervisor == HypervisorKind.CloudHypervisor || host.SecureUefi is null => "this node has no firmware for it",
@@ -91,7 +91,9 @@ internal static class HardwareChoice
             BootWays.Bios when needsUefi => throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"image {image} boots only by BIOS, because it has no EFI partition",
-                [host.Architecture == Architecture.Arm64 ? "this node has arm64 processors, which boot by UEFI" : "Cloud Hypervisor boots by UEFI, and QEMU by both"],
+                [host.Architecture == Architecture.Arm64
+                    ? "this node has arm64 CPUs, which boot by UEFI"
+                    : "Cloud Hypervisor boots by UEFI, and QEMU by both"],
                 host.Architecture == Architecture.Arm64 ? null : KctlCommand.Of(VmRequest.Of(vm, "") with { TargetNode = null, Hypervisor = HypervisorChoice.Qemu })),
             BootWays.Bios => VmFirmware.Bios,
             BootWays.Uefi when !needsUefi && host.Uefi is null => throw new RefusedException(

@@ -34,7 +34,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"node {node} cannot run the processor type '{model}' of VM '{vm.Name}'",
+                $"node {node} cannot run the CPU type '{model}' of VM '{vm.Name}'",
                 [$"--cpu-type can be {string.Join(", ", [VmProcessor.Common, VmProcessor.OfHost, .. known.Ranked.DistinctBy(ProcessorModels.GenerationOf)])}"],
                 "kctl set vm --help");
         }
@@ -45,13 +45,13 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     /// <exception cref="RefusedException">The name is not valid, or the node cannot run the model.</exception>
     public VmProcessor? For(VmRecord vm, string? asked, string node, HostCapabilities host)
     {
-        string? word = string.IsNullOrWhiteSpace(asked) ? null : ObjectName.CheckNew(asked, "processor type");
+        string? word = string.IsNullOrWhiteSpace(asked) ? null : ObjectName.CheckNew(asked, "CPU type");
         VmProcessor? chosen = word?.ToLowerInvariant() switch
         {
             null or VmProcessor.Common => Common(vm, host),
             VmProcessor.OfHost => new VmProcessor(VmProcessor.OfHost, IsRequested: true),
             _ when vm.Hypervisor == HypervisorKind.CloudHypervisor || (host.HasKvm && host.Processors is null) => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot have the processor type '{word}': named types need QEMU on x86_64", next: "kctl doctor"),
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot have the CPU type '{word}': named types need QEMU on x86_64", next: "kctl doctor"),
             _ => new VmProcessor(host.Processors?.Find(word) ?? word, IsRequested: true),
         };
         CheckUsable(vm with { Processor = chosen }, node, host);
@@ -78,7 +78,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
                 yield return new Finding(
                     new("processors", "unequal", vendor.Key),
                     Severity.Warning,
-                    $"new VMs get the processor {common}, because {string.Join(", ", names)} cannot run {next}");
+                    $"new VMs get the CPU type {common}, because {string.Join(", ", names)} cannot run {next}");
             }
         }
     }

@@ -88,8 +88,8 @@ internal static class JobRules
         ErrorCode.FailedPrecondition,
         (running, next) switch
         {
-            (Job.Resize, _) => $"a disk of VM '{vm}' is being enlarged",
-            (Job.Read, Job.Resize) => $"the disks of VM '{vm}' cannot be enlarged while they are read for a backup, an export or a snapshot",
+            (Job.Resize, _) => $"a disk of VM '{vm}' is being resized",
+            (Job.Read, Job.Resize) => $"the disks of VM '{vm}' cannot be resized while they are read for a backup, an export or a snapshot",
             (Job.Read, _) => $"the disk of VM '{vm}' is being read already",
             (Job.Snapshot, _) => $"another command changes the snapshots of VM '{vm}'",
             (Job.Restore, _) => $"VM '{vm}' is being restored already",

@@ -50,7 +50,7 @@ internal sealed class VmBuilder(
                 local.Event("VmCreated", origin switch
                 {
                     { Backup: { } backup } => $" was restored on node {self.Name} from backup {backup}",
-                    { CopyOf: { } original } => $" was copied from {original} to node {self.Name}",
+                    { CopyOf: { } original } => $" was cloned from {original} to node {self.Name}",
                     _ => $" was created on node {self.Name}",
                 });
             }
@@ -109,7 +109,7 @@ internal sealed class VmBuilder(
 
         if (DiskLabel.Read(files.Label)?.Role is not (null or DiskRole.Disk))
         {
-            throw new VmStartException($"its disk is labelled as a copy of the disk on another node; if it is the right disk: rm {files.Label}");
+            throw new VmStartException($"its disk is labelled as a replica of the disk on another node; if it is the right disk: rm {files.Label}");
         }
 
         // Older versions wrote no label.

@@ -104,7 +104,7 @@ internal sealed partial class VmSupervision(
         switch (step)
         {
             case VmStep.Start when protection.IsWaiting(vm):
-                local.Report(s => s with { State = VmState.Starting, Reason = "it waits some seconds for the cluster's log" });
+                local.Report(s => s with { State = VmState.Starting, Reason = "it waits some seconds for the Raft log" });
                 return GuestLook;
             case VmStep.Start when !await _delay.IsOverAsync(vm.After, token):
                 await RenewAsync(vm, token);
@@ -117,7 +117,7 @@ internal sealed partial class VmSupervision(
                 catch (VmStartException) when (protection.NewOwnerOf(vm) is { } owner)
                 {
                     // This node has returned after a failover. It has already lost the NICs, and is about to give up the VM.
-                    local.Report(s => s with { State = VmState.Starting, Reason = $"node {owner} has taken it over" });
+                    local.Report(s => s with { State = VmState.Starting, Reason = $"it has failed over to node {owner}" });
                 }
 
                 return Soon;

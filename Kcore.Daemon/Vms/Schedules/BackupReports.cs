@@ -82,10 +82,10 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
 
     private static string? CopyFindingOf(ScheduleState state, DateTimeOffset now)
     {
-        string age = state.LastCopy is { } last ? $"the last complete copy is of {TextOf(last)}" : "there is no complete copy";
+        string age = state.LastCopy is { } last ? $"the last complete offsite copy is of {TextOf(last)}" : "there is no complete offsite copy";
         return state.Vms.Select(v => v.Copy.Failure).OfType<BackupFact>().FirstOrDefault() is { } failed
-            ? $"the copy to {state.Schedule.Spec.CopyTo} failed on node {failed.Node}, and {age}: {failed.CopyFailure}"
-            : state.Vms.Any(v => now - v.Copy.Missing > 2 * Late) ? $"the copy to {state.Schedule.Spec.CopyTo} is late, and {age}"
+            ? $"the offsite copy to {state.Schedule.Spec.CopyTo} failed on node {failed.Node}, and {age}: {failed.CopyFailure}"
+            : state.Vms.Any(v => now - v.Copy.Missing > 2 * Late) ? $"the offsite copy to {state.Schedule.Spec.CopyTo} is late, and {age}"
             : null;
     }
 

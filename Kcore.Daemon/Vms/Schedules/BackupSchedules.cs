@@ -187,7 +187,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
             present is null
                 ? $"daily at {wanted.Spec.At} to {wanted.Spec.To}"
                 : ChangeText.Between(present.Spec, wanted.Spec, ApiJson.Default.CreateBackupRequest),
-            present is not null && secret is not null && secret != stored ? "new password for the copy" : "",
+            present is not null && secret is not null && secret != stored ? "new password for the offsite copy" : "",
         ];
         string text = string.Join(", ", texts.Where(part => part.Length > 0));
         events.Add(present is null ? "BackupCreated" : "BackupChanged", $"schedule '{wanted.Name}': {text}", self.Id.ToString(), wanted.Name);

@@ -118,7 +118,7 @@ internal static class ScheduleRequest
         ImmutableArray<string> nodes = spec.Nodes!.Value;
         bool isPlain = spec is { TimeZone: null, KeepLast: null, CopyTo: null } && !spec.At!.Contains(',', StringComparison.Ordinal);
         CheckLevel(OptionsLevel, spec is { Limit: null, Check: null } ? [] : nodes, now, "can neither check nor limit backups");
-        CheckLevel(SitesLevel, isPlain ? [] : nodes, now, "knows no time zones, several times a day, --keep-last or copies at another site");
+        CheckLevel(SitesLevel, isPlain ? [] : nodes, now, "knows no time zones, several times a day, --keep-last or offsite copies");
         if (spec.Boot == true && now.View.Nodes.Values.FirstOrDefault(n => n.IsWitness && nodes.Contains(n.Name)) is { } witness)
         {
             throw new RefusedException(
@@ -155,7 +155,7 @@ internal static class ScheduleRequest
         {
             return request is { CopySecret: null, CopyKeepDays: null or 0 }
                 ? null
-                : throw new RefusedException(ErrorCode.InvalidArgument, "a password and a retention for copies need a repository (--copy-to)");
+                : throw new RefusedException(ErrorCode.InvalidArgument, "a password and a retention for offsite copies need a repository (--copy-to)");
         }
 
         try

@@ -35,8 +35,8 @@ internal sealed class ScheduledBackups(LocalNode self, BackupSchedules schedules
     public static Func<BackupFact, BackupFact> Made(MadeBackup made, DateTimeOffset begun, DateTimeOffset ended, Problem? failedCheck)
     {
         string? warning = failedCheck is not null ? $"the backup was made, but its check has failed: {failedCheck.Message}"
-            : made.Damaged is { } damaged ? $"the new backup is whole, but older ones are damaged: {damaged}"
-            : made.NotMerged is { } notMerged ? $"older backups are not merged yet: {notMerged}"
+            : made.Damaged is { } damaged ? $"the new backup is intact, but older ones are damaged: {damaged}"
+            : made.NotMerged is { } notMerged ? $"older backups are not pruned yet: {notMerged}"
             : null;
         return fact => fact with
         {

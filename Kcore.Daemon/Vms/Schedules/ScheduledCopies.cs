@@ -45,7 +45,7 @@ internal sealed class ScheduledCopies(
     public Task PostponeAsync(string name, CancellationToken token)
     {
         ScheduleState state = schedules.StateOf(name);
-        return RecordAsync(state.Schedule, Due(state), Same(Due(state), "a user has cancelled the copy"), time.GetUtcNow(), token);
+        return RecordAsync(state.Schedule, Due(state), Same(Due(state), "a user has cancelled the offsite copy"), time.GetUtcNow(), token);
     }
 
     private static Dictionary<string, string?> Same(ImmutableArray<VmBackupState> vms, string failure) =>

@@ -253,10 +253,10 @@ internal sealed partial class PeerSender : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(3020, LogLevel.Warning, "The log's stream to {Peer} at {Endpoint} is lost: {Cause}")]
+        [LoggerMessage(3020, LogLevel.Warning, "The Raft stream to {Peer} at {Endpoint} is lost: {Cause}")]
         public static partial void Lost(ILogger logger, MemberId peer, IPEndPoint endpoint, string cause);
 
-        [LoggerMessage(3021, LogLevel.Information, "The log's stream to {Peer} at {Endpoint} stands again")]
+        [LoggerMessage(3021, LogLevel.Information, "The Raft stream to {Peer} at {Endpoint} stands again")]
         public static partial void Found(ILogger logger, MemberId peer, IPEndPoint endpoint);
     }
 }
