@@ -1,6 +1,7 @@
 # Images that `kctl create vm --image NAME` and `kctl pull image NAME` know by name. This file belongs to the package,
 # and upgrades replace it. Add your own names to /etc/kcore/images.d/NAME.yaml, in the same format. You can also give a
 # name of this file another address there, such as that of a mirror. A change needs no restart.
+# See /usr/share/doc/kcore/docs/guide/images.md.
 #
 #   images:
 #     NAME:
@@ -9,7 +10,7 @@
 #         checksums: https://…    # the publisher's list of SHA-256 or SHA-512 digests; read at every pull
 #         digest: …               # instead of checksums: the digest itself, where the content never changes
 #
-# Publishers replace images and move them. The addresses below are from public sources. They were not tested when this file was written.
+# Publishers replace images and move them. The addresses below are from public sources, and are untested.
 images:
   ubuntu-24.04:
     amd64:

@@ -1,4 +1,5 @@
 # Prometheus alerts for the metrics of Kcore nodes (node: metrics in /etc/kcore/kcored.yaml).
+# /usr/share/doc/kcore/docs/reference/metrics.md describes the metrics.
 groups:
 - name: kcore
   rules:
@@ -16,11 +17,11 @@ groups:
     expr: kcore_quorum == 0
     for: 1m
     annotations:
-      summary: "{{ $labels.instance }} sees too few voters, so no address is given out: kctl status"
+      summary: "{{ $labels.instance }} has no quorum, so no address is assigned and no VM fails over: kctl status"
   - alert: KcoreCatalogsDiffer
     expr: kcore_state_divergence_seconds > 60
     annotations:
-      summary: "{{ $labels.instance }} and {{ $labels.peer }} do not agree on what networks there are: kctl status"
+      summary: "{{ $labels.instance }} and {{ $labels.peer }} have different views of the cluster: kctl status"
   - alert: KcorePathBroken
     expr: kcore_peer_path_up == 0
     for: 2m
@@ -35,7 +36,7 @@ groups:
     expr: kcore_firewall_blocks > 0
     for: 2m
     annotations:
-      summary: "a firewall on {{ $labels.instance }} drops what guests need: kctl doctor"
+      summary: "a firewall on {{ $labels.instance }} drops traffic that guests need: kctl doctor"
   - alert: KcoreVmDoesNotRun
     expr: kcore_vm_state{state=~"failed|paused"} == 1
     for: 2m
@@ -45,17 +46,17 @@ groups:
     expr: kcore_vm_copy_complete == 0
     for: 15m
     annotations:
-      summary: "VM {{ $labels.vm }} would not survive the loss of its host: kctl describe vm {{ $labels.vm }}"
+      summary: "VM {{ $labels.vm }} has no complete replica, so it cannot fail over: kctl describe vm {{ $labels.vm }}"
   - alert: KcoreVmBackupOld
     expr: time() - max by (vm) (kcore_vm_backup_timestamp_seconds) > 24 * 3600
     for: 6h
     annotations:
-      summary: "VM {{ $labels.vm }} has no backup of the last day: kctl get backups"
+      summary: "VM {{ $labels.vm }} has no backup of the last day: kctl get schedules"
   - alert: KcoreVmBusy
     expr: rate(kcore_vm_cpu_seconds_total[5m]) / kcore_vm_cpus > 0.95
     for: 1h
     annotations:
-      summary: "VM {{ $labels.vm }} has used all its processors for an hour: kctl top"
+      summary: "VM {{ $labels.vm }} has used all its vCPUs for an hour: kctl top"
   - alert: KcoreProblem
     expr: max by (check) (kcore_findings{severity="failure"}) > 0
     for: 10m
@@ -64,7 +65,7 @@ groups:
   - alert: KcoreKernelDrifts
     expr: increase(kcore_kernel_repairs_total[1h]) > 10
     annotations:
-      summary: "somebody changes what Kcore keeps in the kernel of {{ $labels.instance }}: kctl events"
+      summary: "another program keeps changing the network settings of Kcore on {{ $labels.instance }}: kctl events"
   - alert: KcoreAddressesRunOut
     expr: min by (network) (kcore_ipam_addresses{state="free"} / ignoring (state) sum without (state) (kcore_ipam_addresses)) < 0.15
     for: 10m

@@ -16,6 +16,8 @@ public sealed class PackageVersionTests : IDisposable
         File.Copy(Path.Combine(Repository.Root, "packaging/version"), Path.Combine(_tree, "packaging/version"));
         File.WriteAllText(Path.Combine(_tree, "global.json"), "{}");
         File.WriteAllText(Path.Combine(_tree, "dev"), "");
+        File.WriteAllText(Path.Combine(_tree, "README.md"), "");
+        Directory.CreateDirectory(Path.Combine(_tree, "docs"));
         Release("0.1.0");
     }
 

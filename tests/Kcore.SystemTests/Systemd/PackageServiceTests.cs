@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Processes;
@@ -6,7 +7,7 @@ namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The package on three hosts: they form one cluster without further configuration, and connect guests.</summary>
 [Collection(SharedHosts.Name)]
-public sealed class PackageServiceTests(InstalledCluster cluster) : HostsTest(cluster)
+public sealed partial class PackageServiceTests(InstalledCluster cluster) : HostsTest(cluster)
 {
     [SkippableFact]
     public async Task The_service_reports_its_readiness_and_has_a_watchdog()
@@ -31,6 +32,27 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : HostsTest(cl
         string version = await host.RunAsync("dpkg-query", "--show", "--showformat=${Version}", "kcore");
         Assert.Equal(version + "\n", await host.RunAsync("kcored", "--version"));
         Assert.Contains($"kcored {version} on node {host.Name}\n", await host.RunAsync("kctl", "version"), StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task The_manual_is_installed_with_all_files_that_it_links_to()
+    {
+        const string Manual = "/usr/share/doc/kcore";
+        SystemdHost host = Cluster.Hosts[0];
+        string[] installed = (await host.RunAsync("find", Manual, "-type", "f")).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        IEnumerable<string> expected = Directory.GetFiles(Path.Combine(Repository.Root, "docs"), "*", SearchOption.AllDirectories)
+            .Select(file => Path.GetRelativePath(Repository.Root, file))
+            .Append("README.md");
+        Assert.All(expected, file => Assert.Contains($"{Manual}/{file}", installed));
+
+        foreach (string page in installed.Where(file => file.EndsWith(".md", StringComparison.Ordinal)))
+        {
+            foreach (Match link in RelativeLink().Matches(await File.ReadAllTextAsync(host.PathOf(page))).Cast<Match>())
+            {
+                string target = Path.GetFullPath(link.Groups["path"].Value, Path.GetDirectoryName(page)!);
+                Assert.True(Path.Exists(host.PathOf(target)), $"{page} links to {target}, which the package does not have");
+            }
+        }
     }
 
     [SkippableFact]
@@ -255,6 +277,9 @@ public sealed class PackageServiceTests(InstalledCluster cluster) : HostsTest(cl
 
     private static async Task<string[]> DevicesAsync(SystemdHost host) =>
         [.. (await OurDevicesAsync(host)).Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split([':', '@'])[1].Trim())];
+
+    [GeneratedRegex(@"\]\((?<path>[^():# ]+)[#)]", RegexOptions.None, matchTimeoutMilliseconds: 10_000)]
+    private static partial Regex RelativeLink();
 
     private static Task EmptyPlanAsync(SystemdHost host) =>
         Until.SeenAsync($"an empty plan on {host.Name}", async () =>
