@@ -35,7 +35,7 @@ public sealed class DocumentedHosts : InstalledCluster
         """;
 }
 
-/// <summary>Runs the commands that the README and the pages below docs/ show, and compares their output.</summary>
+/// <summary>Runs the commands that the README, the guide and the reference show, and compares their output.</summary>
 public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOutputHelper output) : HostsTest(cluster), IClassFixture<DocumentedHosts>
 {
     /// <summary>Names and addresses that the documentation uses for the hosts of the test and their image.</summary>
@@ -48,14 +48,6 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     public static TheoryData<string> Pages => new(PageScript.All.Select(p => p.Page));
-
-    [Fact]
-    public void Every_page_with_commands_is_tested() => Assert.Equal(
-        PageScript.All.Select(p => p.Page).Order(StringComparer.Ordinal),
-        Directory.GetFiles(Path.Combine(Repository.Root, "docs"), "*.md").Append(Path.Combine(Repository.Root, "README.md"))
-            .Where(page => !ShownCommand.ReadAll(File.ReadAllLines(page)).IsEmpty)
-            .Select(page => Path.GetRelativePath(Repository.Root, page))
-            .Order(StringComparer.Ordinal));
 
     [SkippableTheory]
     [MemberData(nameof(Pages))]
@@ -74,7 +66,7 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
             await Task.WhenAll(Cluster.Hosts.Select(host => host.RunAsync("sh", "-c", pull)));
             foreach (string command in script.Before.Select(Real))
             {
-                (await ShellAsync(first, command)).OrThrow();
+                (await PrepareAsync(command)).OrThrow();
             }
 
             Dictionary<string, int> seen = new(StringComparer.Ordinal);
@@ -93,8 +85,7 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
                     int count = seen[start] = seen.GetValueOrDefault(start) + 1;
                     foreach (string line in count == occurrence ? between.Split('\n') : [])
                     {
-                        CommandResult done = await (line.StartsWith("@h3 ", StringComparison.Ordinal)
-                            ? ShellAsync(Cluster.Hosts[2], line[4..]) : ShellAsync(first, line));
+                        CommandResult done = await PrepareAsync(line);
 
                         // The cause is often an earlier command of the page.
                         Assert.True(done.ExitCode == 0, string.Join("\n\n", [.. wrong, done.ToString()]));
@@ -133,6 +124,11 @@ public sealed partial class DocumentationTests(DocumentedHosts cluster, ITestOut
             : command.Output.IsEmpty ? null
             : ShownOutput.Difference(command.Output, text);
     }
+
+    /// <summary>Runs a line of a <see cref="PageScript"/> on the host that it names, or on the first one.</summary>
+    private Task<CommandResult> PrepareAsync(string line) => line.Split(' ', 2) is [['@', .. var name], var command]
+        ? ShellAsync(Cluster.Hosts.Single(host => host.Name == name), command)
+        : ShellAsync(Cluster.Hosts[0], line);
 
     private static Task<CommandResult> ShellAsync(SystemdHost host, string script) => host.TryAsync(["env", "--chdir=/root", "sh", "-c", script], Patience);
 

@@ -4,7 +4,7 @@ namespace Kcore.SystemTests.Documentation;
 
 /// <summary>What the commands of a page need.</summary>
 /// <param name="Page">Path in the repository.</param>
-/// <param name="Before">Shell commands that create on the first host what the page assumes.</param>
+/// <param name="Before">Shell commands that create what the page assumes. They run on the first host, unless they begin with <c>@HOST</c>.</param>
 internal sealed record PageScript(string Page, params ImmutableArray<string> Before)
 {
     private const string Private = "kctl create network private --type vxlan --gateway-ip 10.250.0.1 --wait";
@@ -27,6 +27,10 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
 
     private const string Life = "OrdinaryLifeTests runs it", Internet = "needs the internet", Interactive = "needs a terminal or a guest with an SSH server";
     private const string OtherSite = "needs a server at another site: BackupDrills";
+    private const string Share = "mkdir -p /mnt/backup; mount -t tmpfs none /mnt/backup";
+
+    /// <summary>A second NIC, because a bridge on the first one would move the address of the host.</summary>
+    private const string SecondNic = "ip link add eth1 up type veth peer name lan1 && ip link set lan1 up";
 
     /// <summary>Whether a command waits for the guest of a VM. Otherwise, the image is a boot sector.</summary>
     public bool NeedsLinux { get; init; }
@@ -34,7 +38,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
     /// <summary>Commands that are not run, by their beginning, with the reason.</summary>
     public (string Command, string Reason)[] Skipped { get; init; } = [];
 
-    /// <summary>Shell commands that run before the given occurrence of a command. A line that begins with <c>@h3</c> runs on the third host.</summary>
+    /// <summary>Shell commands that run before the given occurrence of a command.</summary>
     public (string Command, int Occurrence, string Script)[] Between { get; init; } = [];
 
     /// <summary>Shell commands that undo what <see cref="Clean"/> does not.</summary>
@@ -45,66 +49,34 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
     [
         new("README.md")
         {
+            Skipped = [("sudo ./dev", "runs this test, or builds what it uses"), ("sudo ", Life), ("ssh ", Interactive)],
+        },
+        .. Guide(),
+        .. Reference(),
+    ];
+
+    private static string Vm(string name, string more = "") => $"kctl create vm {name} --network private --image tiny-12 --memory 192 {more}";
+
+    private static PageScript[] Guide() =>
+    [
+        new("docs/guide/install.md")
+        {
+            NeedsLinux = true,
+            Skipped = [("apt-get install", Life), ("kctl node install", Life), ("kctl ssh", Interactive)],
+        },
+        new("docs/guide/small-office.md", "kctl create network lan --type vxlan --gateway-ip 192.168.41.1 --wait", "@h2 " + Share, Share)
+        {
+            Between = [("kctl migrate vm", 1, "kctl move vm shop --to h1")],
             Skipped =
             [
-                ("sudo ./dev", "runs this test, or builds what it uses"),
-                ("sudo apt-get install", Life),
-                ("sudo kctl node install", Life),
-                ("ssh ", Interactive),
-                ("kctl create vm", Life),
-                ("kctl set vm", "docs/protect.md runs it"),
-                ("kctl backup", Life),
-                ("kctl delete vm", Life),
-                ("kctl restore", Life),
+                ("apt-get install", Life),
+                ("kctl node install", "WitnessPowerCutTests runs it"),
+                ("kctl create network lan", "moves the addresses of the hosts: LanHostTests"),
+                ("kctl create alert", "needs a web server: AlertTests"),
             ],
+            After = "kctl delete user anna; kctl set cluster --address off --https off; kctl delete schedule nightly",
         },
-        new("docs/addresses.md",
-            "kctl create network private --type vxlan --gateway-ip 10.250.0.1 --exclude 10.250.0.10-10.250.0.19 --wait",
-            "kctl attach nic web-01 --network private",
-            "kctl attach nic gone --network private && kctl detach nic gone --network private",
-            "kctl attach nic db-01 --network private --target-node h2")
-        {
-            Between = [("kctl reserve nic db-01", 1, "kctl detach nic db-01 --network private")],
-            Skipped = [("kctl network release-orphans", "needs an orphaned address: AddressTests"), ("getent hosts", "runs in a guest: ResolverTests")],
-        },
-        new("docs/alerts.md", Sendmail)
-        {
-            Skipped = [("kctl create alert chat", "needs a web server: AlertTests")],
-            After = "rm /usr/local/sbin/sendmail",
-        },
-        new("docs/cluster.md", Private, Lead)
-        {
-            Between =
-            [
-                ("kctl node leave", 1, $"{Rejoin}\nkctl attach nic web-01 --network private --target-node h3"),
-                ("kctl cluster rotate-key", 1, Rejoin),
-                ("kctl cluster keys", 1, "until kctl cluster keys | grep -q retiring; do sleep 0.5; done"),
-            ],
-            Skipped =
-            [
-                ("systemctl", "belongs to the recovery"),
-                ("kcored recover", "needs a cluster without a majority: RecoveryTests"),
-                ("kctl cluster recover-finalize", "needs a recovered cluster: RecoveryTests"),
-            ],
-        },
-        new("docs/cluster-address.md"),
-        new("docs/configure.md") { After = "rm /etc/kcore/disable-vxlan; systemctl restart kcored" },
-        new("docs/disks.md", Private, "kctl create vm db-01 --network private --image tiny-12 --memory 192 --disk 10G --wait") { NeedsLinux = true },
-        new("docs/encryption.md")
-        {
-            Between = [("kctl attach nic --vm db-01", 1, $"{Private}\nkctl create vm db-01 --network private --image tiny-12 --memory 192 --stopped")],
-            After = "kctl cluster set encryption none",
-        },
-        new("docs/groups.md", Private, "kctl attach nic web-01 --network private", "kctl attach nic web-02 --network private", "kctl attach nic db-01 --network private")
-        {
-            Skipped = [("getent ahosts", "runs in a guest: GroupTests")],
-            After = "kctl delete group web",
-        },
-        new("docs/images.md")
-        {
-            Skipped = [("kctl pull image ubuntu-24.04", Internet), ("kctl create vm erp", "ImageCommandTests does it"), ("systemctl edit", Interactive)],
-        },
-        new("docs/import.md")
+        new("docs/guide/import.md")
         {
             Skipped =
             [
@@ -114,124 +86,91 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
                 ("kctl start vm", "needs the imported VM"),
             ],
         },
-        new("docs/install.md")
+        new("docs/guide/vms.md", Private, "kctl create network backend --type vxlan --gateway-ip 10.251.0.1 --wait")
+        {
+            Skipped = [("ssh ", Interactive), ("kctl ssh", Interactive), ("kctl console vm", Interactive)],
+        },
+        new("docs/guide/images.md", Private)
         {
             Skipped =
             [
-                ("apt-get install", Life),
-                ("kctl node install", Life),
-                ("(umask", "the hosts have a key already"),
+                ("kctl pull image ubuntu-24.04", Internet),
+                ("kctl create vm srv-01", "IsoTests does it"),
+                ("kctl create vm win", "IsoTests does it"),
+                ("kctl console vm", Interactive),
+                ("kctl set vm", "IsoTests does it"),
             ],
         },
-        new("docs/https.md") { After = "kctl set cluster --url off" },
-        new("docs/iso.md") { Skipped = [("kctl create vm", "IsoTests does it"), ("kctl console vm", Interactive), ("kctl set vm", "IsoTests does it"), ("kctl restart vm", "IsoTests does it")] },
-        new("docs/kctl.md", Private, "kctl create vm web-01 --network private --image debian-12 --stopped") { Skipped = [("export KCORE_HOST", "RemoteControlTests does it")], After = "userdel anna; rm -r /home/anna" },
-        new("docs/backup.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192", "mkdir -p /mnt/backup", "mount -t tmpfs none /mnt/backup")
+        new("docs/guide/disks.md", Private, Vm("db-01", "--disk 10G --wait")) { NeedsLinux = true, After = "rm -f /root/db-01.qcow2" },
+        new("docs/guide/live-migration.md", Private, Vm("web-01")),
+        new("docs/guide/high-availability.md", Private, Vm("db-01"))
         {
-            After = "umount /mnt/backup",
+            Between = [("kctl failover vm", 1, "until kctl describe vm db-01 | grep -q 'Protected: *yes'; do sleep 0.5; done")],
+            Skipped = [("kctl node install", "WitnessPowerCutTests runs it")],
         },
-        new("docs/snapshots.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192") { After = "rm -f /root/web-01.qcow2" },
-        new("docs/offsite.md")
+        new("docs/guide/backups.md", Private, Vm("web-01"), Share)
         {
-            Skipped =
-            [
-                ("kctl set schedule", OtherSite),
-                ("kctl restore vm --all", OtherSite),
-                ("restic", "needs a server at another site"),
-                ("kctl restore vm web-01", "needs the files that restic has restored"),
-            ],
+            Skipped = [("kctl set schedule nightly --copy-to", OtherSite)],
+            After = "kctl delete schedule nightly",
         },
-        new("docs/restore.md",
-            Private,
-            "kctl create vm web-01 --network private --image tiny-12 --memory 192",
-            "mkdir -p /mnt/backup",
-            "mount -t tmpfs none /mnt/backup",
-            "kctl backup vm web-01 --to /mnt/backup")
+        new("docs/guide/disaster-recovery.md") { Skipped = [("", "the drills run it")] },
+        new("docs/guide/networks.md")
         {
-            Skipped =
-            [
-                ("kctl backup check web-01", "needs a guest that boots: RestoreCommandTests"),
-                ("kctl restore vm web-01 --schedule", "needs a schedule: DailyWorkTests"),
-                ("kctl restore vm db-01", "needs a dead host: BackupDrills"),
-            ],
-            After = "kctl delete disk web-01-restored; umount /mnt/backup",
+            Between = [("kctl create vm gw", 1, $"{SecondNic}\nkctl create network lan --type bridge --all-nodes --uplink eth1")],
+            Skipped = [("kctl create network lan", "moves the addresses of the hosts: LanHostTests"), ("kctl create network cameras", "needs VLANs")],
+            After = "kctl delete vm gw --force; kctl delete network lan; ip link delete eth1",
         },
-        new("docs/maintenance.md",
-            Private,
-            "kctl create vm web-01 --network private --image tiny-12 --memory 192 --target-node h2",
-            "kctl create vm db-01 --network private --image tiny-12 --memory 192 --target-node h2")
+        new("docs/guide/firewall.md", Private, "for nic in web-01 web-02 db-01; do kctl attach nic $nic --network private; done"),
+        new("docs/guide/containers.md")
+        {
+            Between = [("kctl set network private", 1, Private)],
+            Skipped = [("podman", "PodmanTests runs it"), ("docker", "DockerTests runs it")],
+            After = "ip netns delete test",
+        },
+        new("docs/guide/maintenance.md", Private, Vm("web-01", "--target-node h2"), Vm("db-01", "--target-node h2"))
         {
             Skipped =
             [
                 ("systemctl reboot", Life),
-                ("kctl cluster upgrade", "ClusterUpgradeTests runs it"),
-                ("apt-get install", Life),
                 ("kctl node leave", Life),
                 ("apt-get purge", Life),
-                ("sed -i", "needs the internet"),
-                ("apt-get update", "needs the internet"),
+                ("sed -i", Internet),
+                ("apt-get update", Internet),
                 ("systemctl", "belongs to the new disk"),
                 ("umount", "needs a second disk"),
                 ("mount", "needs a second disk"),
             ],
             After = "kctl node drain h3 --undo",
         },
-        new("docs/monitoring.md", Private, Lead, "kctl attach nic web-01 --network private"),
-        new("docs/lan.md", "ip link add eth1 type veth peer name lan1", "ip link set lan1 up", "ip link add br0 type bridge", "ip link set br0 up")
+        new("docs/guide/upgrade.md")
         {
-            Skipped =
-            [
-                ("kctl create network lan", "moves the addresses of the hosts"),
-                ("kctl create vm", "LanVmTests does it"),
-                ("kctl create network cameras", "needs VLANs"),
-            ],
-            After = "kctl delete network storage; kctl delete network office; ip link delete eth1; ip link delete br0",
+            Skipped = [("apt-get install", "PackageUpgradeTests runs it"), ("kctl cluster upgrade", "ClusterUpgradeTests runs it")],
         },
-        new("docs/lan-hosts.md")
+        new("docs/guide/access.md")
         {
-            Skipped = [("kctl create network lan", "LanHostTests runs it"), ("kctl node retry-bridge", "LanHostTests runs it")],
-            After = "kctl delete network office; while ip link show kbr-office; do sleep 0.5; done",
+            Skipped = [("kctl ui", "UiTests runs it")],
+            After = "kctl delete user anna; kctl delete token ci; kctl set cluster --address off --https off",
         },
-        new("docs/move.md", Private, "kctl create vm web-01 --network private --image tiny-12 --memory 192"),
-        new("docs/networks.md")
+        new("docs/guide/monitoring.md", Lead, Sendmail)
         {
-            Between =
-            [
-                ("kctl get networks", 1, "kctl delete network lab"),
-                ("kctl delete network private", 2, Private),
-                ("kctl apply -f networks.yaml", 4, "sed -i s/8080:web:80/8081:web:80/ networks.yaml"),
-            ],
-            Skipped = [("kctl create network vlan-net", "needs VLANs"), ("ip route add", "belongs on another machine")],
-            After = "kctl cluster set transit-range 198.19.192.0/18",
+            Skipped = [("kctl create alert chat", "needs a web server: AlertTests")],
+            After = "rm /usr/local/sbin/sendmail",
         },
-        new("docs/floating.md", Private),
-        new("docs/nics.md", Private)
+        new("docs/guide/troubleshooting.md"),
+    ];
+
+    private static PageScript[] Reference() =>
+    [
+        new("docs/reference/addresses.md",
+            "kctl create network private --type vxlan --gateway-ip 10.250.0.1 --exclude 10.250.0.10-10.250.0.19 --wait",
+            "kctl attach nic web-01 --network private",
+            "kctl attach nic gone --network private && kctl detach nic gone --network private",
+            "kctl attach nic db-01 --network private --target-node h2")
         {
-            Between = [("kctl move nic web-01 --network private --to", 2, "kctl move nic web-01 --network private --to h1")],
-            Skipped = [("virsh", "needs libvirt"), ("kctl get nics", "shows a guest of libvirt: HypervisorTests")],
-            After = "ip netns delete test",
+            Skipped = [("kctl network release-orphans", "needs an orphaned address: AddressTests"), ("getent hosts", "runs in a guest: ResolverTests")],
         },
-        new("docs/protect.md", Private, "kctl create vm db-01 --network private --image tiny-12 --memory 192")
-        {
-            Between = [("kctl failover vm", 1, "until kctl describe vm db-01 | grep -q 'Protected: *yes'; do sleep 0.5; done")],
-        },
-        new("docs/publish.md", Private),
-        new("docs/trunks.md",
-            "ip link add eth1 up type veth peer name lan1 && ip link set lan1 up",
-            "kctl create network lan --type bridge --all-nodes --uplink eth1")
-        {
-            Skipped = [("kctl create network office", "needs VLANs: TrunkTests")],
-            After = "kctl delete vm gw --force; kctl delete network lan; ip link delete eth1",
-        },
-        new("docs/troubleshooting.md") { Skipped = [("iptables", "needs Docker")], After = "rm /etc/sysctl.d/50-forward.conf" },
-        new("docs/vm-networks.md", Private, "kctl attach nic web-01 --network private", "kctl create vm db-01 --image tiny-12 --memory 192 --stopped"),
-        new("docs/vms.md")
-        {
-            NeedsLinux = true,
-            Between = [("kctl apply -f web.yaml", 1, Clean)],
-            Skipped = [("ssh ", Interactive), ("kctl ssh", Interactive), ("kctl console vm", Interactive)],
-        },
-        new("docs/api.md", Private, Lead)
+        new("docs/reference/ansible.md") { Skipped = [("ansible", "AnsibleTests runs it")], After = "rm /root/kcore.sh" },
+        new("docs/reference/api.md", Private, Lead)
         {
             Between =
             [
@@ -245,29 +184,68 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             ],
             After = "kctl cluster set encryption none",
         },
-        new("docs/containers.md")
+        new("docs/reference/backups.md") { Skipped = [("restic", OtherSite), ("kctl restore vm", "needs the files that restic has restored")] },
+        new("docs/reference/cluster.md")
+        {
+            Between =
+            [
+                ("kctl cluster status", 1, $"rm /etc/kcore/disable-vxlan; systemctl restart kcored\nkctl wait node h2\n{Private}\n{Lead}"),
+                ("kctl node leave", 1, "kctl attach nic web-01 --network private --target-node h3"),
+                ("kctl cluster rotate-key", 1, Rejoin),
+                ("kctl cluster keys", 1, "until kctl cluster keys | grep -q retiring; do sleep 0.5; done"),
+            ],
+            Skipped =
+            [
+                ("(umask", "the hosts have a key already"),
+                ("kctl node install --witness", "WitnessTests does it"),
+                ("systemctl st", "belongs to the recovery"),
+                ("kcored recover", "needs a cluster without a quorum: RecoveryTests"),
+                ("kctl cluster recover-finalize", "needs a recovered cluster: RecoveryTests"),
+            ],
+        },
+        new("docs/reference/containers.md", Private)
         {
             Skipped =
             [
                 ("apt-get install", "the hosts have the packages"),
                 ("printf", "PodmanTests runs it"),
-                ("podman", "PodmanTests runs it"),
                 ("ctr run", Internet),
-                ("docker", "DockerTests runs it"),
                 ("systemd-nspawn", "needs a container"),
                 ("kubeadm", "needs Kubernetes"),
                 ("k3s", "needs Kubernetes"),
             ],
-            Between = [("ip netns add", 1, Private)],
             After = "kctl detach nic box --network private; ip netns delete box",
         },
-        new("docs/witness.md") { Skipped = [("kctl node install", "WitnessPowerCutTests runs it")] },
-        new("docs/ui.md") { Skipped = [("kctl ui", "UiTests runs it")] },
-        new("docs/upgrade.md", Private)
+        new("docs/reference/firewall.md", "kctl create network secret --type vxlan --gateway-ip 10.66.0.1 --encryption wireguard --wait")
         {
-            Skipped = [("apt-get install", "PackageUpgradeTests runs it"), ("kctl cluster upgrade", "ClusterUpgradeTests runs it")],
-            After = "rm /root/backup.yaml",
+            Skipped = [("getent ahosts", "runs in a guest: GroupTests")],
         },
-        new("docs/ansible.md") { Skipped = [("ansible", "AnsibleTests runs it")], After = "rm /root/kcore.sh" },
+        new("docs/reference/https.md") { Skipped = [("kctl ui", "UiTests runs it")], After = "kctl set cluster --url off" },
+        new("docs/reference/images.md") { Skipped = [("systemctl edit", Interactive)] },
+        new("docs/reference/kctl.md", Private, Vm("web-01", "--stopped"))
+        {
+            Skipped = [("export KCORE_HOST", "RemoteControlTests does it")],
+            After = "rm /root/cluster.yaml",
+        },
+        new("docs/reference/lan.md", SecondNic, "ip link add br0 up type bridge")
+        {
+            Between = [("kctl create network office", 2, "kctl delete network office; while ip link show kbr-office; do sleep 0.5; done")],
+            Skipped = [("kctl node retry-bridge", "LanHostTests runs it")],
+            After = """
+                kctl delete network office; while ip link show kbr-office; do sleep 0.5; done
+                kctl delete network storage; ip link delete eth1; ip link delete br0
+                """,
+        },
+        new("docs/reference/networks.md", Private)
+        {
+            Skipped = [("kctl create network vlan-net", "needs VLANs"), ("ip route add", "belongs on another machine")],
+            After = "kctl cluster set transit-range 198.19.192.0/18",
+        },
+        new("docs/reference/nics.md", Private)
+        {
+            Between = [("kctl move nic web-01 --network private --to", 2, "kctl move nic web-01 --network private --to h1")],
+            Skipped = [("virsh", "needs libvirt"), ("kctl get nics", "shows a guest of libvirt: HypervisorTests")],
+        },
+        new("docs/reference/symptoms.md") { Skipped = [("iptables", "needs Docker")], After = "rm /etc/sysctl.d/50-forward.conf" },
     ];
 }

@@ -15,6 +15,7 @@ public sealed class BackupDrills(ITestOutputHelper output)
 {
     private const string Network = "private", Schedule = "nightly";
 
+    [Trait(Drill.Procedure, "A host")]
     [SkippableFact]
     public Task The_host_that_runs_a_VM_and_makes_its_backups_dies() => Drill.RunAsync(3, output, async drill =>
     {
@@ -27,10 +28,12 @@ public sealed class BackupDrills(ITestOutputHelper output)
         Assert.Contains(commands, command => command.EndsWith(" --owner-is-off", StringComparison.Ordinal));
     });
 
+    [Trait(Drill.Procedure, "All hosts")]
     [SkippableFact]
     public Task All_hosts_and_the_share_are_lost_and_an_SFTP_server_has_a_copy() => LoseTheSiteAsync(async lan => await SftpSite.StartAsync(lan));
 
     [Trait("Category", "slow")]
+    [Trait(Drill.Procedure, "All hosts")]
     [SkippableFact]
     public Task All_hosts_and_the_share_are_lost_and_an_S3_server_has_a_copy() => LoseTheSiteAsync(async lan => await S3Site.StartAsync(lan));
 

@@ -7,6 +7,8 @@ namespace Kcore.SystemTests.Drills;
 /// <summary>Runs a printed command as the root shell of a host would. It stands in for systemd and ssh, which the nodes of a LAN lack.</summary>
 internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
 {
+    private const string KeyFile = "/etc/kcore/cluster.key";
+
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(3);
 
     private readonly HashSet<string> _shown = new(StringComparer.Ordinal);
@@ -39,6 +41,10 @@ internal sealed class DrillShell(NodeLan lan, ITestOutputHelper output)
                 return await Command.RunAsync(Binaries.Daemon, [.. arguments, .. directory]);
             case ["ssh", var login, .. var remote] when lan.Nodes.FirstOrDefault(n => n.IsRunning && login == $"root@{n.Address}") is { } other:
                 return await RunAsync(other, remote);
+            case ["openssl", .., ">", KeyFile]:
+                return await Command.RunAsync("sh", ["-c", $"{string.Join(' ', words[..^1])} {node.KeyPath}"]);
+            case ["scp", KeyFile, var target] when lan.Nodes.FirstOrDefault(n => target == $"root@{n.Name}:{KeyFile}") is { } other:
+                return await Command.RunAsync("cp", [node.KeyPath, other.KeyPath]);
             case ["systemctl", "stop", "kcored"]:
                 return new CommandResult(string.Join(' ', words), await node.TerminateAsync(), "", "", TimeSpan.Zero);
             case ["systemctl", "start", "kcored"]:

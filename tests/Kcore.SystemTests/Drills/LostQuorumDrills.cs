@@ -5,6 +5,7 @@ namespace Kcore.SystemTests.Drills;
 /// <summary>Most voters are lost for good.</summary>
 public sealed class LostQuorumDrills(ITestOutputHelper output)
 {
+    [Trait(Drill.Procedure, "The quorum")]
     [SkippableFact]
     public Task The_only_voter_of_two_hosts_is_lost() => Drill.RunAsync(2, output, async drill =>
     {
@@ -15,6 +16,7 @@ public sealed class LostQuorumDrills(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
+    [Trait(Drill.Procedure, "The quorum")]
     [SkippableFact]
     public Task Two_voters_of_three_are_lost() => Drill.RunAsync(3, output, async drill =>
     {

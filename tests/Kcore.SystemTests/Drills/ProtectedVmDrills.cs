@@ -7,6 +7,7 @@ namespace Kcore.SystemTests.Drills;
 public sealed class ProtectedVmDrills(ITestOutputHelper output)
 {
     [Trait("Category", "slow")]
+    [Trait(Drill.Procedure, "A host")]
     [SkippableFact]
     public Task A_host_dies() => Drill.RunAsync(3, output, async drill =>
     {
@@ -30,6 +31,7 @@ public sealed class ProtectedVmDrills(ITestOutputHelper output)
     });
 
     [Trait("Category", "slow")]
+    [Trait(Drill.Procedure, "The disk below a protected VM")]
     [SkippableFact]
     public Task The_disk_of_the_VM_is_lost() => Drill.RunAsync(3, output, async drill =>
     {

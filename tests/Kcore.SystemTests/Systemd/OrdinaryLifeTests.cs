@@ -10,8 +10,8 @@ using Xunit.Abstractions;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>
-/// What every user does with three hosts, with no other commands than those of the README and of docs/maintenance.md. After each step, every VM that is
-/// wanted answers on each host, and <c>kctl doctor</c> finds nothing.
+/// What every user does with three hosts, with no other commands than those of the README and of the guide's page on maintenance. After each step,
+/// every VM that is wanted answers on each host, and <c>kctl doctor</c> finds nothing.
 /// </summary>
 public sealed class OrdinaryLifeTests(ITestOutputHelper output)
 {
@@ -28,7 +28,7 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
     private static readonly string[] Documented =
-        [.. ((string[])["README.md", "docs/maintenance.md"]).SelectMany(page => ShownCommand.ReadAll(Repository.Read(page).Split('\n'))).Select(c => c.Text)];
+        [.. ((string[])["README.md", "docs/guide/maintenance.md"]).SelectMany(page => MarkdownPage.At(page).Commands).Select(c => c.Text)];
 
     /// <summary>The hosts of the cluster.</summary>
     private readonly List<SystemdHost> _hosts = [];
@@ -48,7 +48,7 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
         {
             await StepAsync("install", () => InstallAsync(a, b, c));
             await StepAsync("create", () => CreateAsync(a, b));
-            await StepAsync("back up", () => TypeAsync(a, "kctl backup vm --all --to /mnt/backup --new"));
+            await StepAsync("back up", () => TypeAsync(a, "sudo kctl backup vm --all --to /mnt/backup --new"));
             await StepAsync("reboot a host with its VM", () => RebootAsync(a, typist: b));
             await StepAsync("reboot a drained host", () => DrainAndRebootAsync(b, typist: c));
             await StepAsync("reboot an empty host", () => RebootAsync(c, typist: a));
@@ -100,9 +100,9 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
     {
         const string Flags = "--network private --image debian-12 --ssh-key ~/.ssh/id_ed25519.pub --wait";
         (string, string) small = ("debian-12", "/root/tiny.raw --cpus 1 --memory 192 --disk 1");
-        await TypeAsync(first, "kctl create network private --type vxlan --gateway-ip 10.250.0.1");
-        await TypeAsync(first, $"kctl create vm web-01 {Flags}", small);
-        await TypeAsync(first, $"kctl create vm web-02 {Flags} --target-node host-b", small, ("host-b", second.Name));
+        await TypeAsync(first, "sudo kctl create network private --type vxlan --gateway-ip 10.250.0.1");
+        await TypeAsync(first, $"sudo kctl create vm web-01 {Flags}", small);
+        await TypeAsync(first, $"sudo kctl create vm web-02 {Flags} --target-node host-b", small, ("host-b", second.Name));
         _vms["web-01"] = new WantedVm("10.250.0.2", first, Boots: 1);
         _vms["web-02"] = new WantedVm("10.250.0.3", second, Boots: 1);
     }
@@ -133,14 +133,14 @@ public sealed class OrdinaryLifeTests(ITestOutputHelper output)
             File.Copy(from.PathOf(Package), host.PathOf(Package));
         }
 
-        await TypeAsync(host, "apt-get install ./out/kcore.deb");
+        await TypeAsync(host, "sudo apt-get install ./out/kcore.deb");
         Assert.Contains($"kcored 99.0 on node {host.Name}", await host.RunAsync("kctl", "version"), StringComparison.Ordinal);
     }
 
     private async Task RestoreAsync(SystemdHost host)
     {
-        await TypeAsync(host, "kctl delete vm web-02 --force");
-        await TypeAsync(host, "kctl restore vm web-02 --from /mnt/backup");
+        await TypeAsync(host, "sudo kctl delete vm web-02 --force");
+        await TypeAsync(host, "sudo kctl restore vm web-02 --from /mnt/backup");
         _vms["web-02"] = _vms["web-02"] with { Host = host, Boots = 1 };
     }
 

@@ -122,7 +122,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
         Skip.IfNot(File.Exists(nginx), "needs out/tools/nginx, which ./dev test extracts");
         await StartAsync(lan, new DaemonSettings());
         string own = Path.Combine(_node.Directory, "https.pem"), proxy = await NewCertificateAsync(Path.Combine(folder, "proxy.pem"));
-        string block = Repository.Read("docs/https.md").Split("```nginx\n")[1].Split("```")[0]
+        string block = Repository.Read("docs/reference/https.md").Split("```nginx\n")[1].Split("```")[0]
             .Replace("listen 443", "listen 4443", StringComparison.Ordinal)
             .Replace("/etc/nginx/kcore.pem", proxy, StringComparison.Ordinal)
             .Replace("node-a:", $"{_node.Address}:", StringComparison.Ordinal);

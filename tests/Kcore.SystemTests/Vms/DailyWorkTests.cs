@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Vms;
 
-/// <summary>Each role runs the daily commands with kctl over HTTPS. The table in docs/security.md says which of them succeed.</summary>
+/// <summary>Each role runs the daily commands with kctl over HTTPS. The table in docs/reference/security.md says which of them succeed.</summary>
 public sealed class DailyWorkTests(ITestOutputHelper output)
 {
     private const string Small = "--network private --firmware bios --cpus 1 --memory 160M --disk 16M --stopped";
@@ -48,7 +48,7 @@ public sealed class DailyWorkTests(ITestOutputHelper output)
         await RootAsync("create network private --type vxlan --gateway-ip 10.93.0.1 --wait; pull image ~/sector.raw; pull image ~/tools.iso");
         await RootAsync("create schedule nightly --to ~/backups --new; set cluster --https 8443");
         string pin = (await node.ClusterAsync()).Https!.Pin!;
-        string[][] table = [.. Repository.Read("docs/security.md").Split('\n').Select(line => line.Split('|', StringSplitOptions.TrimEntries))];
+        string[][] table = [.. Repository.Read("docs/reference/security.md").Split('\n').Select(line => line.Split('|', StringSplitOptions.TrimEntries))];
         List<string> wrong = [];
 
         foreach ((string name, string role, int column, bool isLimited) in Tokens)
