@@ -10,7 +10,7 @@ public sealed partial class MetricsNamesTests
         [.. Names("Kcore.Daemon/Api/Metrics/NodeMetrics.cs"), .. Names("Kcore.Daemon/Api/Metrics/GuestMetrics.cs")];
 
     [Fact]
-    public void Every_metric_is_documented() => Assert.Superset(Served, Names("docs/monitoring.md"));
+    public void The_documentation_names_all_metrics_and_no_others() => Assert.Equal(Served, Names("docs/reference/metrics.md"));
 
     [Fact]
     public void The_shipped_alerts_ask_for_metrics_that_are_served() => Assert.Subset(Served, Names("packaging/prometheus/kcore.rules.yaml"));
