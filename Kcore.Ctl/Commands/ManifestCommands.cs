@@ -21,7 +21,7 @@ internal static class ManifestCommands
         var wait = new Option<bool>("--wait") { Description = "wait until all networks are ready and all guests answer a ping" };
         var timeout = new Option<string?>("--timeout") { Description = $"limit for --wait, for each object (default 60s for a network, {AnswerWait.DefaultTimeout} for a VM)", HelpName = "DURATION" };
         var command = new CommandWithExamples(
-            "apply", "Create or update the VMs and networks in a YAML file.", "kctl apply -f web.yaml", "kctl apply -f web.yaml --dry-run")
+            "apply", "Create or update the objects in a YAML file.", "kctl apply -f web.yaml", "kctl apply -f web.yaml --dry-run")
         {
             files, dryRun, wait, timeout,
         };

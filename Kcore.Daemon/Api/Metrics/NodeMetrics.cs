@@ -53,7 +53,7 @@ internal sealed class NodeMetrics(
             backups.Current.Where(s => s.Present.Any()).Select(s => new Sample(s.LastSuccess?.ToUnixTimeSeconds() ?? 0, ("schedule", s.Schedule.Name))));
         text.Gauge(
             "kcore_backup_last_copy_timestamp_seconds",
-            "Each VM of a backup schedule has a backup at the other site that is at least as new; 0 if a VM has none there.",
+            "Each VM of a backup schedule has an offsite copy that is at least as new; 0 if a VM has none.",
             from state in backups.Current
             where state.Schedule.Repository is not null && state.Present.Any()
             select new Sample(state.LastCopy?.ToUnixTimeSeconds() ?? 0, ("schedule", state.Schedule.Name)));
@@ -71,7 +71,7 @@ internal sealed class NodeMetrics(
     {
         text.Gauge(
             "kcore_peers",
-            "Other members, by what this node holds of them.",
+            "Other members, by their state as this node sees it.",
             Enum.GetValues<MemberStatus>().Select(s => new Sample(
                 known.Members.Count(m => m.Id != self.Id && m.Status == s), ("state", s.ToString().ToLowerInvariant()))));
         text.Gauge(
@@ -80,7 +80,7 @@ internal sealed class NodeMetrics(
             new Sample(long.Parse(now.Digest.AsSpan(0, DigestDigits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)));
         text.Gauge(
             "kcore_state_divergence_seconds",
-            "For how long the catalog of a peer has been another than this node's; no value while it is the same.",
+            "How long the catalog of a peer has differed from this node's; no value while it is the same.",
             gossip.Differing.Select(d => new Sample((time.GetUtcNow() - d.Value).TotalSeconds, ("peer", NameOf(d.Key)))));
         text.Gauge(
             "kcore_peer_path_up",
@@ -120,15 +120,15 @@ internal sealed class NodeMetrics(
             select new Sample(network.Value.Nics.Count(n => n.Value.Failure is null == state.Ready), ("network", network.Key), ("state", state.Name)));
         text.Counter(
             "kcore_guest_dropped_frames_total",
-            "Frames a guest sent in another name than its own, dropped at its port.",
+            "Frames with a spoofed address that were dropped at the port of a guest.",
             pass.Drops.Select(d => new Sample(d.Count.Packets, ("network", d.Network), ("nic", d.Nic), ("reason", d.Reason.ToString().ToLowerInvariant()))));
-        text.Counter("kcore_kernel_repairs_total", "Objects of the kernel that somebody changed and that were put back.", new Sample(kernel.Repairs));
-        text.Gauge("kcore_kernel_fights", "Objects of the kernel that somebody keeps changing back.", new Sample(kernel.Fights.Length));
-        text.Gauge("kcore_firewall_blocks", "Rules of others that drop what guests need.", new Sample(pass.Blocks.Length));
-        text.Gauge("kcore_reconcile_duration_seconds", "How long the last look at the kernel took, with what was put right.", new Sample(pass.Took.TotalSeconds));
+        text.Counter("kcore_kernel_repairs_total", "Kernel objects that were repaired after a change by another program.", new Sample(kernel.Repairs));
+        text.Gauge("kcore_kernel_fights", "Kernel objects whose repair another program keeps reverting.", new Sample(kernel.Fights.Length));
+        text.Gauge("kcore_firewall_blocks", "Firewall rules of other programs that drop traffic of guests.", new Sample(pass.Blocks.Length));
+        text.Gauge("kcore_reconcile_duration_seconds", "Duration of the last comparison with the kernel, with its repairs.", new Sample(pass.Took.TotalSeconds));
         text.Gauge(
             "kcore_reconcile_age_seconds",
-            "Time since the last look at the kernel; no value before the first.",
+            "Time since the last comparison with the kernel; no value before the first.",
             ReferenceEquals(pass, ReconcileStatus.None) ? [] : [new Sample((time.GetUtcNow() - pass.At).TotalSeconds)]);
     }
 
@@ -157,7 +157,7 @@ internal sealed class NodeMetrics(
     private void AddWork(MetricsText text)
     {
         text.Counter("kcore_catalog_views_total", "Views of members and facts that the loops of kcored got.", new Sample(catalog.Current.Read().Revision));
-        text.Counter("kcore_reconcile_passes_total", "Looks at all objects of the kernel.", new Sample(dataplane.CompletePasses));
+        text.Counter("kcore_reconcile_passes_total", "Complete comparisons with the kernel.", new Sample(dataplane.CompletePasses));
         text.Counter("kcore_database_commits_total", "Transactions of the state database, each with a flush.", new Sample(database.Commits));
     }
 
