@@ -185,7 +185,7 @@ internal sealed partial class ClusterLedger(
             _isHanging = failed.Loop.IsStorageHanging;
             if (_isHanging)
             {
-                _holding.Replace(new LedgerHolding(null, "the disk of this node's log hangs; restart kcored when it answers again"));
+                _holding.Replace(new LedgerHolding(null, "the disk of this node's Raft log hangs; restart kcored when it answers again"));
             }
 
             _isCorrupt = fault == LedgerFault.StoreCorrupt;

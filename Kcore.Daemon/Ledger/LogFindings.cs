@@ -31,18 +31,19 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
 
             if (ledger.Damage is { } fault)
             {
-                yield return new Finding(new("log", "stopped"), Severity.Failure, $"this node's log has stopped: {fault}");
+                yield return new Finding(new("log", "stopped"), Severity.Failure, $"this node's Raft log has stopped: {fault}");
             }
 
             if (ledger.Status is { IsStorageStalled: true })
             {
                 yield return new Finding(
-                    new("log", "disk-stalled"), Severity.Failure, "the disk of this node's log does not finish a write; it neither leads nor confirms");
+                    new("log", "disk-stalled"), Severity.Failure, "the disk of this node's Raft log does not finish a write; it neither leads nor confirms");
             }
 
             if (ledger.Status is { IsSpaceLow: true })
             {
-                yield return new Finding(new("log", "space-low"), Severity.Failure, "the disk of this node's log is nearly full; this node does not lead");
+                yield return new Finding(
+                    new("log", "space-low"), Severity.Failure, "the disk of this node's Raft log is nearly full; this node does not lead");
             }
         }
     }

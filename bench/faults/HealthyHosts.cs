@@ -9,7 +9,7 @@ namespace Kcore.Bench.Faults;
 /// </summary>
 internal static class HealthyHosts
 {
-    /// <summary>Firewall rules that allow the ports and devices that docs/install.md lists.</summary>
+    /// <summary>Firewall rules that allow the ports and devices that docs/guide/install.md lists.</summary>
     private const string Allowed = """
         iifname { "lo", "kbr-*" } accept; ct state established,related accept; ip protocol icmp accept;
         udp dport { 4789, 5353, 7946, 51820 } accept; tcp dport { 22, 7946, 7947 } accept;

@@ -43,7 +43,7 @@ public sealed partial class BackupCommandTests
         Assert.True(restore.Invoke(_daemon.Path, "restore", "vm", Vm, "--from", oldest) == ExitCode.Done, restore.Error);
 
         Assert.Equal(_content[oldest], DiskDaemon.Disks.Select(disk => File.ReadAllBytes(_daemon.RestoredOf(disk))));
-        Assert.Contains("a restore or a copy reads", (string?)during!.Json["notMerged"], StringComparison.Ordinal);
+        Assert.Contains("a restore or an offsite copy reads", (string?)during!.Json["notMerged"], StringComparison.Ordinal);
         AssertLeft(BackUp(2, "--keep-daily", "1").File);
     }
 

@@ -71,6 +71,10 @@ public sealed class CorrectionTests
     [InlineData("log -f web-01", "logs -f web-01")]
     [InlineData("info", "status")]
     [InlineData("drain", "node drain")]
+    [InlineData("node undrain node-b", "node drain node-b --undo")]
+    [InlineData("node undrain", "node drain --undo")]
+    [InlineData("undrain node-b", "node drain --undo node-b")]
+    [InlineData("migrate web-01", "move vm web-01")]
     [InlineData("join kcore1-abc", "cluster join kcore1-...")]
     // Objects of other tools, misspelled ones, and missing ones.
     [InlineData("get pods", "get vms")]

@@ -95,7 +95,7 @@ public sealed class NetavarkPluginTests
             call.Output!.Write("""{"cniVersion":"1.0.0","code":999,"msg":"cannot set hostport"}"""u8);
             return 1;
         });
-        Assert.Equal((1, "ports were not published: cannot set hostport"), (code, (string?)result!["error"]));
+        Assert.Equal((1, "ports were not forwarded: cannot set hostport"), (code, (string?)result!["error"]));
         Assert.Equal("DELETE /v1/nics/private/web", daemon.Requests[^1]);
     }
 

@@ -193,7 +193,7 @@ public sealed class OutputTests
             Allowed UDP ports: (none)
             Uplink:            eth0.120 on eth0
             VLAN router:       none: guests reach the outside by the default route of the host
-            Published ports:   1
+            Forwarded ports:   1
               10.0.0.1:80/tcp -> web:8080
             DHCP range:        10.40.0.100 - 10.40.0.199
             MTU:               1500
@@ -246,8 +246,8 @@ public sealed class OutputTests
 
         Assert.Contains(
             """
-            Members:   2, 1 alive, 1 drained
-              node-a   10.0.0.1         alive, drained
+            Members:   2, 1 alive, 1 in maintenance mode
+              node-a   10.0.0.1         alive, in maintenance mode
               node-bb  10.0.0.2         dead
             VMs:       5, 1 failed, 4 running
             """,

@@ -102,7 +102,7 @@ public sealed class ScheduleCommandTests : IDisposable
 
         kctl.Invoke(daemon.Path, "status");
 
-        Assert.Contains("nightly: last backup 3h ago, last copy 3d ago\n  new: no backup of all VMs yet\n", kctl.Out, StringComparison.Ordinal);
+        Assert.Contains("nightly: last backup 3h ago, last offsite copy 3d ago\n  new: no backup of all VMs yet\n", kctl.Out, StringComparison.Ordinal);
     }
 
     [Theory]

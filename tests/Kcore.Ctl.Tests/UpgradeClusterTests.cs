@@ -35,7 +35,9 @@ public sealed class UpgradeClusterTests
         _moves = false;
         Expect(ExitCode.TimedOut, "install b, install c, install a, drain b", "--reboot");
         Assert.StartsWith(
-            "would drain node b\nwould reboot node b\nwould refill node b\n", Expect(ExitCode.Done, "", "--reboot", "--dry-run"), StringComparison.Ordinal);
+            "would drain node b\nwould reboot node b\nwould end the maintenance mode of node b\n",
+            Expect(ExitCode.Done, "", "--reboot", "--dry-run"),
+            StringComparison.Ordinal);
     }
 
     [Fact]

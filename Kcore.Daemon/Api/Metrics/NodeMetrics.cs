@@ -125,7 +125,8 @@ internal sealed class NodeMetrics(
         text.Counter("kcore_kernel_repairs_total", "Kernel objects that were repaired after a change by another program.", new Sample(kernel.Repairs));
         text.Gauge("kcore_kernel_fights", "Kernel objects whose repair another program keeps reverting.", new Sample(kernel.Fights.Length));
         text.Gauge("kcore_firewall_blocks", "Firewall rules of other programs that drop traffic of guests.", new Sample(pass.Blocks.Length));
-        text.Gauge("kcore_reconcile_duration_seconds", "Duration of the last comparison with the kernel, with its repairs.", new Sample(pass.Took.TotalSeconds));
+        text.Gauge(
+            "kcore_reconcile_duration_seconds", "Duration of the last comparison with the kernel, with its repairs.", new Sample(pass.Took.TotalSeconds));
         text.Gauge(
             "kcore_reconcile_age_seconds",
             "Time since the last comparison with the kernel; no value before the first.",

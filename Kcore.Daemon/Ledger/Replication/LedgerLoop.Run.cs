@@ -116,7 +116,7 @@ public sealed partial class LedgerLoop<TResult, TChange>
             Act(ready);
             if (_node.Fault == RaftFault.Corrupt && _fault == LedgerFault.None)
             {
-                Fail(LedgerFault.StoreCorrupt, "The leader has proof that this node's log lost data that it had acknowledged.");
+                Fail(LedgerFault.StoreCorrupt, "The leader has proof that this node's Raft log lost data that it had acknowledged.");
                 LedgerLoopLog.StoreCorrupt(_logger);
             }
 

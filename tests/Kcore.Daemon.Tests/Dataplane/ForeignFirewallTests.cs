@@ -126,7 +126,10 @@ public sealed class ForeignFirewallTests
     [InlineData("table ip mine { chain i { type filter hook input priority 0; udp dport 50000-52000 drop; } }", "WireGuard packets from other nodes (UDP 51821): dropped by rule N of chain i in table ip mine (hook input, owner unknown); nft insert rule ip mine i udp dport 51821 accept")]
     [InlineData("table ip mine { chain f { type filter hook forward priority 0; ip saddr 10.99.0.0-10.99.1.255 drop; } }", "guests of kbr-lan to the outside: dropped by rule N of chain f in table ip mine (hook forward, owner unknown); nft insert rule ip mine f iifname \"kbr-lan\" oifname \"eth0\" accept")]
     [InlineData("table ip mine { chain i { type filter hook input priority 0; udp dport 67 drop; } }", "DHCP requests of guests of kbr-lan (UDP 67): dropped by rule N of chain i in table ip mine (hook input, owner unknown); nft insert rule ip mine i iifname \"kbr-lan\" accept")]
-    [InlineData("table ip mine { chain f { type filter hook forward priority 0; ct state new ip daddr 10.99.0.0/24 tcp dport 80 drop; } }", "port 8080/tcp of 192.0.2.11, published to a guest of kbr-lan: dropped by rule N of chain f in table ip mine (hook forward, owner unknown); nft insert rule ip mine f iifname \"eth0\" oifname \"kbr-lan\" accept")]
+    [InlineData(
+        "table ip mine { chain f { type filter hook forward priority 0; ct state new ip daddr 10.99.0.0/24 tcp dport 80 drop; } }",
+        "port 8080/tcp of 192.0.2.11, forwarded to a guest of kbr-lan: dropped by rule N of chain f in table ip mine (hook forward, owner unknown); "
+            + "nft insert rule ip mine f iifname \"eth0\" oifname \"kbr-lan\" accept")]
     public async Task Rules_about_the_addresses_of_the_mesh_of_nodes_and_of_guests_are_found(string rules, string expected) => Assert.Equal(
         expected,
         System.Text.RegularExpressions.Regex.Replace(Assert.Single(await BlocksAsync(rules, of: Several)).ToString(), @"rule \d+", "rule N", System.Text.RegularExpressions.RegexOptions.NonBacktracking));
@@ -153,7 +156,8 @@ public sealed class ForeignFirewallTests
     [SkippableTheory]
     [InlineData("udp dport 7001 drop;", "gossip from other nodes (UDP 7001): dropped by rule N of chain i in table inet site (hook input, owner unknown); nft insert rule inet site i udp dport 7001 accept")]
     [InlineData("ip saddr 192.0.2.0/24 tcp dport 7001 reject;", "gossip streams from other nodes (TCP 7001): dropped by rule N of chain i in table inet site (hook input, owner unknown); nft insert rule inet site i tcp dport 7001 accept")]
-    [InlineData("tcp dport 7002 drop;", "streams of the log from other nodes (TCP 7002): dropped by rule N of chain i in table inet site (hook input, owner unknown); nft insert rule inet site i tcp dport 7002 accept")]
+    [InlineData("tcp dport 7002 drop;", "streams of the Raft log from other nodes (TCP 7002): dropped by rule N of chain i in table inet site (hook input, "
+        + "owner unknown); nft insert rule inet site i tcp dport 7002 accept")]
     [InlineData("tcp dport 7946-7947 drop; udp dport 7002 drop; ip saddr 198.51.100.0/24 drop;", "")]
     public async Task Rules_that_drop_what_the_daemons_send_each_other_are_found_at_the_configured_ports(string rules, string expected)
     {

@@ -34,7 +34,7 @@ public sealed class MoveCheckTests
     {
         Refuses(ErrorCode.Unavailable, "not heard", Prod(target: MemberStatus.Dead));
         Refuses(ErrorCode.FailedPrecondition, "VXLAN is disabled on node node-b", Prod(more: Node(B, disabled: true)));
-        Refuses(ErrorCode.FailedPrecondition, "drained", Prod(more: Entry(B, FactKeys.Node, FactKind.Node, FactCodec.Encode(
+        Refuses(ErrorCode.FailedPrecondition, "in maintenance mode", Prod(more: Entry(B, FactKeys.Node, FactKind.Node, FactCodec.Encode(
             new NodeFact("node-b", IPAddress.Parse("192.0.2.11"), false, "0.1.0", 1500, "eth0", false, Drained: true)))));
         Refuses(ErrorCode.FailedPrecondition, "not ready on node node-b", Prod(state: ObjectState.Failed));
         Assert.Equal(ErrorCode.NotFound, Assert.Throws<RefusedException>(() => MoveCheck.FindNode("node-x", Prod())).Problem.Code);

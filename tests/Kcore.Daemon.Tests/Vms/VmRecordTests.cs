@@ -145,7 +145,8 @@ public sealed class VmRecordTests : IDisposable
             PasswordHash = "!",
         };
         Assert.Equal(
-            "protection: off → on, with the copy on node-b; CPUs: 2 → 4; machine: pc-q35-7.2 → pc-q35-10.0; ISO files: none → rescue; boot: disk → iso; "
+            "high availability: off → on, with the replica on node-b; CPUs: 2 → 4; machine: pc-q35-7.2 → pc-q35-10.0; ISO files: none → rescue; boot: "
+                + "disk → iso; "
                 + "desired state: running → stopped; password: none → removed",
             ChangeText.Of(ChangedSettings.Of(
                 before, after, ["copyOn", "cpu", "restart", "machine", "isos", "boot", "desiredState", "password"], _ => "node-b")));

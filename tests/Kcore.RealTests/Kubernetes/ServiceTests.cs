@@ -3,7 +3,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.RealTests.Kubernetes;
 
-/// <summary>Kubernetes on a routed network, set up as docs/containers.md says. The two hosts with Debian 13 are its nodes.</summary>
+/// <summary>Kubernetes on a routed network, set up as docs/guide/containers.md says. The two hosts with Debian 13 are its nodes.</summary>
 public sealed class ServiceTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
     private const string PodRange = "10.244.0.0/16", Image = "kcore.test/witness:1";

@@ -69,7 +69,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await RefusedAsync(leaver, 4, "Next: kctl node leave\n", "node", "reset");
 
         (await leaver.KctlAsync("node", "drain")).OrThrow();
-        await RefusedAsync(leaver, 4, "is drained", "attach", "nic", "px", "--network", network.Name);
+        await RefusedAsync(leaver, 4, "is in maintenance mode", "attach", "nic", "px", "--network", network.Name);
 
         // No other node can take its vote, so the drain moves only the leadership.
         await Until.SeenAsync(TimeSpan.FromSeconds(60), "another node leads three voters", async () =>

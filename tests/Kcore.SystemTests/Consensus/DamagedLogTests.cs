@@ -38,7 +38,8 @@ public sealed class DamagedLogTests(ITestOutputHelper output)
 
             string[] degraded = [.. (await node.StatusAsync()).Degraded];
             string check = await LogCheckAsync(node);
-            return check.Contains(Path.GetDirectoryName(segment)!, StringComparison.Ordinal) && degraded.Any(d => d.StartsWith("this node's log has stopped: ", StringComparison.Ordinal))
+            return check.Contains(Path.GetDirectoryName(segment)!, StringComparison.Ordinal)
+                && degraded.Any(d => d.StartsWith("this node's Raft log has stopped: ", StringComparison.Ordinal))
                 ? null : $"{check}; {string.Join("; ", degraded)}";
         });
         output.WriteLine(await LogCheckAsync(node));

@@ -4,7 +4,7 @@ using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Containers;
 
-/// <summary>Debian's Docker on booted hosts, configured as in docs/containers.md.</summary>
+/// <summary>Debian's Docker on booted hosts, configured as in docs/guide/containers.md.</summary>
 public sealed class DockerTests(InstalledCluster cluster) : HostsTest(cluster), IClassFixture<InstalledCluster>
 {
     private const string Fixed = "10.250.0.50", Programs = "/usr:/usr:ro", Hanging = "/run/systemd/system/kcored.service.d";

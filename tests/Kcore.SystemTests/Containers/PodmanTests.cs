@@ -7,7 +7,7 @@ using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Containers;
 
-/// <summary>Debian's podman on booted hosts, configured as in docs/containers.md.</summary>
+/// <summary>Debian's podman on booted hosts, configured as in docs/guide/containers.md.</summary>
 public abstract class PodmanTests(InstalledCluster cluster) : HostsTest(cluster)
 {
     private protected const string Programs = "/usr:/usr:ro";

@@ -37,7 +37,7 @@ public sealed class PublishedPortTests(ITestOutputHelper output)
 
         // The port is taken on both hosts, and the answer names the owner and a free port.
         KctlResult taken = await b.KctlAsync("create", "network", "lab", "--gateway-ip", "10.91.0.1", "--publish", $"{Port}:x:80");
-        Assert.Contains($"port {Port}/tcp of {b.Address} is published by network 'shop'", taken.Stderr, StringComparison.Ordinal);
+        Assert.Contains($"port {Port}/tcp of {b.Address} is forwarded by network 'shop'", taken.Stderr, StringComparison.Ordinal);
         Assert.Contains("--publish 444:x:80", taken.Stderr, StringComparison.Ordinal);
 
         Guest moved = await lan.MoveAsync(b, web, a);

@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
-/// <summary>Checks the table "When the host, the daemon or a unit stops" of docs/vm-hosts.md, with a plain and a protected VM on one host.</summary>
+/// <summary>Checks the table "When the host, the daemon or a unit stops" of docs/reference/vms.md, with a plain and a protected VM on one host.</summary>
 public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) : HostsTest(cluster), IClassFixture<VmHosts>
 {
     private const string Plain = "web-01";

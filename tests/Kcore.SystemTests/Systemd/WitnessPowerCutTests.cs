@@ -9,7 +9,7 @@ using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Systemd;
 
-/// <summary>Two servers and a witness, installed as <c>docs/witness.md</c> says. A host without power loses what it has not flushed.</summary>
+/// <summary>Two servers and a witness, installed as <c>docs/guide/high-availability.md</c> says. A host without power loses what it has not flushed.</summary>
 [Trait("Category", "slow")]
 public sealed class WitnessPowerCutTests(ITestOutputHelper output)
 {
@@ -41,7 +41,7 @@ public sealed class WitnessPowerCutTests(ITestOutputHelper output)
         await CutAsync(first, survivor: second);
 
         Assert.Contains("voter,witness", await witness.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
-        Assert.Contains($"the copy of VM {Vm}", (await first.TryAsync("kctl", "node", "install", "--witness")).Stderr, StringComparison.Ordinal);
+        Assert.Contains($"the replica of VM {Vm}", (await first.TryAsync("kctl", "node", "install", "--witness")).Stderr, StringComparison.Ordinal);
         await ProtectedAsync(second);
         await witness.RunAsync("kctl", "node", "install", "--witness=false");
         await witness.RunAsync("kctl", "attach", "nic", "box", "--network", "private");

@@ -19,7 +19,7 @@ public sealed class CopyUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         await using Browser page = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         page.Go("vms/twin");
         await page.SeesAsync("Hypervisor");
-        page.Press("Copy");
+        page.Press("Clone");
         page.Fill("name", "twin");
         page.Submit();
         await page.SeesInAsync("dialog [role=alert]", "'twin'");
@@ -28,7 +28,7 @@ public sealed class CopyUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Submit();
         await page.SeesAsync("twin-2.vms.kcore.internal");
         await page.SeesInAsync("#facts", $"Node {Nodes.B.Name}");
-        await page.SeesInAsync("#events", $"on {Nodes.A.Name}, web page)");
+        await page.SeesInAsync("#events", $"on {Nodes.A.Name}, web UI)");
 
         page.Go($"nodes/{Nodes.B.Name}");
         page.Press("Week");
@@ -40,7 +40,7 @@ public sealed class CopyUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Press("Move");
         page.Fill("to", Nodes.C.Name);
         page.Submit();
-        await page.SeesInAsync("main table", "copy VM twin to twin-2 done");
+        await page.SeesInAsync("main table", "clone VM twin to twin-2 done");
         Assert.Empty(page.Errors());
         page.CloseTab();
         await Until.SeenAsync(Browser.Patience, "both VMs run on the third node", async () =>

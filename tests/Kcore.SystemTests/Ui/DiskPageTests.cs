@@ -125,7 +125,7 @@ public sealed class DiskPageTests
         await ChangedAsync(
             cluster,
             """POST /v1/vms {"name":"win","cpu":2,"memoryBytes":2147483648,"nics":[{"network":"private"}],"os":"windows","firmware":"uefi","targetNode":"host-000","isos":[{"image":"/srv/win.iso"},{"image":"/srv/virtio.iso"}],"disks":[{"name":"data","sizeBytes":2147483648}]}""");
-        await browser.SeesAsync("Screen of win");
+        await browser.SeesAsync("VNC console of win");
 
         // What belongs to another choice is not sent.
         browser.Go("vms");

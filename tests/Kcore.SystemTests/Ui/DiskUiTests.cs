@@ -33,7 +33,7 @@ public sealed class DiskUiTests(VmNodes nodes, ITestOutputHelper output) : VmTes
         page.Fill("diskName1", "data");
         page.Fill("diskSize1", "1");
         page.Submit();
-        await page.SeesAsync($"Screen of {Name}", Long);
+        await page.SeesAsync($"VNC console of {Name}", Long);
         VmDetail created = await DetailAsync();
         Assert.Equal(("windows", iso, 64L << 30), (created.Spec!.Os, created.Spec.Isos?.Single().Image, created.Summary.DiskBytes));
         (await Nodes.A.KctlAsync("stop", "vm", Name, "--force")).OrThrow();

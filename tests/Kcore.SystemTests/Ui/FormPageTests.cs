@@ -99,8 +99,8 @@ public sealed class FormPageTests
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 2);
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
         browser.Go("networks/private");
-        await browser.SeesInAsync("#ports", "8080 all nodes vm-000-00 80 Unpublish 8081 all nodes web-1 matches no guest 80");
-        browser.Press("Publish a port");
+        await browser.SeesInAsync("#ports", "8080 all nodes vm-000-00 80 Stop forwarding 8081 all nodes web-1 matches no guest 80");
+        browser.Press("Forward a port");
         browser.Fill("nic", "vm-0");
         await browser.SeesAsync("No guest matches vm-0.");
 
@@ -128,7 +128,7 @@ public sealed class FormPageTests
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
         browser.Go("backups");
-        await browser.SeesInAsync("#schedule-nightly", "Keeps all backups VM State Last success Backups");
+        await browser.SeesInAsync("#schedule-nightly", "Retention all backups VM State Last success Backups");
         await browser.CreateAsync();
         browser.Fill("name", "daily");
         browser.Fill("to", "/mnt/other");

@@ -208,7 +208,7 @@ public sealed class PageTests
         await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
         await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
         browser.Go("groups/db");
-        await browser.SeesAsync("There is no group web");
+        await browser.SeesAsync("There is no firewall group web");
         await browser.SeesAsync(MadeUpCluster.Hostile);
         browser.Press("Allow 192.0.2.7:22");
         await ChangedAsync(cluster, """POST /v1/groups?update=true {"name":"db","members":["vm-000-*"],"allow":["web:5432","front","192.0.2.7:22"]}""");
@@ -299,7 +299,7 @@ public sealed class PageTests
         }
 
         foreach ((string page, string action) in ((string, string)[])[
-            ("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("vms/vm-000-00", "Copy"), ("disks", "Delete")])
+            ("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("vms/vm-000-00", "Clone"), ("disks", "Delete")])
         {
             browser.Go(page);
             browser.Press(action);

@@ -61,7 +61,7 @@ public sealed class StatePageTests
         browser.Go("vms/vm-000-00");
         await browser.SeesInAsync("#facts", "Memory 192 MiB (256 MiB after restart)");
         await browser.SeesInAsync("#facts", "Address 10.0.0.2");
-        await browser.SeesInAsync("#events", "host-003: VM vm-000-00 was taken over (by root on host-000, web page)");
+        await browser.SeesInAsync("#events", "host-003: VM vm-000-00 was taken over (by root on host-000, web UI)");
         await browser.SeesInAsync("#reach", "group db web:5432, front group front db:80 port 8080 of all nodes everybody, to port 80");
         await browser.FindsAsync("#load svg");
         await browser.FitsAsync(1280, "first-screen");
@@ -75,14 +75,14 @@ public sealed class StatePageTests
         browser.Press("Roll back");
         await browser.SeesAsync("The disk disk0 shrinks from 10 GiB to 5.0 GiB.");
         browser.Cancel();
-        browser.Press("Copy");
+        browser.Press("Clone");
         browser.Fill("snapshot", "before-upgrade");
         browser.Submit();
         await ChangedAsync(cluster, """POST /v1/vms/vm-000-00/copy {"name":"vm-000-00-copy","snapshot":"before-upgrade","targetNode":"host-000"}""");
         await browser.SeesInAsync("main h1", "vm-000-00-copy");
         browser.Go("vms/off");
         await browser.SeesAsync("not while it is stopped");
-        await browser.SeesAsync("Snapshots are not copied.");
+        await browser.SeesAsync("Snapshots are not replicated.");
 
         // A VM whose node does not answer may still run.
         browser.Go("vms/vm-002-00");
@@ -115,7 +115,7 @@ public sealed class StatePageTests
 
         browser.Go("nodes/host-000");
         await browser.SeesInAsync("#drained", "2 VMs are still on this node Move them vm-000-00, vm-000-01");
-        await browser.SeesInAsync("#facts", "Processors 16 Memory 64 GiB of 64 GiB free, 4.0 GiB given to VMs");
+        await browser.SeesInAsync("#facts", "CPUs 16 Memory 64 GiB of 64 GiB free, 4.0 GiB given to VMs");
         await browser.SeesAsync("Traffic of guests");
         browser.Press("Move them");
         await ChangedAsync(cluster, """POST /v1/node/drain?targetNode=host-000 {"undo":false,"move":true}""");

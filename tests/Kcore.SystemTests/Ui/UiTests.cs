@@ -130,7 +130,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         // The overview shows the events of all hosts.
         a.Go("overview");
         await a.SeesAsync("on request");
-        await a.SeesInAsync("#events", $"on {Nodes.A.Name}, web page)");
+        await a.SeesInAsync("#events", $"on {Nodes.A.Name}, web UI)");
         Assert.Matches($"VM {vm.Name} was (killed|shut down) on request", a.Text());
         a.Go($"console/{vm.Name}");
         await a.SeesAsync("does not run");
@@ -173,8 +173,8 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         a.Go("tasks?tasks=drain");
         await a.SeesInAsync("tbody tr", " done ");
         a.Go($"nodes/{Nodes.C.Name}");
-        await a.SeesAsync("The node is drained, and has no VMs.");
-        a.Press("End the drain");
+        await a.SeesAsync("The node is in maintenance mode, and has no VMs.");
+        a.Press("End maintenance mode");
         await a.SeesAsync("Virtual machines (2)");
         a.Submit();
         await Until.SeenAsync(Long, "both VMs have returned", async () =>
@@ -304,15 +304,15 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         (await Nodes.A.KctlAsync("create", "network", "behind", "--type", "nat", "--gateway-ip", "10.97.0.1/24")).OrThrow();
         await using Browser a = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         a.Go("networks/behind");
-        await a.SeesAsync("Publish a port");
-        a.Press("Publish a port");
+        await a.SeesAsync("Forward a port");
+        a.Press("Forward a port");
         a.Fill("port", "8080");
         a.Fill("nic", "web-01");
         a.Fill("to", "80");
         a.Submit();
         await a.SeesInAsync("#ports", "web-01 matches no guest 80");
         Assert.Contains("8080/tcp -> web-01:80", (await Nodes.A.KctlAsync("describe", "network", "behind")).Stdout, StringComparison.Ordinal);
-        a.Press("Unpublish");
+        a.Press("Stop forwarding");
         await a.SeesAsync("Other computers cannot reach the guests");
         (await Nodes.A.KctlAsync("delete", "network", "behind")).OrThrow();
 

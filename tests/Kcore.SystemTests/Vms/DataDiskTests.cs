@@ -73,7 +73,7 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
             KctlResult offline = (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name, "--offline"], MovePatience)).OrThrow();
             Output.WriteLine(offline.ToString());
             Assert.Contains($"node {Nodes.C.Name} has no storage 'fast'", offline.Stderr, StringComparison.Ordinal);
-            Assert.Contains($"kept disks stay on node {Nodes.B.Name}: carrier-old", offline.Stderr, StringComparison.Ordinal);
+            Assert.Contains($"detached disks stay on node {Nodes.B.Name}: carrier-old", offline.Stderr, StringComparison.Ordinal);
             await vm.ServesAsync(Nodes.Guest, VmTimes.Boot);
             await SeesAsync(vm, "data", "1024 MiB: one");
             await SeesAsync(vm, "log", "2048 MiB: two");

@@ -66,7 +66,7 @@ public sealed class DiskSafetyTests(ITestOutputHelper output)
 
         c.B.Start();
 
-        await StatusSaysAsync(c.B, "VM db has a kept disk");
+        await StatusSaysAsync(c.B, "VM db has a detached disk");
         Assert.Equal(["after the takeover"], KeptOn(c.B));
         await IsAsync(c.A, "db", "Stopped");
     });

@@ -30,6 +30,6 @@ public sealed class FailoverReportTests(ITestOutputHelper output)
             (await c.A.EventsAsync()).Any(e => e.Type == "VmSnapshotsKept") ? null : "not yet");
 
         Assert.Empty((await c.A.EventsAsync()).Where(e => e.Type == "VmFailed").Select(e => e.Message));
-        Assert.Contains("snapshots are not copied", protecting.Stderr, StringComparison.Ordinal);
+        Assert.Contains("snapshots are not replicated", protecting.Stderr, StringComparison.Ordinal);
     });
 }

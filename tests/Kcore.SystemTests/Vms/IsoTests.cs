@@ -38,7 +38,7 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
         await using (Browser page = await Browser.OpenAsync(Nodes.B.Socket, Nodes.B.Directory))
         {
             page.Go("vms/setup");
-            page.Press("Screen");
+            page.Press("VNC console");
             await page.FindsAsync(".screen canvas");
             await Until.SeenAsync(Browser.Patience, "the page shows the screen", () => Task.FromResult(page.Run(
                 """

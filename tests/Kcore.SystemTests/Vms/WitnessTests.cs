@@ -44,7 +44,7 @@ public sealed class WitnessTests(ITestOutputHelper output)
             // The setting must not take its copy from the VM.
             await owner.TerminateAsync();
             owner.Start(VmNodes.BiosSettings with { Extra = ["--witness"] });
-            await StatusSaysAsync(owner, $"in use when kcored started: the copy of VM {Vm}");
+            await StatusSaysAsync(owner, $"in use when kcored started: the replica of VM {Vm}");
             await ProtectedAsync(other, Vm);
         });
     }

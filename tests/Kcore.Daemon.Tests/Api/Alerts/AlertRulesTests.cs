@@ -47,7 +47,7 @@ public sealed class AlertRulesTests
     [Fact]
     public void A_dead_node_is_one_problem_with_its_consequences()
     {
-        var copy = new FindingInfo("vms", "warning", "VM db is not protected: node n3 with its copy does not answer");
+        var copy = new FindingInfo("vms", "warning", "VM db is not protected: node n3 with its replica does not answer");
         _dead = ["n3"];
         Pass(60, copy, new FindingInfo("catalog", "failure", "the catalog differs from that of n3 since 4.0 s"));
         _dead = [];

@@ -43,7 +43,7 @@ public sealed class DrainMovesTests : IVmMover
         Problem problem = (await EndOfAsync(Start(new DrainRequest()))).Problem!;
 
         Assert.Equal(["db to any, draining"], _moves);
-        Assert.Equal("VM 'web': the drain of node node-a has ended", Assert.Single(problem.Details));
+        Assert.Equal("VM 'web': node node-a has left maintenance mode", Assert.Single(problem.Details));
     }
 
     [Fact]

@@ -119,7 +119,7 @@ public sealed class GroupTests
 
         ChangeReceipt created = await groups.CreateAsync(Db, updates: false, isDry: false, default);
         Assert.Equal(("created", "Group", "db"), (created.Verb, created.Kind, created.Name));
-        Assert.Equal("group 'web' does not exist yet, so the rule web:5432 admits nobody", Assert.Single(created.Warnings!.Value));
+        Assert.Equal("firewall group 'web' does not exist yet, so the rule web:5432 admits nobody", Assert.Single(created.Warnings!.Value));
         Assert.Equal("unchanged", (await groups.CreateAsync(Db, updates: false, isDry: false, default)).Verb);
         Assert.Equal("would update", (await groups.CreateAsync(Db with { Allow = [] }, updates: true, isDry: true, default)).Verb);
         Assert.Equal(ErrorCode.AlreadyExists, (await Assert.ThrowsAsync<RefusedException>(() => groups.CreateAsync(Db with { Allow = [] }, updates: false, isDry: false, default))).Problem.Code);
@@ -147,7 +147,7 @@ public sealed class GroupTests
         await node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count == 1, default).WaitAsync(TimeSpan.FromSeconds(30));
 
         Problem problem = (await Assert.ThrowsAsync<RefusedException>(() => node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, default))).Problem;
-        Assert.Equal((ErrorCode.FailedPrecondition, "node node-old runs version 0.0.9, which does not know groups"), (problem.Code, problem.Message));
+        Assert.Equal((ErrorCode.FailedPrecondition, "node node-old runs version 0.0.9, which does not know firewall groups"), (problem.Code, problem.Message));
 
         // A node of a later version knows groups, but not all of their rules.
         await node.Cluster.PutAsync([FactCodec.Publish(new NodeFact("node-old", IPAddress.Loopback, false, "0.1.1", 1500, "lo", false) { Level = Group.Level })], default);

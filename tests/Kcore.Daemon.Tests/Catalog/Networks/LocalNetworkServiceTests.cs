@@ -88,7 +88,7 @@ public sealed class LocalNetworkServiceTests : IAsyncLifetime
         await RefusedAsync(ErrorCode.FailedPrecondition, "eth9", Bridge("b", "eth9"));
         await RefusedAsync(ErrorCode.FailedPrecondition, "uplink of network 'office'", Bridge("b", "eth1"));
 
-        await RefusedAsync(ErrorCode.InvalidArgument, "a bridge network publishes no ports", Bridge("b", "eth1") with { Publish = ["1:a:1"] });
+        await RefusedAsync(ErrorCode.InvalidArgument, "a bridge network forwards no ports", Bridge("b", "eth1") with { Publish = ["1:a:1"] });
         await RefusedAsync(ErrorCode.InvalidArgument, "takes no uplink", Lan with { Name = "b", Uplink = "eth1" });
         await RefusedAsync(ErrorCode.NotFound, "node-x", Lan with { Name = "b", TargetNode = "node-x" });
 

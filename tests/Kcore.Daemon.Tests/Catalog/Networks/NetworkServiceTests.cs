@@ -373,20 +373,28 @@ public sealed class NetworkServiceTests : IAsyncLifetime
         await _service.CreateAsync(new CreateNetworkRequest { Name = "lan", GatewayIp = "10.99.0.1", Publish = ["8080:web:80"] }, updates: false, default);
         await _service.CreateAsync(Prod, updates: false, default);
 
-        await RefusedAsync(ErrorCode.AlreadyExists, "port 8080/tcp of 127.0.0.1 is published by network 'lan'", () => PublishAsync("8080:web-01:80"), "kctl publish 8081:web-01:80/tcp --network prod");
+        await RefusedAsync(
+            ErrorCode.AlreadyExists,
+            "port 8080/tcp of 127.0.0.1 is forwarded by network 'lan'",
+            () => PublishAsync("8080:web-01:80"),
+            "kctl publish 8081:web-01:80/tcp --network prod");
         using TcpListener program = new(IPAddress.Loopback, 0);
         program.Start();
         int taken = ((IPEndPoint)program.LocalEndpoint).Port;
         await RefusedAsync(ErrorCode.FailedPrecondition, $"port {taken}/tcp of 127.0.0.1 is in use by", () => PublishAsync($"{taken}:web-01:80"), $"(process {Environment.ProcessId})", "kctl publish ");
         await RefusedAsync(ErrorCode.NotFound, "node-x", () => PublishAsync("node-x:443:web-01:443"));
-        await RefusedAsync(ErrorCode.InvalidArgument, "an isolated network publishes no ports", () => _service.CreateAsync(Prod with { Isolated = true, Publish = ["443:web-01:443"] }, updates: true, default));
+        await RefusedAsync(
+            ErrorCode.InvalidArgument,
+            "an isolated network forwards no ports",
+            () => _service.CreateAsync(Prod with { Isolated = true, Publish = ["443:web-01:443"] }, updates: true, default));
 
         ChangeReceipt receipt = await PublishAsync("node-a:443:web-01:443", "53:dns:53/udp");
         Assert.Equal(("updated", "publish", null), (receipt.Verb, Assert.Single(receipt.Changes!.Value), receipt.Warnings));
 
         // The id of a node means the same as its name.
         Assert.Equal("unchanged", (await PublishAsync("node-a:443:web-01:443", $"{_node.Self.Id}:443:web-01:443", "53:dns:53/udp")).Verb);
-        await RefusedAsync(ErrorCode.AlreadyExists, "port 443/tcp is published twice", () => PublishAsync("node-a:443:web-01:443", $"{_node.Self.Id}:443:web-02:443"));
+        await RefusedAsync(
+            ErrorCode.AlreadyExists, "port 443/tcp is forwarded twice", () => PublishAsync("node-a:443:web-01:443", $"{_node.Self.Id}:443:web-02:443"));
         await RefusedAsync(ErrorCode.AlreadyExists, "'prod'", () => _service.CreateAsync(new CreateNetworkRequest { Name = "b", GatewayIp = "10.98.0.1", Publish = ["443:web:80"] }, updates: false, default), "kctl create network b");
 
         // A node with an older version does not publish the port.

@@ -45,7 +45,7 @@ public sealed class PortAddressTests
         NetworkSpec chosen = With(Web) with { ExternalIp = Office };
 
         NetworkConflictException refused = Assert.Throws<NetworkConflictException>(() => PortChecks.Check("other", chosen, null, Cluster(Web)));
-        Assert.Equal("port 8080/tcp of 198.51.100.1 is published by network 'prod'", refused.Message);
+        Assert.Equal("port 8080/tcp of 198.51.100.1 is forwarded by network 'prod'", refused.Message);
         PortChecks.Check("other", chosen, null, Cluster(Released));
     }
 

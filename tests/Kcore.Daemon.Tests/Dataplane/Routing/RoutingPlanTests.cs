@@ -66,7 +66,7 @@ public sealed class RoutingPlanTests
     }
 
     [Theory]
-    [InlineData(2, true, "the cluster's log has not assigned a subnet to this node yet")]
+    [InlineData(2, true, "the Raft log has not assigned a subnet to this node yet")]
     [InlineData(1, false, "every subnet of 10.244.0.0/16 belongs to another node")]
     public void A_node_without_a_subnet_is_pending_while_one_is_free(int subnetBits, bool isPending, string reason)
     {

@@ -34,7 +34,7 @@ public sealed class LedgerUpgradeTests
         {
             await using var old = new Run(files, isNewer: false);
             Assert.Equal((LedgerFault.TooOld, stopped), (old.Loop.Status.Fault, old.Loop.Status.AppliedIndex));
-            Assert.Contains($"Entry {stopped + 1} of the log", old.Loop.Status.FaultText, StringComparison.Ordinal);
+            Assert.Contains($"Entry {stopped + 1} of the Raft log", old.Loop.Status.FaultText, StringComparison.Ordinal);
             Assert.Contains("upgrade kcored on this node", old.Loop.Status.FaultText, StringComparison.Ordinal);
             Assert.NotEqual(RaftRole.Leader, old.Loop.Status.Role);
             Assert.Equal([1u], old.Attachments);
@@ -162,7 +162,7 @@ public sealed class LedgerUpgradeTests
             store.Write(new StorageBatch(1, new HardState(1, MemberId.None, 2), [new RaftEntry(3, 1, RaftEntryKind.Configuration, new byte[] { 2, 0 })], null));
         }
 
-        Assert.Contains("Entry 3 of the log", Assert.Throws<NewerVersionException>(() => RaftStore.Open(files, 2048)).Message, StringComparison.Ordinal);
+        Assert.Contains("Entry 3 of the Raft log", Assert.Throws<NewerVersionException>(() => RaftStore.Open(files, 2048)).Message, StringComparison.Ordinal);
     }
 
     private static MemoryFileLayer Founded()

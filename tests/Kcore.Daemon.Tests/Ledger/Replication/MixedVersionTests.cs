@@ -96,7 +96,7 @@ public sealed class MixedVersionTests
         public const string Unknown = "the leader does not know this";
 
         public ApplyOutcome<LedgerResult, LedgerChange> Apply(ulong index, ReadOnlyMemory<byte> command) =>
-            command.Span.SequenceEqual(Added) ? throw new NewerVersionException($"Entry {index} of the log") : inner.Apply(index, command);
+            command.Span.SequenceEqual(Added) ? throw new NewerVersionException($"Entry {index} of the Raft log") : inner.Apply(index, command);
 
         public bool TryRefuse(ReadOnlyMemory<byte> command, [MaybeNullWhen(false)] out LedgerResult refusal)
         {

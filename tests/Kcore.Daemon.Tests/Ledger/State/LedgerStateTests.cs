@@ -342,7 +342,7 @@ public sealed class LedgerStateTests
         state.Do(Commands.Pool(), 2);
         byte[] before = state.TakeSnapshot();
         NewerVersionException refused = Assert.Throws<NewerVersionException>(() => state.Apply(3, command));
-        Assert.Contains("Entry 3 of the log", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("Entry 3 of the Raft log", refused.Message, StringComparison.Ordinal);
         Assert.Contains("upgrade kcored on this node", refused.Message, StringComparison.Ordinal);
         Assert.Equal(before, state.TakeSnapshot());
 

@@ -48,7 +48,7 @@ public sealed class DiskReaderTests : IAsyncLifetime
 
         Problem refusal = await RefusalAsync(_jobs.BeginAsync(_vm.Name, Job.Resize, CancellationToken.None));
 
-        Assert.Contains("cannot be enlarged while they are read", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("cannot be resized while they are read", refusal.Message, StringComparison.Ordinal);
         Assert.Equal((ErrorCode.FailedPrecondition, "kctl describe vm web-01"), (refusal.Code, refusal.Next));
         read.SetResult();
         await reading;
@@ -61,7 +61,7 @@ public sealed class DiskReaderTests : IAsyncLifetime
         int begun = 0;
         using (await _jobs.BeginAsync(_vm.Name, Job.Resize, CancellationToken.None))
         {
-            Assert.Contains("is being enlarged", (await RefusalAsync(ReadAsync())).Message, StringComparison.Ordinal);
+            Assert.Contains("is being resized", (await RefusalAsync(ReadAsync())).Message, StringComparison.Ordinal);
         }
 
         await ReadAsync();

@@ -68,7 +68,7 @@ public sealed class DiskCommandTests
 
             Assert.All(
                 await Task.WhenAll(resizes.Select(bench.TryAsync)),
-                refused => Assert.Contains("cannot be enlarged while they are read", refused.Stderr, StringComparison.Ordinal));
+                refused => Assert.Contains("cannot be resized while they are read", refused.Stderr, StringComparison.Ordinal));
             Assert.Equal((8 << 20, VmBench.DiskBytes), await SizesAsync(bench));
         }
 

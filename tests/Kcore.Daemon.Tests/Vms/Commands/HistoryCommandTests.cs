@@ -55,7 +55,7 @@ public sealed class HistoryCommandTests
             bench,
             "VM db was rolled back to snapshot one; disk 'disk0' has 16 MiB again instead of 32 MiB; disk 'data' has 8.0 MiB again instead of 16 MiB; "
                 + @"its previous state is snapshot before-rollback-\w+",
-            "VmCreated .* VM copy was copied from db/one to node node-a",
+            "VmCreated .* VM copy was cloned from db/one to node node-a",
             @"VmCreated .* VM old was restored on node node-a from backup db/\S+");
         Assert.Contains(" CREATED ", (await bench.RunAsync("get snapshots -o wide")).Stdout, StringComparison.Ordinal);
     }
@@ -77,7 +77,7 @@ public sealed class HistoryCommandTests
         Assert.Contains("has ended already (done)", (await bench.RunAsync($"cancel task {tasks[0].Id}")).Stdout, StringComparison.Ordinal);
         Assert.Equal(3, (await bench.TryAsync("cancel task node-a-000000x")).ExitCode);
         await Until.SeenAsync("the status names the VM", async () => (await bench.TryAsync("status")).Stdout is var status
-            && status.Contains("warning: node node-a is drained, but VMs still run on it: db", StringComparison.Ordinal) ? null : status);
+            && status.Contains("warning: node node-a is in maintenance mode, but VMs still run on it: db", StringComparison.Ordinal) ? null : status);
     }
 
     [SkippableFact]

@@ -156,10 +156,10 @@ public sealed class RestoreCommandTests
         VmReceipt apart = (await bench.RunAsync($"restore vm --from {Directory.GetFiles(own, "*.yaml")[0]} --as test --network lab -o json"))
             .Read(ApiJson.Default.VmReceipt);
 
-        Assert.Contains("member of group 'web'", member.Stderr, StringComparison.Ordinal);
+        Assert.Contains("member of firewall group 'web'", member.Stderr, StringComparison.Ordinal);
         Assert.Equal("stopped", (await bench.DescribeAsync("web-01-test")).DesiredState);
         Assert.Equal(("Running", "lab"), (apart.Vm.State, Assert.Single(apart.Vm.Networks!.Value)));
-        Assert.Contains(apart.Warnings, w => w.Contains("rules of group 'web'", StringComparison.Ordinal));
+        Assert.Contains(apart.Warnings, w => w.Contains("rules of firewall group 'web'", StringComparison.Ordinal));
 
         // The group would close the ports of another guest.
         await bench.RunAsync("delete vm web-01 --force");
@@ -182,7 +182,7 @@ public sealed class RestoreCommandTests
 
         KctlResult check = await bench.TryAsync($"backup check db --from {folder}");
         Assert.NotEqual(0, check.ExitCode);
-        Assert.Contains($"1 of 2 backups of VM 'db' are damaged, and the latest whole one is {whole[0].Name}", check.Stderr, StringComparison.Ordinal);
+        Assert.Contains($"1 of 2 backups of VM 'db' are damaged, and the latest intact one is {whole[0].Name}", check.Stderr, StringComparison.Ordinal);
         Assert.Equal([false, true], (await ListAsync(bench, $"list --from {folder}/db")).Select(b => b.Damage is not null));
     }
 

@@ -110,7 +110,7 @@ public sealed class SetCommandTests
         await bench.RunAsync("create group front --member we* --allow any:443");
         await bench.RunAsync("create group back --member db --allow front");
         Assert.Matches(
-            "Groups: +1\n  front  allows any:443\nPublished: +1\n  private  18443:web:443/tcp\n    https://[0-9.]+:18443\n",
+            "Groups: +1\n  front  allows any:443\nForwarded: +1\n  private  18443:web:443/tcp\n    https://[0-9.]+:18443\n",
             (await bench.RunAsync("describe vm web")).Stdout);
 
         await bench.RunAsync("create network lab --type nat --gateway-ip 10.213.78.1 --wait");

@@ -192,7 +192,7 @@ public sealed class DiskStoreTests : IDisposable
 
         // A storage that was not mounted may come back with a disk of the same name.
         File.WriteAllText(Path.Combine(Directory.CreateDirectory(Path.Combine(_directories.Storages["fast"], "kept")).FullName, "db-data.raw"), Content);
-        Assert.Contains("2 kept disks", Assert.Throws<RefusedException>(() => _files.Kept.Find("db-data")).Message, StringComparison.Ordinal);
+        Assert.Contains("2 detached disks", Assert.Throws<RefusedException>(() => _files.Kept.Find("db-data")).Message, StringComparison.Ordinal);
     }
 
     [Fact]

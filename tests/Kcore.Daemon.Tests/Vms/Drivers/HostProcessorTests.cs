@@ -38,7 +38,7 @@ public sealed class HostProcessorTests
     public void The_features_that_both_hypervisors_name_decide()
     {
         HostProcessor host = HostProcessor.Parse(Amd64), guest = host with { GuestFeatures = ["md-clear", "vmx"] };
-        Assert.Equal("its processor lacks vmx", guest.Obstacle(host with { GuestFeatures = ["gds-no", "md-clear"] }));
+        Assert.Equal("its CPU lacks vmx", guest.Obstacle(host with { GuestFeatures = ["gds-no", "md-clear"] }));
         Assert.Null(guest.Obstacle(host with { GuestFeatures = ["gds-no", "md-clear", "vmx"] }));
         Assert.Null(guest.Obstacle(host));
     }
@@ -63,8 +63,8 @@ public sealed class HostProcessorTests
 
     [Theory]
     [InlineData("fpu sse2 avx512f", "fpu sse2 avx512f amx", "0x6000000", null)]
-    [InlineData("model\t\t: 85", "model\t\t: 79", "0x5003303", "its processor is another model (GenuineIntel 6 79 instead of GenuineIntel 6 85)")]
-    [InlineData("fpu sse2 avx512f", "fpu", "0x5003303", "its processor lacks avx512f, sse2")]
+    [InlineData("model\t\t: 85", "model\t\t: 79", "0x5003303", "its CPU is another model (GenuineIntel 6 79 instead of GenuineIntel 6 85)")]
+    [InlineData("fpu sse2 avx512f", "fpu", "0x5003303", "its CPU lacks avx512f, sse2")]
     [InlineData("fpu sse2 avx512f", "fpu sse2 avx512f", "0x5003302", "its microcode is older (0x5003302 instead of 0x5003303)")]
     public void A_running_guest_needs_all_features_of_its_processor(string text, string other, string microcode, string? obstacle) =>
         Assert.Equal(obstacle, HostProcessor.Parse(Amd64).Obstacle(HostProcessor.Parse(Amd64.Replace(text, other, StringComparison.Ordinal).Replace("0x5003303", microcode, StringComparison.Ordinal))));

@@ -59,11 +59,11 @@ public sealed class ProcessorChoiceTests
 
     [Fact]
     public void The_node_that_holds_the_others_back_is_named() =>
-        Assert.Equal("new VMs get the processor Haswell-v4, because old cannot run Icelake-Server-v10", Assert.Single(Cluster.Laggards()).Text);
+        Assert.Equal("new VMs get the CPU type Haswell-v4, because old cannot run Icelake-Server-v10", Assert.Single(Cluster.Laggards()).Text);
 
     [Theory]
     [InlineData("Haswell-v4", "GenuineIntel", null)]
-    [InlineData("Broadwell-v4", "GenuineIntel", "cannot run the processor type Broadwell-v4")]
+    [InlineData("Broadwell-v4", "GenuineIntel", "cannot run the CPU type Broadwell-v4")]
     [InlineData("Haswell-v4", "AuthenticAMD", "another vendor")]
     [InlineData(null, "GenuineIntel", "another model")]
     public void A_running_guest_moves_to_an_older_processor_that_can_run_its_model(string? model, string vendor, string? obstacle)

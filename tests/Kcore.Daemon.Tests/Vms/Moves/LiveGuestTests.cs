@@ -83,7 +83,7 @@ public sealed class LiveGuestTests
             (Launches.Full with { KvmFault = "no device" }, processor, "it has no KVM (no device)"),
             (Launches.Full with { Uefi = null }, processor, "it has no UEFI firmware"),
             (Launches.Full with { HasVhostNet = false }, processor, "it lacks /dev/vhost-net"),
-            (Launches.Full, processor with { Model = "b" }, "its processor is another model (b instead of a)"),
+            (Launches.Full, processor with { Model = "b" }, "its CPU is another model (b instead of a)"),
         ];
         Assert.All(refused, r =>
         {

@@ -59,7 +59,7 @@ public sealed class CopyPlacementTests
     {
         CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = level }), version: 2));
         Assert.Equal(
-            "VM 'web-01' cannot be protected: node node-c runs version 0.1.0, which keeps copies without labels",
+            "VM 'web-01' cannot be protected: node node-c runs version 0.1.0, which keeps replicas without labels",
             Assert.Throws<RefusedException>(() => CopyPlacement.Choose(Vm, A, new HashSet<NodeId>(), now)).Message);
     }
 
@@ -69,7 +69,7 @@ public sealed class CopyPlacementTests
         CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = 12 }), version: 2));
         VmPlacement.CheckTakesTpm(Vm, B, now);
         Assert.Equal(
-            "node node-c runs version 0.1.0 of Kcore, which cannot take the TPM of VM 'web-01' in a live move, a copy or a snapshot",
+            "node node-c runs version 0.1.0 of Kcore, which cannot take the TPM of VM 'web-01' in a live migration, a replica or a snapshot",
             Assert.Throws<RefusedException>(() => VmPlacement.CheckTakesTpm(Vm, C, now)).Message);
     }
 

@@ -15,7 +15,7 @@ public sealed class FailoverTextTests
     public void The_reason_says_where_the_VM_starts()
     {
         Assert.Equal("node node-a does not answer; the VM starts on node node-b in a few seconds", Reason(Claimed, B, C));
-        Assert.EndsWith("node node-b has taken the VM over", Reason(Claimed with { Owner = B, Copy = A }, B, C), StringComparison.Ordinal);
+        Assert.EndsWith("the VM has failed over to node node-b", Reason(Claimed with { Owner = B, Copy = A }, B, C), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -72,17 +72,17 @@ public sealed class OwnerRulesTests
         (ProtectionEvidence Evidence, string Reason)[] bad =
         [
             (good with { Row = null }, "does not know the VM"),
-            (good with { Row = Complete with { IsComplete = false } }, "does not count its copy"),
-            (good with { Row = Complete with { IsClaimed = true } }, "taking it over"),
+            (good with { Row = Complete with { IsComplete = false } }, "does not count its replica"),
+            (good with { Row = Complete with { IsClaimed = true } }, "failing over"),
             (good with { Peer = null }, "not in the cluster"),
             (good with { Peer = peer with { Epoch = peer.Epoch + 1 } }, "since the last start"),
             (good with { IsMirrored = false }, "do not reach node node-b"),
-            (good with { Peer = peer with { Status = MemberStatus.Suspect } }, "node node-b with its copy does not answer"),
+            (good with { Peer = peer with { Status = MemberStatus.Suspect } }, "node node-b with its replica does not answer"),
             (good with { Now = ProtectionVerdict.Recent }, "has not confirmed"),
             (good with { Confirmation = confirmation with { Obstacle = "no memory" } }, "no memory"),
-            (good with { IsGuarded = false }, "guard"),
+            (good with { IsGuarded = false }, "fencing"),
             (good with { Voters = [a, b, c with { Status = "dead" }] }, "node-c (dead)"),
-            (good with { Voters = [a] }, "no majority"),
+            (good with { Voters = [a] }, "no quorum"),
         ];
         Assert.All(bad, b => Assert.Contains(b.Reason, ProtectionVerdict.Doubt(b.Evidence), StringComparison.Ordinal));
     }

@@ -95,7 +95,8 @@ public sealed class ScheduleHistoryTests
         BackupFact failed = _made with { Repository = _copying.Repository, CopyFailed = failedAt, CopyFailure = "the repository has another password" };
 
         Assert.Equal(
-            "schedule 'nightly': the copy to sftp:far:/kcore failed on node node-b, and there is no complete copy: the repository has another password",
+            "schedule 'nightly': the offsite copy to sftp:far:/kcore failed on node node-b, and there is no complete offsite copy: "
+                + "the repository has another password",
             Assert.Single(FindingsOf(_copying, soon, failed)));
         Assert.Null(StateOf(_copying, soon, failed).Vms.Single().Copy.Node);
         Assert.Equal("node-b", StateOf(_copying, failedAt + ScheduleState.Retry, failed).Vms.Single().Copy.Node);
@@ -108,7 +109,7 @@ public sealed class ScheduleHistoryTests
         BackupFact stuck = _made with { Made = _due.AddDays(3), Repository = _copying.Repository, Copied = _due };
 
         Assert.Equal(
-            "schedule 'nightly': the copy to sftp:far:/kcore is late, and the last complete copy is of 2027-03-01 01:00 UTC",
+            "schedule 'nightly': the offsite copy to sftp:far:/kcore is late, and the last complete offsite copy is of 2027-03-01 01:00 UTC",
             Assert.Single(FindingsOf(_copying, _due.AddDays(3).AddHours(1), stuck)));
     }
 

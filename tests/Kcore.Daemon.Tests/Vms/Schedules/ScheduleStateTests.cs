@@ -79,7 +79,7 @@ public sealed class ScheduleStateTests
 
         BackupFact fact = ScheduledBackups.Made(made, _start, _start.AddHours(1), null)(new BackupFact("nightly", "web-01", "node-a"));
 
-        Assert.Equal((_start, "the new backup is whole, but older ones are damaged: /b/x.qcow2 is truncated"), (fact.Made, fact.Failure));
+        Assert.Equal((_start, "the new backup is intact, but older ones are damaged: /b/x.qcow2 is truncated"), (fact.Made, fact.Failure));
     }
 
     [Fact]
