@@ -1,0 +1,55 @@
+// Bundles the web UI. `node build.mjs DIRECTORY` writes each of its files there, compressed, as NAME.gz.
+
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { build } from "esbuild";
+
+/** @typedef {Record<string, Record<string, { operationId: string }>>} Paths */
+
+const [directory] = process.argv.slice(2);
+if (!directory) throw new Error("usage: node build.mjs DIRECTORY");
+
+/** @type {(path: string) => unknown} */
+const readJson = path => JSON.parse(readFileSync(path, "utf8"));
+
+/** Method and path of each operation of the API. */
+const routes = Object.fromEntries(Object.entries(/** @type {{ paths: Paths }} */ (readJson("openapi.json")).paths).flatMap(([path, methods]) =>
+  Object.entries(methods).map(([method, { operationId }]) => [operationId, [method.toUpperCase(), path]])));
+
+const { outputFiles, metafile } = await build({
+  entryPoints: { app: "src/main.tsx" },
+  outdir: "page",
+  entryNames: "[name]-[hash]",
+  bundle: true,
+  splitting: true,
+  format: "esm",
+  target: "es2022",
+  minify: true,
+  legalComments: "none",
+  loader: { ".woff2": "file" },
+  define: { ROUTES: JSON.stringify(routes) },
+  metafile: true,
+  write: false,
+  logLevel: "warning",
+});
+
+/** Returns the name, the version and the licence of each package that is in the bundle. */
+function licences() {
+  const packages = new Set(Object.keys(metafile.inputs).flatMap(path => /^node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []));
+  return [...packages].sort().map(folder => {
+    const { name, version, license } = /** @type {Record<string, string>} */ (readJson(join(folder, "package.json")));
+    const files = readdirSync(folder).filter(file => /^licen[cs]e/i.test(file));
+    if (files.length === 0) throw new Error(`${folder} has no licence`);
+    return [`${name} ${version} (${license})`, ...files.map(file => readFileSync(join(folder, file), "utf8").trim())].join("\n\n");
+  }).join(`\n\n${"-".repeat(80)}\n\n`);
+}
+
+const files = new Map(outputFiles.map(file => [basename(file.path), Buffer.from(file.contents)]));
+const index = readFileSync("src/index.html", "utf8")
+  .replace(/"app\.(js|css)"/g, (_, type) => `"${[...files.keys()].find(name => name.startsWith("app-") && name.endsWith(`.${type}`))}"`);
+files.set("index.html", Buffer.from(index)).set("icon.svg", readFileSync("src/icon.svg")).set("licences.txt", Buffer.from(`${licences()}\n`));
+
+rmSync(directory, { recursive: true, force: true });
+mkdirSync(directory, { recursive: true });
+for (const [name, content] of files) writeFileSync(join(directory, `${name}.gz`), gzipSync(content, { level: 9 }));

@@ -1,0 +1,27 @@
+import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
+import hooks from "eslint-plugin-react-hooks";
+import typescript from "typescript-eslint";
+
+export default defineConfig(
+  { ignores: ["bin", "obj"] },
+  js.configs.recommended,
+  typescript.configs.recommendedTypeChecked,
+  hooks.configs["recommended-latest"],
+  {
+    languageOptions: { parserOptions: { project: true } },
+    linterOptions: { reportUnusedDisableDirectives: "error" },
+    rules: {
+      "eqeqeq": "error",
+      "max-len": ["error", 159],
+      "max-lines": ["error", 300],
+      "no-eval": "error",
+      "no-undef": "off",
+      "react-hooks/exhaustive-deps": "error",
+      "@typescript-eslint/no-non-null-assertion": "error",
+
+      // User text must stay text.
+      "no-restricted-syntax": ["error", "[name=/^(innerHTML|outerHTML|insertAdjacentHTML|dangerouslySetInnerHTML)$/]"],
+    },
+  },
+);

@@ -1,0 +1,58 @@
+import { CircleAlert, TriangleAlert, X } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import { Refusal } from "../api/client";
+import type { Action } from "../api/types";
+import { Button, CopyButton } from "./Button";
+import { dismiss, notices } from "./notices";
+import { remedyOf, type Remedy } from "./remedy";
+
+/** A text for a shell, with a button that copies it. */
+export const Command = ({ text }: { text: string }) => <span class="command"><code>{text}</code><CopyButton text={text} what="the command" /></span>;
+
+/** The button for an action. Without one, it shows the command. */
+export function RemedyButton({ action, isPrimary }: { action: Action | undefined; isPrimary?: boolean }) {
+  const remedy = remedyOf(action);
+  if (remedy) return <Button kind={isPrimary ? "primary" : undefined} onClick={remedy.run}>{remedy.label}</Button>;
+  return action ? <Command text={action.command} /> : null;
+}
+
+function textOf(error: Error) {
+  return error.name === "TimeoutError" ? "kcored does not answer" : error instanceof TypeError ? `there is no connection to ${location.host}` : error.message;
+}
+
+/** A quiet failure is an old one, which screen readers do not announce. */
+interface FailureProps { error: Error; remedy?: Remedy | null; onRemedied?: () => void; isQuiet?: boolean }
+
+/** An error with its details, and its remedy as a button. */
+export function Failure({ error, remedy: own, onRemedied, isQuiet }: FailureProps) {
+  const { details = [], action, next } = error instanceof Refusal ? error.problem : {}, remedy = own === undefined ? remedyOf(action) : own;
+  return (
+    <div class="callout bad" role={isQuiet ? undefined : "alert"}>
+      <CircleAlert />
+      <div>
+        <strong class="sentence">{textOf(error)}</strong>
+        {details.map(line => <p key={line} class="sentence">{line}</p>)}
+        {remedy === undefined && next && <Command text={next} />}
+      </div>
+      {remedy && <Button onClick={async () => { await remedy.run(); onRemedied?.(); }}>{remedy.label}</Button>}
+    </div>
+  );
+}
+
+/** Something that the user may not expect. `action` is a button that helps. */
+export const Warning = ({ children, action }: { children: ComponentChildren; action?: ComponentChildren }) =>
+  <div class="callout warn"><TriangleAlert /><div>{children}</div>{action}</div>;
+
+export function Notices() {
+  return (
+    <section class="notices" aria-label="Results" aria-live="polite">
+      {notices.value.map(({ id, text, lines, error }) => (
+        <div class="notice" key={id}>
+          {error ? <Failure error={error} onRemedied={() => dismiss(id)} />
+            : <div><strong>{text}</strong>{lines.map(line => <Warning key={line}><p class="sentence">{line}</p></Warning>)}</div>}
+          <Button kind="plain" icon={X} label="Close the notice" onClick={() => dismiss(id)} />
+        </div>
+      ))}
+    </section>
+  );
+}

@@ -1,0 +1,3 @@
+// PLACEHOLDER: its owner replaces this file, and keeps its exports.
+import type { Schema, Vm } from "../../api/types";
+export const DataDisks = (_: { vm: Vm }) => <h1>DataDisks</h1>;

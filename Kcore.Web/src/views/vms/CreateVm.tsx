@@ -1,0 +1,134 @@
+import { Check, Folder, ShieldCheck } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { call, follow, type Report } from "../../api/client";
+import { networks, servers, servingNode } from "../../api/cluster";
+import { may } from "../../api/user";
+import { Button } from "../../kit/Button";
+import { Dialog, openDialog } from "../../kit/Dialog";
+import { Warning } from "../../kit/Failure";
+import { Checkbox, More, Row, Select, SizeField, SwitchRow, TextArea, TextField, useForm, type Bound } from "../../kit/Form";
+import { count, parseSize, words } from "../../kit/format";
+import { notify } from "../../kit/notices";
+import { href } from "../../kit/route";
+import { networkChoices } from "../networks/choices";
+import { UploadTile } from "../storage/UploadTile";
+import { obstacleTo } from "./HighAvailability";
+import { ImageField, useImages } from "./ImageField";
+import { BLANK, OWN, commandOf, requestOf, type NewVm } from "./newVm";
+import { ANY_NODE, useNodeChoices } from "./nodeChoices";
+import { systemOf } from "./vm";
+
+/** The browser remembers the public keys for the next VM. */
+const KEYS = "keys";
+
+const FIRST_SYSTEMS = ["debian", "ubuntu", "fedora", "rocky", "alpine"];
+
+const SYSTEMS = [{ value: "windows", label: "Windows" }, { value: "other", label: "A system without drivers for virtio" }];
+const FIRMWARES = [
+  { value: "", label: "What the image needs" }, { value: "uefi", label: "UEFI" }, { value: "secure-boot", label: "UEFI with Secure Boot" },
+  { value: "bios", label: "BIOS" },
+];
+
+type Form = ReturnType<typeof useForm<NewVm>>;
+
+const Tile = ({ choice, value, symbol, title, detail }: { choice: Bound<string>; value: string; symbol: ComponentChildren; title: string; detail: string }) => (
+  <label class="tile">
+    <input type="radio" name={choice.name} value={value} checked={choice.value === value} onChange={() => choice.onChange(value)} />
+    <span class="symbol" aria-hidden="true">{symbol}</span><span>{title}<small>{detail}</small></span><Check />
+  </label>
+);
+
+function OwnImage({ form: { values, field }, isIso }: { form: Form; isIso: boolean }) {
+  const usual = isIso ? [{ value: "", label: "Linux" }] : [{ value: "", label: "A cloud image of Linux" }, { value: "linux", label: "Linux, with a VNC console" }];
+  return (
+    <>
+      <Row>
+        <div class="stack"><ImageField label="Image or ISO file" required image={field("image")} checksum={field("checksum")} /></div>
+        <Select label="It contains" options={[...usual, ...SYSTEMS]} {...field("os")}
+          hint={values.os === "windows" && "The TPM for Windows 11 needs the package swtpm on the node."} />
+      </Row>
+      {isIso && values.os && <ImageField label="Second ISO file, with drivers" kind="iso" image={field("drivers")} checksum={field("driversSum")} />}
+    </>
+  );
+}
+
+function Further({ form: { values, field }, isIso }: { form: Form; isIso: boolean }) {
+  const nodes = useNodeChoices();
+  return (
+    <More summary="Node, address, SSH key, labels, data disks, firmware, cloud-init">
+      <Row>
+        <Select label="Node" options={[ANY_NODE, ...nodes]} {...field("node")} />
+        <TextField label="Address" placeholder="The next free one, or by DHCP" {...field("ip")} />
+      </Row>
+      {!isIso && !values.userData && <>
+        <TextArea label="Public SSH keys" rows={2} placeholder="ssh-ed25519 …" hint="One in each line." {...field("keys")} />
+        <TextField label="Password for the console" type="password" autocomplete="new-password" {...field("password")} />
+      </>}
+      <Row><TextField label="Description" {...field("description")} /><TextField label="Labels" placeholder="env=prod team=web" {...field("labels")} /></Row>
+      <Row>
+        <TextField label="Sizes of data disks" placeholder="100 1T" hint="A bare number is GiB." {...field("dataDisks")}
+          error={words(values.dataDisks).some(text => !parseSize(text)) && "Enter sizes such as 100 or 1T, separated by spaces."} />
+        <Select label="Firmware" options={FIRMWARES} {...field("firmware")} />
+      </Row>
+      {!isIso && <TextArea label="User data for cloud-init" rows={2} placeholder="#cloud-config" hint="It replaces keys and password." {...field("userData")} />}
+      <Checkbox label="Start the VM" {...field("start")} />
+    </More>
+  );
+}
+
+function CreateVm({ image }: { image?: string }) {
+  const images = useImages(), choices = networkChoices(), [uploaded, setUploaded] = useState<{ name: string; kind?: string }>();
+  const systems = (images ?? []).flatMap(({ name }) => [systemOf(name)].flatMap(system => system ? { name, ...system } : []))
+    .sort((a, b) => FIRST_SYSTEMS.indexOf(a.user) - FIRST_SYSTEMS.indexOf(b.user));
+  const form = useForm({ ...BLANK, network: choices[0]?.value ?? "", keys: localStorage.getItem(KEYS) ?? "", ...image ? { system: OWN, image } : {} });
+  const { field, set } = form, obstacle = obstacleTo([form.values.network]), system = form.values.system || (systems[0]?.name ?? OWN);
+
+  // A path and a nat network belong to one node.
+  const isLocal = (system === OWN && form.values.image.startsWith("/")) || choices.some(c => c.value === form.values.network && c.type === "nat");
+  const node = form.values.node || (isLocal && servers.value.some(server => server.name === servingNode.value) ? servingNode.value : "");
+  const values = { ...form.values, system, node, password: form.typed.password, protect: form.values.protect && !obstacle };
+  const kind = [uploaded, ...images ?? []].find(one => one?.name === values.image)?.kind;
+  const isIso = system === OWN && (kind ? kind === "iso" : /\.iso$/i.test(values.image)), request = requestOf(values, isIso), hasScreen = isIso || request.os;
+  const lacksDhcp = hasScreen && networks.value.some(network => network.name === values.network && network.dhcp === false);
+
+  async function create(report: Report) {
+    if (request.sshKeys) localStorage.setItem(KEYS, request.sshKeys.join("\n"));
+    notify(`${values.name} was created`, (await follow(report, "createVm", {}, request)).warnings);
+    return href(hasScreen && values.start ? "screen" : "vms", values.name);
+  }
+
+  const login = hasScreen || request.userData ? "" : request.sshKeys ? " Uses your SSH key." : request.password ? " Uses your password."
+    : " To log in, add an SSH key or a password under More.";
+  const choice = { ...field("system"), value: system };
+  return (
+    <Dialog title="Create VM" submit="Create VM" isWide onSubmit={create} command={commandOf(request)}
+      outcome={`${values.start ? "Starts" : "Is created"} on ${node || "the node with the most free capacity"}${values.protect ? ", with a replica" : ""}.${login}`}>
+      <fieldset class="tiles">
+        <legend>System</legend>
+        {systems.map(one => <Tile key={one.name} choice={choice} value={one.name} symbol={one.title.charAt(0)} title={one.title} detail={one.version} />)}
+        <Tile choice={choice} value={OWN} symbol={<Folder />} title="Your images" detail={count((images?.length ?? 0) - systems.length, "file")} />
+        {may("createFileUpload") && <UploadTile onDone={done => { setUploaded(done); set({ system: OWN, image: done.name }); }} />}
+      </fieldset>
+      {system === OWN && images && <OwnImage form={form} isIso={isIso} />}
+      <Row><TextField label="Name" required autofocus {...field("name")} /><Select label="Network" options={choices} {...field("network")} /></Row>
+      {lacksDhcp && (
+        <Warning action={<Button needs="setNetwork" onClick={() => call("setNetwork", { name: values.network }, { dhcp: true })}>Turn on DHCP</Button>}>
+          This network has no DHCP server, so the system gets no address by itself.
+        </Warning>
+      )}
+      <div class="row compact">
+        <TextField label="vCPU" type="number" min={1} required {...field("cpu")} />
+        <SizeField label="Memory" required {...field("memory")} />
+        <SizeField label="Disk" placeholder="Automatic" {...field("disk")} />
+      </div>
+      <SwitchRow label="High availability" icon={ShieldCheck} {...field("protect")} value={values.protect} disabled={Boolean(obstacle)}
+        hint={obstacle ?? "Keeps a replica on another node. If its node fails, the VM restarts there."} />
+      <Further form={form} isIso={isIso} />
+    </Dialog>
+  );
+}
+
+export const createVm = () => openDialog(<CreateVm />);
+
+export const createVmFrom = (image: string) => openDialog(<CreateVm image={image} />);

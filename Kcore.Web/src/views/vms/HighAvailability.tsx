@@ -1,0 +1,87 @@
+import { Check, ChevronRight, Server, ShieldCheck } from "lucide-preact";
+import { useState } from "preact/hooks";
+import { call, each } from "../../api/client";
+import { addressOf, lost, networks, nodes } from "../../api/cluster";
+import type { Schema, Vm } from "../../api/types";
+import { may } from "../../api/user";
+import { Badge } from "../../kit/Badge";
+import { Dialog, openDialog } from "../../kit/Dialog";
+import { Checkbox, Switch, useForm } from "../../kit/Form";
+import { listOf, percent } from "../../kit/format";
+import { Card, Link } from "../../kit/Layout";
+import { attempt, notify } from "../../kit/notices";
+
+/** Says what a VM on these networks lacks for high availability. Undefined if nothing is known to be missing. */
+export function obstacleTo(own: string[]) {
+  const local = own.find(name => name === "default" || networks.value.some(network => network.name === name && network.type === "nat"));
+  if (nodes.value.length < 3) return "This needs three nodes, of which one can be a witness.";
+  return local && `The network “${local}” exists on one node only. This needs a network that all nodes have.`;
+}
+
+async function change(vms: Vm[], protect: boolean) {
+  const names = listOf(vms.map(vm => vm.name)), warnings: string[] = [];
+  await each(vms, async vm => warnings.push(...(await call("setVm", { name: addressOf(vm) }, { protect })).warnings));
+  notify(`High availability is ${protect ? "on" : "off"} for ${names}`, warnings);
+}
+
+const TurnOff = ({ vms }: { vms: Vm[] }) => (
+  <Dialog title={`Turn off high availability for ${listOf(vms.map(vm => vm.name), 3)}?`} submit="Turn off" isDanger onSubmit={() => change(vms, false)}>
+    <p>The replica is deleted. The VM is then down for as long as its node is.</p>
+  </Dialog>
+);
+
+export const setProtection = (vms: Vm[], protect: boolean) => protect ? change([...vms], true) : openDialog(<TurnOff vms={[...vms]} />);
+
+/** The daemon refuses first, and says what would be lost. Only then does the dialog offer to go on. */
+function FailOver({ name }: { name: string }) {
+  const { values, field } = useForm({ force: false as boolean, ownerIsOff: false as boolean }), [wasRefused, setRefused] = useState(false);
+
+  async function run() {
+    const receipt = await call("failOverVm", { name, ...values }).finally(() => setRefused(true));
+    notify(`${name} has failed over to ${receipt.vm.node}`, receipt.warnings);
+  }
+
+  return (
+    <Dialog title={`Fail over ${name}`} submit="Fail over" onSubmit={run} remedy={() => null}>
+      <p>The VM starts on the node of its replica. A guest that still runs is switched off.</p>
+      {wasRefused && <>
+        <Checkbox label="The VM may lose its last writes" hint="What is left of its former disk becomes a detached disk." {...field("force")} />
+        <Checkbox label="Its host is switched off" hint="If that host still runs, the VM runs twice." {...field("ownerIsOff")} />
+      </>}
+    </Dialog>
+  );
+}
+
+export const failOver = (name: string) => openDialog(<FailOver name={name} />);
+
+const End = ({ node, role, look = "" }: { node?: string; role: string; look?: string }) => (
+  <div class={`end ${look}`}><span class="symbol"><Server /></span><div><b>{node ? <Link page="nodes" name={node} /> : "No node"}</b><small>{role}</small></div></div>
+);
+
+/** The switch shows the setting, and the line between the nodes the fact. It is green only if a failover would work now. */
+export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInfo"> | undefined }) {
+  const isWanted = Boolean(copy) || vm.protected !== undefined, obstacle = isWanted ? undefined : obstacleTo(vm.networks ?? []);
+  const tone = copy?.isComplete && !lost.value ? "good" : copy && !copy.reason ? "busy" : isWanted ? "warn" : "quiet", progress = copy?.progress;
+  const word = {
+    good: "In sync", busy: `Copying${progress?.totalBytes ? ` ${percent(progress.doneBytes, progress.totalBytes)}%` : ""}`, warn: "Not protected", quiet: "No replica",
+  }[tone];
+  const toggle = (
+    <Switch label="High availability" name="protect" value={isWanted} disabled={!may("setVm") || Boolean(obstacle ?? lost.value) || vm.state === "Unknown"}
+      onChange={protect => void attempt(() => setProtection([vm], protect))} />
+  );
+  return (
+    <Card id="high-availability" title="High availability" icon={ShieldCheck} actions={toggle}>
+      <div class="replication">
+        <End node={vm.node} role="Runs the VM" look="owner" />
+        <div class={`line ${tone}`}><Badge tone={tone} icon={tone === "good" ? Check : undefined}>{word}</Badge><ChevronRight /></div>
+        <End node={copy?.node} role="Holds the replica" look={copy?.node ? "" : "absent"} />
+      </div>
+      <p>{{
+        good: `If ${vm.node} fails, ${vm.name} restarts on ${copy?.node} with every flushed write.`,
+        busy: "The VM is protected when its replica is complete.",
+        warn: `The VM would not fail over now${copy?.reason ? `: ${copy.reason}` : ""}.`,
+        quiet: obstacle ?? `If ${vm.node} fails, ${vm.name} is down until the node returns, or until you restore a backup.`,
+      }[tone]}</p>
+    </Card>
+  );
+}

@@ -1,0 +1,93 @@
+import { Box, Check, Import, Minus, Plus, ShieldCheck, TriangleAlert } from "lucide-preact";
+import { addressOf, vms } from "../../api/cluster";
+import { useQuery } from "../../api/query";
+import type { Vm } from "../../api/types";
+import { State } from "../../kit/Badge";
+import { Button } from "../../kit/Button";
+import { percent } from "../../kit/format";
+import { Empty, Link, Time } from "../../kit/Layout";
+import { Menu } from "../../kit/Menu";
+import { href } from "../../kit/route";
+import { List, type Column } from "../../kit/Table";
+import { useUsage } from "../overview/NodeCards";
+import { SectionTitle } from "../sections";
+import { importVm } from "../storage/ImportVm";
+import { bulkActions, furtherActions, powerActions } from "./actions";
+import { createVm } from "./CreateVm";
+import { capacityOf, isOn, isTroubled, labelsOf, lacksBackup, latestBackups, sizeLine, type LatestBackup } from "./vm";
+
+/** Each label leads to the list of the VMs that have it. */
+export const Labels = ({ of }: { of: Vm }) =>
+  <>{labelsOf(of).map(text => <a key={text} class="chip" href={`#/vms?${new URLSearchParams({ "vms-label": text })}`}>{text}</a>)}</>;
+
+function Protection({ of }: { of: Vm }) {
+  if (of.protected === undefined) return <span class="inline quiet"><Minus />Off</span>;
+  return of.protected
+    ? <span class="inline"><ShieldCheck class="good" />{of.replicaNode ? `Replica on ${of.replicaNode}` : "On"}</span>
+    : <span class="inline warn"><TriangleAlert />Not protected now</span>;
+}
+
+function Backup({ of }: { of: LatestBackup | undefined }) {
+  if (of?.latest && !of.failure && !lacksBackup(of)) return <span class="inline"><Check /><Time of={of.latest} /></span>;
+  return (
+    <>
+      <span class="inline warn"><TriangleAlert />{of?.latest ? <Time of={of.latest} /> : "Never"}</span>
+      <small>{!of ? "No schedule" : of.failure && "Last run failed"}</small>
+    </>
+  );
+}
+
+/** The list of some VMs, with the actions for several of them. */
+export function VmList({ rows }: { rows: Vm[] }) {
+  const schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules);
+  const busy = new Map([...useUsage().values()].flatMap(({ node, guests }) => guests.map(guest => [`${guest.name}@${node}`, guest.cpu] as const)));
+
+  function loadOf(vm: Vm) {
+    const cpu = busy.get(`${vm.name}@${vm.node}`);
+    return cpu === undefined || !isOn(vm) ? undefined : percent(cpu, capacityOf(vm).cpu);
+  }
+
+  const lacks = (vm: Vm) => [
+    ...vm.protected === undefined ? ["No high availability"] : vm.protected ? [] : ["Not protected now"],
+    ...lacksBackup(backups.get(vm.name)) ? ["No recent backup"] : [], ...vm.untilRestart ? ["Needs a restart"] : [],
+  ];
+  const columns: Column<Vm>[] = [
+    {
+      title: "Name", value: vm => `${vm.name} ${vm.description ?? ""}`,
+      cell: vm => <><Link page="vms" name={addressOf(vm)} /><small>{sizeLine(capacityOf(vm))}{vm.untilRestart && " until a restart"}</small></>,
+    },
+    { title: "State", value: vm => vm.state, cell: vm => <span title={vm.reason}><State of={vm.state} /></span> },
+    { title: "Node", value: vm => vm.node, cell: vm => <Link page="nodes" name={vm.node} /> },
+    { title: "Address", value: vm => vm.address },
+    { title: "CPU", kind: "number", order: vm => loadOf(vm) ?? -1, cell: vm => loadOf(vm) !== undefined && `${loadOf(vm)}%` },
+    { title: "High availability", order: vm => Number(vm.protected ?? 2), cell: vm => <Protection of={vm} /> },
+    { title: "Last backup", order: vm => Date.parse(backups.get(vm.name)?.latest ?? "1970"), cell: vm => schedules && <Backup of={backups.get(vm.name)} /> },
+    { title: "Labels", kind: "text", value: vm => labelsOf(vm).join(" "), cell: vm => <Labels of={vm} /> },
+  ];
+  return (
+    <List id="vms" label="Virtual machines" placeholder="Name, address or label" columns={columns} rows={rows} keyOf={addressOf}
+      hrefOf={vm => href("vms", addressOf(vm))} bulk={chosen => bulkActions(chosen, backups)}
+      actions={vm => <Menu label={`Actions for ${vm.name}`} items={[...powerActions([vm]), ...furtherActions(vm)]} />}
+      segments={[
+        { value: "running", title: "Running", has: vm => vm.state === "Running" },
+        { value: "stopped", title: "Stopped", has: vm => vm.state === "Stopped" },
+        { value: "attention", title: "Needs attention", has: vm => isTroubled(vm) || vm.protected === false || Boolean(backups.get(vm.name)?.failure) },
+      ]}
+      filters={[
+        { name: "node", title: "Node", valuesOf: vm => [vm.node] },
+        { name: "label", title: "Label", valuesOf: labelsOf },
+        { name: "has", title: "More filters", valuesOf: lacks },
+      ]}
+      empty={<Empty icon={Box} title="No virtual machines">A VM starts from a ready-made Linux system, from an ISO file, or from another hypervisor.</Empty>} />
+  );
+}
+
+export const Vms = () => (
+  <>
+    <SectionTitle>
+      <Button needs="importVm" icon={Import} onClick={importVm}>Import VM</Button>
+      <Button needs="createVm" kind="primary" icon={Plus} onClick={createVm}>Create VM</Button>
+    </SectionTitle>
+    <VmList rows={vms.value} />
+  </>
+);

@@ -1,0 +1,16 @@
+import { servers } from "../../api/cluster";
+import { size } from "../../kit/format";
+import { useUsage } from "../overview/NodeCards";
+
+/** The option that leaves the choice of the node to the daemon. */
+export const ANY_NODE = { value: "", label: "The node with the most free capacity" };
+
+/** The nodes that accept VMs, as the options of a choice. */
+export function useNodeChoices() {
+  const usages = useUsage();
+  return servers.value.map(({ name }) => {
+    const usage = usages.get(name);
+    const free = usage && ` (free: ${size(usage.memoryBytes - usage.usedMemoryBytes)} memory, ${size(usage.diskBytes - usage.usedDiskBytes)} disk)`;
+    return { value: name, label: name + (free ?? "") };
+  });
+}
