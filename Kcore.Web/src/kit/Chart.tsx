@@ -42,7 +42,8 @@ function draw(element: HTMLElement, { series, intervalSeconds, rangeSeconds, top
     scales: { x: { time: false, range: [start, now] }, y: { range: [0, highest] } },
     axes: [
       { ...text, size: 24, grid: { show: false }, splits: [start, now - rangeSeconds / 2, now], values: (_, all) => all.map(timeText) },
-      { ...text, size: 64, grid: { stroke: colourOf(element, "--line"), width: 1 }, splits: [0, highest / 2, highest], values: () => ["0", "", format(highest)] },
+      { ...text, size: 64, grid: { stroke: colourOf(element, "--line"), width: 1 },
+        splits: [0, highest / 2, highest], values: () => ["0", "", format(highest)] },
     ],
     series: [{}, ...series.map((_, i) => ({ ...lines[i], width: 1.5, points: { show: false } }))],
   }, [times, ...series], element);

@@ -38,7 +38,9 @@ export const Tabs = ({ tabs, current }: { tabs: { title: string; href: string }[
 );
 
 /** `id` names the card for tests and links. A table in a card reaches its edges. */
-export const Card = ({ id, title, icon: Icon, actions, children }: Parent & { id?: string; title: string; icon?: LucideIcon; actions?: ComponentChildren }) => (
+export const Card = ({ id, title, icon: Icon, actions, children }: Parent & {
+  id?: string; title: string; icon?: LucideIcon; actions?: ComponentChildren
+}) => (
   <section class="card" id={id}>
     <div class="card-head">{Icon && <Icon />}<h2>{title}</h2><div class="buttons">{actions}</div></div>
     {children}

@@ -44,7 +44,8 @@ interface Selection<Row> { chosen: Set<string>; all: Row[]; onChange: (rows: Row
 
 function Grid<Row>({ label, columns, rows, keyOf, hrefOf, actions, order, selection }: TableProps<Row> & { order?: Ordering; selection?: Selection<Row> }) {
   const chosen = selection?.all.filter(row => selection.chosen.has(keyOf(row))).length ?? 0;
-  const open = (row: Row, { target }: MouseEvent) => hrefOf && !(target as Element).closest("a, button, label") && !getSelection()?.toString() && go(hrefOf(row));
+  const open = (row: Row, { target }: MouseEvent) =>
+    hrefOf && !(target as Element).closest("a, button, label") && !getSelection()?.toString() && go(hrefOf(row));
   return (
     <div class="table" tabIndex={0} role="group" aria-label={label}>
       <table>

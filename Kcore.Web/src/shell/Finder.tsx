@@ -33,10 +33,12 @@ const actions = () => allowed([
 
 const objects = (): Hit[] => [
   ...vms.value.map(vm => ({
-    title: vm.name, detail: vm.address ?? "VM", hidden: `${vm.description ?? ""} ${labelsOf(vm).join(" ")}`, icon: Box, run: () => go(href("vms", addressOf(vm))),
+    title: vm.name, detail: vm.address ?? "VM", hidden: `${vm.description ?? ""} ${labelsOf(vm).join(" ")}`,
+    icon: Box, run: () => go(href("vms", addressOf(vm))),
   })),
   ...nodes.value.map(node => ({ title: node.name, detail: node.address, icon: Server, run: () => go(href("nodes", node.name)) })),
-  ...networks.value.map(({ name, type, gatewayIp }) => ({ title: name, detail: `${type} ${gatewayIp}`, icon: Network, run: () => go(href("networks", name)) })),
+  ...networks.value.map(({ name, type, gatewayIp }) =>
+    ({ title: name, detail: `${type} ${gatewayIp}`, icon: Network, run: () => go(href("networks", name)) })),
 ];
 
 const views = () => ENTRIES.flatMap(entry =>

@@ -24,7 +24,9 @@ export function RunningTasks() {
     <>
       <LoaderCircle class="spin busy" />
       <span class="text">{running.length > 1 ? count(running.length, "task") : first.text}</span><span class="phone">{count(running.length, "task")}</span>
-      {running.length === 1 && totalBytes ? <><Meter part={doneBytes} whole={totalBytes} label="Done" /><small>{percent(doneBytes, totalBytes)}%</small></> : null}
+      {running.length === 1 && totalBytes
+        ? <><Meter part={doneBytes} whole={totalBytes} label="Done" /><small>{percent(doneBytes, totalBytes)}%</small></>
+        : null}
       <ChevronDown class="text" />
     </>
   );

@@ -22,9 +22,11 @@ function figuresOf({ guest, points }: Schema<"UsageSeries">, { cpu, memoryBytes 
       : { note: "on the host", read: (point: Point) => point.memoryBytes };
   const dropped: Figure = { title: "Dropped packets", format: value => `${value.toFixed(1)}/s`, series: [{ note: "", read: point => point.dropped }] };
   return [
-    { title: "CPU", top: cpu, format: value => `${percent(value, cpu)}%`, series: [{ note: `of ${guest ? `${cpu} vCPU` : count(cpu, "core")}`, read: p => p.cpu }] },
+    { title: "CPU", top: cpu, format: value => `${percent(value, cpu)}%`,
+      series: [{ note: `of ${guest ? `${cpu} vCPU` : count(cpu, "core")}`, read: p => p.cpu }] },
     { title: "Memory", top: Math.max(memoryBytes, ...points.map(point => memory.read(point) ?? 0)), format: size, series: [memory] },
-    { title: "Network", format: value => `${size(value)}/s`, series: [{ note: "out", read: point => point.sent }, { note: "in", read: point => point.received }] },
+    { title: "Network", format: value => `${size(value)}/s`,
+      series: [{ note: "out", read: point => point.sent }, { note: "in", read: point => point.received }] },
     ...points.some(point => point.dropped > 0) ? [dropped] : [],
   ];
 }

@@ -14,7 +14,10 @@ export const sections = {
   vms: { title: "Virtual machines", tabs: [{ page: "vms", title: "Virtual machines" }], further: ["console", "screen"] },
   networks: {
     title: "Networks",
-    tabs: [{ page: "networks", title: "Networks" }, { page: "groups", title: "Firewall" }, { page: "ports", title: "Port forwarding" }, { page: "nics", title: "NICs" }],
+    tabs: [
+      { page: "networks", title: "Networks" }, { page: "groups", title: "Firewall" },
+      { page: "ports", title: "Port forwarding" }, { page: "nics", title: "NICs" },
+    ],
   },
   storage: { title: "Storage", tabs: [{ page: "images", title: "Images" }, { page: "disks", title: "Disks" }] },
   backups: { title: "Backups", tabs: [{ page: "backups", title: "Backups" }] },

@@ -41,7 +41,9 @@ export function Tasks() {
       <Loaded answer={answer}>{({ tasks, missing }) => <>
         <Incomplete missing={missing} />
         <List id="tasks" label="Tasks" columns={COLUMNS} rows={tasks} keyOf={task => task.id} segments={SEGMENTS} actions={cancel} empty={
-          <Empty icon={ListChecks} title="No tasks">Migrations, clones, downloads, backups and restores appear here. They continue if you close this page.</Empty>
+          <Empty icon={ListChecks} title="No tasks">
+            Migrations, clones, downloads, backups and restores appear here. They continue if you close this page.
+          </Empty>
         } />
       </>}</Loaded>
     </>

@@ -40,7 +40,8 @@ export function useSteps(): Step[] | undefined {
       done: lan ? `VMs use the network “${lan.name}”.` : false, href: href("networks", lan?.name ?? ""),
     },
     {
-      title: "Create your first VM", text: "Choose a ready-made Linux system, or install from your own ISO file. You can also import a VM from another hypervisor.",
+      title: "Create your first VM",
+      text: "Choose a ready-made Linux system, or install from your own ISO file. You can also import a VM from another hypervisor.",
       action: "Create VM", run: createVm, other: <Button icon={Import} onClick={importVm}>Import VM</Button>,
       done: vms.value.length > 0 && `The cluster has ${count(vms.value.length, "VM")}.`, href: "#/vms",
     },

@@ -42,7 +42,8 @@ function Guests({ node }: { node: Node }) {
         </li>
       ))}
       {own.length > VMS_MAX && <li><a href={href("nodes", node.name)}>{own.length - VMS_MAX + 1} more</a></li>}
-      {gone.map(fate => <li key={fate.name}><ArrowRight class="mark quiet" /><a href={href("vms", fate.name)}>{fate.name}</a><small>on {fate.node}</small></li>)}
+      {gone.map(fate =>
+        <li key={fate.name}><ArrowRight class="mark quiet" /><a href={href("vms", fate.name)}>{fate.name}</a><small>on {fate.node}</small></li>)}
     </ul>
   );
 }
@@ -89,7 +90,8 @@ export function YourCluster() {
             <div class="node" key={node.id}>
               <Head node={node} />
               {usage && all.length < 3 && <>
-                <Gauge label="CPU" text={`${percent(usage.cpu, usage.processors)}% of ${count(usage.processors, "core")}`} part={usage.cpu} whole={usage.processors} />
+                <Gauge label="CPU" text={`${percent(usage.cpu, usage.processors)}% of ${count(usage.processors, "core")}`}
+                  part={usage.cpu} whole={usage.processors} />
                 <Gauge label="Memory" text={sizeOf(usage.usedMemoryBytes, usage.memoryBytes)} part={usage.usedMemoryBytes} whole={usage.memoryBytes} />
                 <Gauge label="Storage" text={sizeOf(usage.usedDiskBytes, usage.diskBytes)} part={usage.usedDiskBytes} whole={usage.diskBytes} />
               </>}

@@ -32,7 +32,9 @@ const FIRMWARES = [
 
 type Form = ReturnType<typeof useForm<NewVm>>;
 
-const Tile = ({ choice, value, symbol, title, detail }: { choice: Bound<string>; value: string; symbol: ComponentChildren; title: string; detail: string }) => (
+const Tile = ({ choice, value, symbol, title, detail }: {
+  choice: Bound<string>; value: string; symbol: ComponentChildren; title: string; detail: string
+}) => (
   <label class="tile">
     <input type="radio" name={choice.name} value={value} checked={choice.value === value} onChange={() => choice.onChange(value)} />
     <span class="symbol" aria-hidden="true">{symbol}</span><span>{title}<small>{detail}</small></span><Check />
@@ -40,7 +42,9 @@ const Tile = ({ choice, value, symbol, title, detail }: { choice: Bound<string>;
 );
 
 function OwnImage({ form: { values, field }, isIso }: { form: Form; isIso: boolean }) {
-  const usual = isIso ? [{ value: "", label: "Linux" }] : [{ value: "", label: "A cloud image of Linux" }, { value: "linux", label: "Linux, with a VNC console" }];
+  const usual = isIso
+    ? [{ value: "", label: "Linux" }]
+    : [{ value: "", label: "A cloud image of Linux" }, { value: "linux", label: "Linux, with a VNC console" }];
   return (
     <>
       <Row>
@@ -71,7 +75,8 @@ function Further({ form: { values, field }, isIso }: { form: Form; isIso: boolea
           error={words(values.dataDisks).some(text => !parseSize(text)) && "Enter sizes such as 100 or 1T, separated by spaces."} />
         <Select label="Firmware" options={FIRMWARES} {...field("firmware")} />
       </Row>
-      {!isIso && <TextArea label="User data for cloud-init" rows={2} placeholder="#cloud-config" hint="It replaces keys and password." {...field("userData")} />}
+      {!isIso &&
+        <TextArea label="User data for cloud-init" rows={2} placeholder="#cloud-config" hint="It replaces keys and password." {...field("userData")} />}
       <Checkbox label="Start the VM" {...field("start")} />
     </More>
   );
@@ -100,10 +105,11 @@ function CreateVm({ image }: { image?: string }) {
 
   const login = hasScreen || request.userData ? "" : request.sshKeys ? " Uses your SSH key." : request.password ? " Uses your password."
     : " To log in, add an SSH key or a password under More.";
+  const place = node || "the node with the most free capacity";
   const choice = { ...field("system"), value: system };
   return (
     <Dialog title="Create VM" submit="Create VM" isWide onSubmit={create} command={commandOf(request)}
-      outcome={`${values.start ? "Starts" : "Is created"} on ${node || "the node with the most free capacity"}${values.protect ? ", with a replica" : ""}.${login}`}>
+      outcome={`${values.start ? "Starts" : "Is created"} on ${place}${values.protect ? ", with a replica" : ""}.${login}`}>
       <fieldset class="tiles">
         <legend>System</legend>
         {systems.map(one => <Tile key={one.name} choice={choice} value={one.name} symbol={one.title.charAt(0)} title={one.title} detail={one.version} />)}

@@ -30,10 +30,13 @@ async function change(vm: Vm, request: Schema<"SetVmRequest">) {
 }
 
 function ChangeHardware({ vm, detail }: Props) {
-  const present = { cpu: `${vm.cpu}`, memory: sizeText(vm.memoryBytes), disk: sizeText(vm.diskBytes), restart: detail.restart, after: detail.spec?.after ?? "" };
+  const present = {
+    cpu: `${vm.cpu}`, memory: sizeText(vm.memoryBytes), disk: sizeText(vm.diskBytes), restart: detail.restart, after: detail.spec?.after ?? "",
+  };
   const { values, field } = useForm(present), changed = <T,>(name: keyof typeof present, value: T) => values[name] === present[name] ? undefined : value;
   const save = () => change(vm, {
-    cpu: changed("cpu", Number(values.cpu)), memoryBytes: changed("memory", parseSize(values.memory)), storageSizeBytes: changed("disk", parseSize(values.disk)),
+    cpu: changed("cpu", Number(values.cpu)), memoryBytes: changed("memory", parseSize(values.memory)),
+    storageSizeBytes: changed("disk", parseSize(values.disk)),
     restart: changed("restart", values.restart), after: changed("after", values.after),
   });
   return (
@@ -106,7 +109,8 @@ function ChangeLogin({ vm, detail }: Props) {
 
   return (
     <Dialog title={`Keys and password of ${vm.name}`} submit="Change" onSubmit={save} outcome="The guest gets the changes at its next start.">
-      <TextArea label="Public SSH keys" placeholder="ssh-ed25519 …" hint="One in each line. They replace all keys of the user of the image." {...field("keys")} />
+      <TextArea label="Public SSH keys" placeholder="ssh-ed25519 …" hint="One in each line. They replace all keys of the user of the image."
+        {...field("keys")} />
       <TextField label="Password for the console" type="password" autocomplete="new-password" placeholder="Unchanged" {...field("password")} />
     </Dialog>
   );
@@ -139,7 +143,9 @@ export function Hardware({ vm, detail }: Props) {
           <Facts>
             <Fact name="Description">{vm.description ?? "None"}</Fact>
             <Fact name="Labels">{vm.labels ? <Labels of={vm} /> : "None"}</Fact>
-            <Fact name="Login" action={edit("keys or password", () => openDialog(<ChangeLogin vm={vm} detail={detail} />))}>{count(sshKeys.length, "SSH key")}</Fact>
+            <Fact name="Login" action={edit("keys or password", () => openDialog(<ChangeLogin vm={vm} detail={detail} />))}>
+              {count(sshKeys.length, "SSH key")}
+            </Fact>
             <Fact name="Created"><Time of={detail.createdAt} /></Fact>
             <Fact name="UUID">{detail.uuid}</Fact>
           </Facts>

@@ -55,7 +55,10 @@ function FailOver({ name }: { name: string }) {
 export const failOver = (name: string) => openDialog(<FailOver name={name} />);
 
 const End = ({ node, role, look = "" }: { node?: string; role: string; look?: string }) => (
-  <div class={`end ${look}`}><span class="symbol"><Server /></span><div><b>{node ? <Link page="nodes" name={node} /> : "No node"}</b><small>{role}</small></div></div>
+  <div class={`end ${look}`}>
+    <span class="symbol"><Server /></span>
+    <div><b>{node ? <Link page="nodes" name={node} /> : "No node"}</b><small>{role}</small></div>
+  </div>
 );
 
 /** The switch shows the setting, and the line between the nodes the fact. It is green only if a failover would work now. */
@@ -63,7 +66,8 @@ export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInf
   const isWanted = Boolean(copy) || vm.protected !== undefined, obstacle = isWanted ? undefined : obstacleTo(vm.networks ?? []);
   const tone = copy?.isComplete && !lost.value ? "good" : copy && !copy.reason ? "busy" : isWanted ? "warn" : "quiet", progress = copy?.progress;
   const word = {
-    good: "In sync", busy: `Copying${progress?.totalBytes ? ` ${percent(progress.doneBytes, progress.totalBytes)}%` : ""}`, warn: "Not protected", quiet: "No replica",
+    good: "In sync", busy: `Copying${progress?.totalBytes ? ` ${percent(progress.doneBytes, progress.totalBytes)}%` : ""}`,
+    warn: "Not protected", quiet: "No replica",
   }[tone];
   const toggle = (
     <Switch label="High availability" name="protect" value={isWanted} disabled={!may("setVm") || Boolean(obstacle ?? lost.value) || vm.state === "Unknown"}

@@ -28,7 +28,8 @@ export function MigrateVms({ vms }: { vms: Vm[] }) {
     <Dialog title={`Migrate ${listOf(vms.map(vm => vm.name), 3)}`} submit="Migrate" onSubmit={migrate} outcome="A VM keeps its disks and its addresses."
       command={only && command("kctl", "migrate", "vm", addressOf(only), ...values.to ? ["--to", values.to] : [], values.offline && "--offline")}>
       <Select label="To" options={[ANY_NODE, ...choices]} {...field("to")} />
-      {vms.some(isOn) && <Checkbox label="Shut down first" hint="The VM starts again on the other node. This also works between unequal CPUs." {...field("offline")} />}
+      {vms.some(isOn) &&
+        <Checkbox label="Shut down first" hint="The VM starts again on the other node. This also works between unequal CPUs." {...field("offline")} />}
     </Dialog>
   );
 }

@@ -33,7 +33,8 @@ export function TakeSnapshot({ vm }: { vm: Vm }) {
 function RollBack({ vm, detail, snapshot }: { vm: Vm; detail: Detail; snapshot: Snapshot }) {
   const sizes = new Map(snapshot.disks?.map(disk => [disk.name, disk.sizeBytes ?? 0]));
   sizes.set("disk0", snapshot.diskBytes - [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0));
-  const shrinking = detail.disks.map(({ name = "disk0", sizeBytes }) => ({ name, now: sizeBytes, then: sizes.get(name) ?? sizeBytes })).filter(d => d.then < d.now);
+  const shrinking = detail.disks.map(({ name = "disk0", sizeBytes }) => ({ name, now: sizeBytes, then: sizes.get(name) ?? sizeBytes }))
+    .filter(d => d.then < d.now);
 
   async function rollBack(report: Report) {
     const { warnings } = await follow(report, "rollBackVm", { name: addressOf(vm), snapshot: snapshot.name }, { force: true });
@@ -73,7 +74,8 @@ export function Snapshots({ vm, detail }: { vm: Vm; detail: Detail }) {
           { title: "Size", kind: "number", cell: snapshot => size(snapshot.usedBytes) },
         ]}
         actions={snapshot => <>
-          <Button needs="rollBackVm" label={`Roll back to ${snapshot.name}`} onClick={() => openDialog(<RollBack vm={vm} detail={detail} snapshot={snapshot} />)}>
+          <Button needs="rollBackVm" label={`Roll back to ${snapshot.name}`}
+            onClick={() => openDialog(<RollBack vm={vm} detail={detail} snapshot={snapshot} />)}>
             Roll back
           </Button>
           <Button needs="deleteSnapshot" kind="danger" label={`Delete ${snapshot.name}`} onClick={() => remove(snapshot)}>Delete</Button>

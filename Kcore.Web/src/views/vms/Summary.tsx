@@ -42,11 +42,13 @@ function Access({ vm, detail }: Props) {
   const ssh = vm.address && `ssh ${jump ? `-J root@${jump} ` : ""}${user ? `${user}@` : ""}${vm.address}`, dns = `${vm.name}.${name}.kcore.internal`;
   const urls = detail?.published?.flatMap(({ rule, urls = [] }) => urls.slice(0, URLS_MAX).map(url => ({ url, port: rule.split(":").at(-1) }))) ?? [];
   return (
-    <Card id="access" title="Access" icon={Globe} actions={!isLan && <Button needs="setNetwork" kind="link" onClick={() => forwardPort(vm)}>Forward a port</Button>}>
+    <Card id="access" title="Access" icon={Globe}
+      actions={!isLan && <Button needs="setNetwork" kind="link" onClick={() => forwardPort(vm)}>Forward a port</Button>}>
       <Facts>
         {urls.map(({ url, port }, i) => (
           <Fact key={url} name={i === 0 ? "Port forwarding" : ""} action={<CopyButton text={url} />}>
-            {/^https?:/.test(url) ? <a class="inline" href={url} target="_blank" rel="noreferrer">{url}<ExternalLink /></a> : url} <small>to port {port}</small>
+            {/^https?:/.test(url) ? <a class="inline" href={url} target="_blank" rel="noreferrer">{url}<ExternalLink /></a> : url}
+            {" "}<small>to port {port}</small>
           </Fact>
         ))}
         <Fact name="Address" action={vm.address && <CopyButton text={vm.address} />}>

@@ -78,7 +78,9 @@ export function VmList({ rows }: { rows: Vm[] }) {
         { name: "label", title: "Label", valuesOf: labelsOf },
         { name: "has", title: "More filters", valuesOf: lacks },
       ]}
-      empty={<Empty icon={Box} title="No virtual machines">A VM starts from a ready-made Linux system, from an ISO file, or from another hypervisor.</Empty>} />
+      empty={<Empty icon={Box} title="No virtual machines">
+        A VM starts from a ready-made Linux system, from an ISO file, or from another hypervisor.
+      </Empty>} />
   );
 }
 

@@ -25,7 +25,9 @@ const WAYS = {
 function StopVms({ vms, way }: { vms: Vm[]; way: keyof typeof WAYS }) {
   const { verb, text } = WAYS[way];
   const stop = (vm: Vm) => call(way === "restart" ? "restartVm" : "stopVm", { name: addressOf(vm) }, { force: way === "force" || undefined });
-  return <Dialog title={`${verb} ${listOf(vms.map(vm => vm.name))}?`} submit={verb} isDanger={way === "force"} onSubmit={() => each(vms, stop)}><p>{text}</p></Dialog>;
+  return <Dialog title={`${verb} ${listOf(vms.map(vm => vm.name))}?`} submit={verb} isDanger={way === "force"} onSubmit={() => each(vms, stop)}>
+    <p>{text}</p>
+  </Dialog>;
 }
 
 const stopping = (vms: Vm[], way: keyof typeof WAYS) => () => openDialog(<StopVms vms={vms.filter(isOn)} way={way} />);
@@ -67,7 +69,8 @@ export function bulkActions(vms: Vm[], backups: Map<string, LatestBackup>): Item
   const without = vms.filter(vm => vm.protected === undefined), having = vms.filter(vm => vm.protected !== undefined);
   return [
     ...powerActions(vms),
-    vms.some(canMigrate) && { label: "Live migration", icon: ArrowRightLeft, needs: "moveVm", run: () => openDialog(<MigrateVms vms={vms.filter(canMigrate)} />) },
+    vms.some(canMigrate) &&
+      { label: "Live migration", icon: ArrowRightLeft, needs: "moveVm", run: () => openDialog(<MigrateVms vms={vms.filter(canMigrate)} />) },
     vms.some(vm => backups.has(vm.name)) && { label: "Back up", icon: Archive, needs: "runSchedule", run: () => backUp(vms, backups) },
     without.length > 0 && { label: "Turn on high availability", icon: ShieldCheck, needs: "setVm", run: () => setProtection(without, true) },
     having.length > 0 && { label: "Turn off high availability…", icon: ShieldOff, needs: "setVm", run: () => setProtection(having, false) },
