@@ -34,14 +34,20 @@ const { outputFiles, metafile } = await build({
   logLevel: "warning",
 });
 
+/** @type {Record<string, string[]>} The licence of noVNC only refers to these files. The source of its DES has two notices at its head. */
+const FURTHER_LICENCES = { "@novnc/novnc": ["AUTHORS", "docs/LICENSE.MPL-2.0", "docs/LICENSE.BSD-3-Clause", "vendor/pako/LICENSE", "core/crypto/des.js"] };
+
+/** @type {(path: string) => string} */
+const noticeIn = path => readFileSync(path, "utf8").split("*/", path.endsWith(".js") ? 1 : undefined).join("*/").trim();
+
 /** Returns the name, the version and the licence of each package that is in the bundle. */
 function licences() {
   const packages = new Set(Object.keys(metafile.inputs).flatMap(path => /^node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []));
   return [...packages].sort().map(folder => {
     const { name, version, license } = /** @type {Record<string, string>} */ (readJson(join(folder, "package.json")));
-    const files = readdirSync(folder).filter(file => /^licen[cs]e/i.test(file));
+    const files = [...readdirSync(folder).filter(file => /^licen[cs]e/i.test(file)), ...FURTHER_LICENCES[name ?? ""] ?? []];
     if (files.length === 0) throw new Error(`${folder} has no licence`);
-    return [`${name} ${version} (${license})`, ...files.map(file => readFileSync(join(folder, file), "utf8").trim())].join("\n\n");
+    return [`${name} ${version} (${license})`, ...files.map(file => noticeIn(join(folder, file)))].join("\n\n");
   }).join(`\n\n${"-".repeat(80)}\n\n`);
 }
 

@@ -3,7 +3,6 @@ using System.Text;
 using Kcore.Contracts;
 using Kcore.Ctl.Consoles;
 using Kcore.Ctl.Output;
-using Kcore.Web;
 
 namespace Kcore.Ctl.Commands;
 
@@ -64,10 +63,7 @@ internal static class ConsoleCommand
                 $"kctl console vm {vm}"));
         }
 
-        return ScreenFiles.AreInstalled
-            ? UiCommand.Serve(session.Surroundings, session.Client, port: 0, opens, $"#/screen/{Uri.EscapeDataString(vm)}")
-            : throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition, "the web UI needs noVNC to show a VNC console, and this host does not have it", [], "apt-get install novnc"));
+        return UiCommand.Serve(session.Surroundings, session.Client, port: 0, opens, $"#/screen/{Uri.EscapeDataString(vm)}");
     }
 
     public static Command BuildLogs(Func<ParseResult, Session> open)

@@ -129,9 +129,9 @@ internal sealed class UiServer : IDisposable
             {
                 await ForwardAsync(context, stopping);
             }
-            else
+            else if (!await PageFiles.TryServeAsync(path, context.Request.Headers["Accept-Encoding"], response.AddHeader, response.OutputStream, stopping))
             {
-                await FileAsync(response, path.Length == 0 ? "index.html" : path);
+                await TextAsync(response, HttpStatusCode.NotFound, "There is no such page.");
             }
 
             response.Close();
@@ -143,14 +143,14 @@ internal sealed class UiServer : IDisposable
         }
     }
 
-    /// <summary>Passes a request on, and its answer as it arrives.</summary>
+    /// <summary>Forwards a request and its answer. Neither body is buffered, because an upload can be large.</summary>
     private async Task ForwardAsync(HttpListenerContext context, CancellationToken stopping)
     {
         using var request = new HttpRequestMessage(new HttpMethod(context.Request.HttpMethod), "http://kcored/" + context.Request.RawUrl?[Access.Root.Length..]);
         if (context.Request.HasEntityBody)
         {
             request.Content = new StreamContent(context.Request.InputStream);
-            request.Content.Headers.TryAddWithoutValidation("Content-Type", "application/json");
+            request.Content.Headers.TryAddWithoutValidation("Content-Type", context.Request.ContentType ?? "application/json");
             request.Content.Headers.ContentLength = context.Request.ContentLength64 > 0 ? context.Request.ContentLength64 : null;
         }
 
@@ -181,19 +181,6 @@ internal sealed class UiServer : IDisposable
                 await context.Response.OutputStream.FlushAsync(stopping);
             }
         }
-    }
-
-    private static async Task FileAsync(HttpListenerResponse response, string name)
-    {
-        await using Stream? file = PageFiles.Open(name);
-        if (file is null)
-        {
-            await TextAsync(response, HttpStatusCode.NotFound, "There is no such page.");
-            return;
-        }
-
-        response.ContentType = PageFiles.MediaTypeOf(name);
-        await file.CopyToAsync(response.OutputStream);
     }
 
     private static async Task TextAsync(HttpListenerResponse response, HttpStatusCode status, string text)

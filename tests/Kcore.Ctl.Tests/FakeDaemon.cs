@@ -28,6 +28,8 @@ internal sealed class FakeDaemon : IDisposable
 
     public List<string> Requests { get; } = [];
 
+    public string LastHead { get; private set; } = "";
+
     public string LastBody { get; private set; } = "";
 
     /// <summary>Keeps connections open after the answer, as a followed stream does.</summary>
@@ -119,6 +121,7 @@ internal sealed class FakeDaemon : IDisposable
             {
                 string line = all.Split("\r\n")[0].Replace(" HTTP/1.1", "", StringComparison.Ordinal);
                 Requests.Add(line);
+                LastHead = end < 0 ? all : all[..end];
                 LastBody = end < 0 ? "" : Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(all[(end + 4)..]));
                 return line;
             }

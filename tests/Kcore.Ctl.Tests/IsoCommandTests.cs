@@ -3,7 +3,6 @@ using System.Net.WebSockets;
 using System.Text;
 using Kcore.Client;
 using Kcore.Ctl.Ui;
-using Kcore.Web;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -86,33 +85,6 @@ public sealed class IsoCommandTests
         Assert.Equal(["GET /v1/vms/win/screen"], daemon.Requests);
         await end.CancelAsync();
         await running;
-    }
-
-    [Fact]
-    public void Only_the_scripts_of_noVNC_are_served()
-    {
-        string directory = Directory.CreateTempSubdirectory("kctl-novnc").FullName;
-        Directory.CreateDirectory(Path.Combine(directory, "core"));
-        foreach (string file in (string[])["core/rfb.js", "core/.hidden.js", "secret.js", "vnc.html"])
-        {
-            File.WriteAllText(Path.Combine(directory, file), file);
-        }
-
-        Environment.SetEnvironmentVariable("KCORE_NOVNC", directory);
-        try
-        {
-            using (Stream? script = ScreenFiles.Open("novnc/core/rfb.js"))
-            {
-                Assert.NotNull(script);
-            }
-
-            Assert.All(["novnc/core/../secret.js", "novnc/secret.js", "novnc/core/.hidden.js", "novnc/vnc.html", "core/rfb.js"], path => Assert.Null(ScreenFiles.Open(path)));
-        }
-        finally
-        {
-            Environment.SetEnvironmentVariable("KCORE_NOVNC", null);
-            Directory.Delete(directory, recursive: true);
-        }
     }
 
     private static string Chunk(string line) => line + "\n";

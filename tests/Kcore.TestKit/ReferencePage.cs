@@ -48,14 +48,17 @@ public sealed class ReferencePage(string name)
 
     /// <summary>Compares the generated part of the page with these lines. If the variable is set, it replaces this part first.</summary>
     /// <returns>How to correct the page. Null if the page is up to date.</returns>
-    public string? DifferenceFromGenerated(IEnumerable<string> lines)
+    public string? DifferenceFromGenerated(IEnumerable<string> lines) =>
+        DifferenceOfFile(Path, $"{Text.Split(Notice)[0]}{Notice}{string.Join('\n', lines).TrimEnd()}\n");
+
+    /// <summary>As <see cref="DifferenceFromGenerated"/>, for a file that is generated as a whole.</summary>
+    public static string? DifferenceOfFile(string path, string wanted)
     {
-        string wanted = $"{Text.Split(Notice)[0]}{Notice}{string.Join('\n', lines).TrimEnd()}\n";
         if (Environment.GetEnvironmentVariable(Variable) == "1")
         {
-            File.WriteAllText(System.IO.Path.Combine(Repository.Root, Path), wanted);
+            File.WriteAllText(System.IO.Path.Combine(Repository.Root, path), wanted);
         }
 
-        return string.Equals(Text, wanted, StringComparison.Ordinal) ? null : $"{Path} is out of date. Run: {Rewrite}";
+        return string.Equals(Repository.Read(path), wanted, StringComparison.Ordinal) ? null : $"{path} is out of date. Run: {Rewrite}";
     }
 }

@@ -10,11 +10,11 @@ internal sealed class OpenApiDocument
 {
     private readonly JsonObject _schemas = [];
 
-    public static JsonObject Create(RouteTable routes, string version)
+    public static JsonObject Create(IEnumerable<ApiRoute> routes, string version)
     {
         var document = new OpenApiDocument();
         JsonObject paths = [];
-        foreach (ApiRoute route in routes.All)
+        foreach (ApiRoute route in routes)
         {
             (paths[route.Path] ??= new JsonObject())[route.Method.ToLowerInvariant()] = document.Operation(route);
         }

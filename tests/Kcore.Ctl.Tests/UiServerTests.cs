@@ -1,0 +1,71 @@
+using System.IO.Compression;
+using System.Net;
+using System.Net.Http.Headers;
+using Kcore.Client;
+using Kcore.Ctl.Ui;
+
+namespace Kcore.Ctl.Tests;
+
+/// <summary>The files and the requests that <c>kctl ui</c> serves.</summary>
+public sealed class UiServerTests
+{
+    [Fact]
+    public Task The_files_of_the_page_are_cached_and_the_page_itself_is_not() => WithPageAsync(async (client, _) =>
+    {
+        using HttpResponseMessage page = await client.GetAsync("");
+        string[] files = [.. (await page.Content.ReadAsStringAsync()).Split('"').Where(word => word.StartsWith("app-", StringComparison.Ordinal))];
+
+        Assert.Equal("no-store", page.Headers.CacheControl?.ToString());
+        Assert.Equal(2, files.Length);
+        foreach (string name in files)
+        {
+            using HttpResponseMessage file = await client.GetAsync(name);
+            Assert.Equal((false, TimeSpan.FromDays(365)), (file.Headers.CacheControl!.NoStore, file.Headers.CacheControl.MaxAge));
+            Assert.Equal(name.EndsWith(".js", StringComparison.Ordinal) ? "text/javascript" : "text/css", file.Content.Headers.ContentType?.MediaType);
+        }
+
+        using HttpResponseMessage missing = await client.GetAsync("app-OLDER.js");
+        Assert.Equal((HttpStatusCode.NotFound, true), (missing.StatusCode, missing.Headers.CacheControl!.NoStore));
+    });
+
+    [Theory]
+    [InlineData("br, GZIP;q=0.5", true)]
+    [InlineData("gzip;q=0", false)]
+    [InlineData("br", false)]
+    public Task A_file_is_compressed_only_for_a_client_that_accepts_gzip(string accepted, bool isCompressed) => WithPageAsync(async (client, _) =>
+    {
+        client.DefaultRequestHeaders.Add("Accept-Encoding", accepted);
+
+        using HttpResponseMessage file = await client.GetAsync("licences.txt");
+
+        Assert.Equal(isCompressed ? "gzip" : "", string.Concat(file.Content.Headers.ContentEncoding));
+        await using Stream body = await file.Content.ReadAsStreamAsync();
+        using var text = new StreamReader(isCompressed ? new GZipStream(body, CompressionMode.Decompress) : body);
+        Assert.Contains("Mozilla Public License Version 2.0", await text.ReadToEndAsync(), StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public Task An_upload_keeps_its_media_type() => WithPageAsync(async (client, daemon) =>
+    {
+        using var content = new StringContent("bytes", new MediaTypeHeaderValue("application/octet-stream"));
+
+        using HttpResponseMessage answer = await client.PutAsync("v1/uploads/1", content);
+
+        Assert.Equal((HttpStatusCode.OK, "bytes"), (answer.StatusCode, daemon.LastBody));
+        Assert.Contains("Content-Type: application/octet-stream", daemon.LastHead, StringComparison.Ordinal);
+    });
+
+    private static async Task WithPageAsync(Func<HttpClient, FakeDaemon, Task> use)
+    {
+        using var daemon = new FakeDaemon(_ => FakeDaemon.Reply("{}"));
+        using var server = UiServer.Start(0, new SocketEndpoint(daemon.Path), UiSecrets.New());
+        using CancellationTokenSource end = new();
+        Task running = server.RunAsync(end.Token);
+        using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(server.Access.Origin + server.Access.Root) };
+        client.DefaultRequestHeaders.Add("Origin", server.Access.Origin);
+        await client.GetStringAsync(server.Access.Address);
+        await use(client, daemon);
+        await end.CancelAsync();
+        await running;
+    }
+}
