@@ -51,7 +51,7 @@ export function TextField({ label, hint, error, unit, suggestions, onChange, typ
     <Field label={label} hint={hint} error={error || undefined}>
       {(id, describedBy) => (
         <div class="control">
-          <input ref={input} id={id} type={type as "text"} list={suggestions && `${id}-list`} autocomplete={autocomplete} autocapitalize="none"
+          <input ref={input} id={id} type={type} list={suggestions && `${id}-list`} autocomplete={autocomplete} autocapitalize="none"
             spellcheck={false} aria-describedby={describedBy} aria-invalid={Boolean(error)} onInput={event => onChange(event.currentTarget.value)} {...rest} />
           {unit && <span class="unit">{unit}</span>}
           {suggestions && <datalist id={`${id}-list`}>{suggestions.map(text => <option key={text} value={text} />)}</datalist>}

@@ -12,7 +12,7 @@ import { useNodeChoices } from "./nodeChoices";
 
 export function CloneVm({ vm }: { vm: Vm }) {
   const snapshots = useQuery("getVm", { name: addressOf(vm) }).value?.snapshots ?? [], nodes = useNodeChoices();
-  const { values, field } = useForm({ name: `${vm.name}-clone`, snapshot: "", targetNode: "", start: true as boolean });
+  const { values, field } = useForm({ name: `${vm.name}-clone`, snapshot: "", targetNode: "", start: true });
 
   async function clone(report: Report) {
     const { name, snapshot, targetNode, start } = values;

@@ -34,7 +34,7 @@ export const setProtection = (vms: Vm[], protect: boolean) => protect ? change([
 
 /** The daemon refuses first, and says what would be lost. Only then does the dialog offer to go on. */
 function FailOver({ name }: { name: string }) {
-  const { values, field } = useForm({ force: false as boolean, ownerIsOff: false as boolean }), [wasRefused, setRefused] = useState(false);
+  const { values, field } = useForm({ force: false, ownerIsOff: false }), [wasRefused, setRefused] = useState(false);
 
   async function run() {
     const receipt = await call("failOverVm", { name, ...values }).finally(() => setRefused(true));

@@ -10,7 +10,7 @@ import { isOn } from "./vm";
 
 /** The dialog follows the migration of one VM. Several all begin at once as tasks, because a queue in the browser would end with the tab. */
 export function MigrateVms({ vms }: { vms: Vm[] }) {
-  const { values, field } = useForm({ to: "", offline: false as boolean }), [only] = vms.length === 1 ? vms : [];
+  const { values, field } = useForm({ to: "", offline: false }), [only] = vms.length === 1 ? vms : [];
   const choices = useNodeChoices().filter(node => vms.some(vm => vm.node !== node.value));
 
   async function migrate(report: Report) {

@@ -9,7 +9,7 @@ import { Empty, Link, Time } from "../../kit/Layout";
 import { Menu } from "../../kit/Menu";
 import { href } from "../../kit/route";
 import { List, type Column } from "../../kit/Table";
-import { useUsage } from "../overview/NodeCards";
+import { useUsage } from "../nodes/usage";
 import { SectionTitle } from "../sections";
 import { importVm } from "../storage/ImportVm";
 import { bulkActions, furtherActions, powerActions } from "./actions";

@@ -1,6 +1,6 @@
 import { servers } from "../../api/cluster";
 import { size } from "../../kit/format";
-import { useUsage } from "../overview/NodeCards";
+import { useUsage } from "../nodes/usage";
 
 /** The option that leaves the choice of the node to the daemon. */
 export const ANY_NODE = { value: "", label: "The node with the most free capacity" };
