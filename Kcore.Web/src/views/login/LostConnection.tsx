@@ -1,2 +1,60 @@
-// PLACEHOLDER: its owner replaces this file, and keeps its exports.
-export const LostConnection = () => null;
+import { Unplug } from "lucide-preact";
+import { useEffect, useState } from "preact/hooks";
+import { Refusal, get } from "../../api/client";
+import { lost, nodes, servingNode } from "../../api/cluster";
+import { isHttps } from "../../api/connection";
+import type { Schema } from "../../api/types";
+import { Button } from "../../kit/Button";
+import { Command } from "../../kit/Failure";
+import { age, clock } from "../../kit/format";
+import { handOver, originOf } from "./handover";
+import "./login.css";
+
+const NODES_MAX = 3, REFRESH = 60_000;
+
+/** Returns the other places that serve the web UI. They must be known before the connection is lost. */
+function useAlternatives() {
+  const [cluster, setCluster] = useState<Schema<"ClusterReport">>();
+  useEffect(() => {
+    if (!isHttps) return undefined;
+    const read = () => void get("getCluster", {}).then(setCluster, () => undefined), timer = setInterval(read, REFRESH);
+    read();
+    return () => clearInterval(timer);
+  }, []);
+  if (!isHttps || !lost.value) return [];
+  const port = cluster?.https?.port ?? Number(location.port || 443), shared = cluster?.address?.address;
+  const others = nodes.value.filter(node => node.status === "alive" && node.name !== servingNode.value).slice(0, NODES_MAX);
+  return [...others, ...shared ? [{ name: shared, address: shared }] : []]
+    .map(({ name, address }) => ({ name, origin: originOf(address, port) })).filter(({ origin }) => origin !== location.origin);
+}
+
+function causeOf(error: Error) {
+  const server = isHttps ? servingNode.value || location.host : "kctl ui";
+  if (error instanceof TypeError) return `there is no connection to ${server}`;
+  return error.name === "TimeoutError" ? `${isHttps ? server : "kcored"} does not answer` : error.message;
+}
+
+/** Says why the data is old, and leads to another node. */
+export function LostConnection() {
+  const alternatives = useAlternatives();
+  if (!lost.value) return null;
+  const { error, since } = lost.value;
+  const next = error instanceof TypeError && !isHttps ? "kctl ui" : (error instanceof Refusal && error.problem.next) || "systemctl status kcored";
+  return (
+    <div class="lost callout bad" role="alert">
+      <Unplug />
+      <div>
+        <strong>Old data: {causeOf(error)}</strong>
+        <p>
+          {since && <>This page shows the state of <b>{clock(since)}</b><span aria-live="off"> ({age(since)} ago)</span>. </>}
+          It continues by itself when there is an answer.
+        </p>
+        {alternatives.length === 0 ? <Command text={next} /> : (
+          <div class="buttons">
+            {alternatives.map(({ name, origin }) => <Button key={origin} onClick={() => handOver(origin)}>Continue on {name}</Button>)}
+          </div>
+        )}
+      </div>
+    </div>
+  );
+}

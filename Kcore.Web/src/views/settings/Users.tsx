@@ -1,2 +1,83 @@
-// PLACEHOLDER: its owner replaces this file, and keeps its exports.
-export const Users = () => <h1>Users</h1>;
+import { Plus, UsersRound } from "lucide-preact";
+import { useState } from "preact/hooks";
+import { call } from "../../api/client";
+import { isHttps } from "../../api/connection";
+import { useQuery } from "../../api/query";
+import type { Schema } from "../../api/types";
+import { user } from "../../api/user";
+import { Badge } from "../../kit/Badge";
+import { Button } from "../../kit/Button";
+import { ConfirmLoss, Dialog, STAY_OPEN, openDialog } from "../../kit/Dialog";
+import { Warning } from "../../kit/Failure";
+import { command, moment } from "../../kit/format";
+import { Card, Empty, Loaded } from "../../kit/Layout";
+import { notify } from "../../kit/notices";
+import { Table } from "../../kit/Table";
+import { SectionTitle } from "../sections";
+import { COLUMNS, Secret, isOver, useNewAccount, type Account } from "./accounts";
+import { HttpsIsOff } from "./ClusterSettings";
+
+type Receipt = Schema<"AccountReceipt">;
+
+const LoginLink = ({ receipt }: { receipt: Receipt }) => (
+  <Dialog title={`Login link for ${receipt.name}`}>
+    <p>Send this link to {receipt.name}, who then chooses a password. It works once, until {moment(receipt.expiresAt)}, and is shown only now.</p>
+    <Secret text={receipt.link ?? ""} what="the link" />
+  </Dialog>
+);
+
+function AddUser({ users }: { users: Account[] }) {
+  const { request, fields, command: line } = useNewAccount("user", users), [receipt, setReceipt] = useState<Receipt>();
+  return receipt ? <LoginLink receipt={receipt} /> : (
+    <Dialog title="Add a user" submit="Add user" command={line} outcome="You get a link for the first login."
+      onSubmit={async () => { setReceipt(await call("createUser", {}, request)); return STAY_OPEN; }}>
+      {fields}
+    </Dialog>
+  );
+}
+
+function DeleteUser({ name }: { name: string }) {
+  return (
+    <ConfirmLoss title={`Delete the user ${name}?`} submit="Delete" command={command("kctl", "delete", "user", name)}
+      losses={["the password, the login links and all logins of this user. Open consoles end, and VMs stay"]}
+      onSubmit={async () => notify(`The user ${name} was deleted`, (await call("deleteUser", { name })).warnings)}>
+      {isHttps && name === user.value?.name && <Warning>This is your own user. You will be logged out, and cannot log in again.</Warning>}
+    </ConfirmLoss>
+  );
+}
+
+const Password = ({ of }: { of: Account }) => of.hasPassword ? <Badge tone="good">Set</Badge> : <Badge tone="quiet">Not set</Badge>;
+
+export function Users() {
+  const answer = useQuery("listUsers", {}), cluster = useQuery("getCluster", {}).value, isOff = cluster !== undefined && !cluster.https;
+  const add = () => openDialog(<AddUser users={answer.value ?? []} />);
+  const newLink = async (name: string) => openDialog(<LoginLink receipt={await call("createUser", {}, { name })} />);
+  return (
+    <>
+      <SectionTitle><Button needs="createUser" kind="primary" icon={Plus} disabled={isOff} onClick={add}>Add user</Button></SectionTitle>
+      {isOff && <HttpsIsOff>Users cannot log in, because HTTPS is off.</HttpsIsOff>}
+      <Loaded answer={answer}>
+        {users => (
+          <Card id="users" title="Users" icon={UsersRound}>
+            <Table label="Users" rows={users} keyOf={account => account.name}
+              columns={[...COLUMNS, { title: "Password", cell: account => <Password of={account} /> }]}
+              actions={account => <>
+                <Button needs="createUser" label={`New link for ${account.name}`} disabled={isOff || isOver(account)} onClick={() => newLink(account.name)}>
+                  New link
+                </Button>
+                <Button needs="deleteUser" kind="danger" label={`Delete ${account.name}`} onClick={() => openDialog(<DeleteUser name={account.name} />)}>
+                  Delete
+                </Button>
+              </>}
+              empty={(
+                <Empty icon={UsersRound} title="No users" action={<Button needs="createUser" disabled={isOff} onClick={add}>Add the first user</Button>}>
+                  A user has a role, and logs in to the web UI on any node with a password.
+                </Empty>
+              )} />
+            {users.length > 0 && <p>A new link lets a user replace a forgotten password. To change a role, delete the user and add it again.</p>}
+          </Card>
+        )}
+      </Loaded>
+    </>
+  );
+}

@@ -1,0 +1,72 @@
+// The dialogs that change a setting of the cluster.
+
+import type { ComponentChildren } from "preact";
+import { call } from "../../api/client";
+import { isHttps } from "../../api/connection";
+import type { Schema } from "../../api/types";
+import { Button } from "../../kit/Button";
+import { Dialog, openDialog } from "../../kit/Dialog";
+import { Warning } from "../../kit/Failure";
+import { Radios, TextField, useForm } from "../../kit/Form";
+import { command } from "../../kit/format";
+import { notify } from "../../kit/notices";
+
+const TEXTS = {
+  https: {
+    title: "HTTPS", label: "Port", words: ["set", "cluster", "--https"],
+    hint: "All nodes serve the web UI and the API on this TCP port. An empty field switches HTTPS off.",
+  },
+  address: {
+    title: "Address of the cluster", label: "IPv4 address", words: ["set", "cluster", "--address"],
+    hint: "A free address in the LAN of the hosts, outside the range of its DHCP server. It moves to another node if its node fails. Empty removes it.",
+  },
+  url: {
+    title: "URL of the web UI", label: "URL", words: ["set", "cluster", "--url"],
+    hint: "A name in the DNS or a reverse proxy, such as https://kcore.example.org. Login links use it. Empty removes it.",
+  },
+  pathMtu: {
+    title: "Path MTU", label: "Bytes", words: ["cluster", "set", "path-mtu"],
+    hint: "The largest packet that all paths between the hosts carry. Overlays derive their MTU from it. Empty uses the MTU of each host.",
+  },
+};
+
+export type Setting = keyof typeof TEXTS;
+
+async function save(title: string, request: Schema<"ClusterSettingsRequest">) {
+  notify(`${title} was saved`, (await call("setCluster", {}, request)).warnings);
+}
+
+/** `isInUse` means that this page is connected through the present value. */
+export function ChangeSetting({ setting, initial, isInUse }: { setting: Setting; initial: string; isInUse?: boolean }) {
+  const { title, label, hint, words } = TEXTS[setting], { values, field } = useForm({ [setting]: initial }), value = values[setting] || "off";
+  return (
+    <Dialog title={title} submit="Save" command={command("kctl", ...words, value)} onSubmit={() => save(title, { [setting]: value })}>
+      <TextField label={label} hint={hint} {...field(setting)} />
+      {isHttps && isInUse && value !== (initial || "off") && (
+        <Warning>
+          This page will lose its connection.{" "}
+          {setting === "https" && value === "off" ? "Only a shell on a node can switch HTTPS on again." : "Log in again at the new address, or on a node."}
+        </Warning>
+      )}
+    </Dialog>
+  );
+}
+
+export function ChangeEncryption({ initial }: { initial: string }) {
+  const { values: { encryption }, field } = useForm({ encryption: initial }), title = "Default encryption";
+  return (
+    <Dialog title={title} submit="Save" command={command("kctl", "cluster", "set", "encryption", encryption)} outcome="Existing networks do not change."
+      onSubmit={() => save(title, { encryption })}>
+      <Radios label="Traffic of new vxlan networks" {...field("encryption")}
+        options={[
+          { value: "none", label: "Not encrypted", hint: "For hosts in a LAN that you trust." },
+          { value: "wireguard", label: "WireGuard", hint: "Encrypts the traffic between the hosts, and lowers the MTU of the guests." },
+        ]} />
+    </Dialog>
+  );
+}
+
+export const switchHttpsOn = () => openDialog(<ChangeSetting setting="https" initial="8443" />);
+
+export const HttpsIsOff = ({ children }: { children: ComponentChildren }) =>
+  <Warning action={<Button needs="setCluster" onClick={switchHttpsOn}>Switch HTTPS on</Button>}>{children}</Warning>;
