@@ -1,2 +1,41 @@
-// PLACEHOLDER: its owner replaces this file, and keeps its exports.
-export const Nics = () => <h1>Nics</h1>;
+import { EthernetPort } from "lucide-preact";
+import { addressOf, vms } from "../../api/cluster";
+import { useQuery } from "../../api/query";
+import type { Schema } from "../../api/types";
+import { State } from "../../kit/Badge";
+import { Empty, Link, Loaded } from "../../kit/Layout";
+import { href } from "../../kit/route";
+import { List, type Column } from "../../kit/Table";
+import { SectionTitle } from "../sections";
+
+type Nic = Schema<"NicInfo">;
+
+export const nicKey = (nic: Pick<Nic, "name" | "network" | "node">) => `${nic.name} ${nic.network} ${nic.node}`;
+
+export function NicList({ rows }: { rows: Nic[] }) {
+  const owners = new Map(vms.value.map(vm => [`${vm.name}@${vm.node}`, vm]));
+  const columns: Column<Nic>[] = [
+    {
+      title: "Guest", value: nic => nic.name,
+      cell: ({ name, node }) => {
+        const vm = owners.get(`${name}@${node}`);
+        return vm ? <a class="name" href={href("vms", addressOf(vm))}>{name}</a> : name;
+      },
+    },
+    { title: "Network", value: nic => nic.network, cell: nic => <Link page="networks" name={nic.network} /> },
+    { title: "Address", value: nic => `${nic.address ?? ""} ${nic.ipv6Address ?? ""}`, cell: nic => <>{nic.address}<small>{nic.ipv6Address}</small></> },
+    { title: "MAC", value: nic => nic.mac },
+    { title: "Node", value: nic => nic.node, cell: nic => <Link page="nodes" name={nic.node} /> },
+    { title: "State", kind: "text", value: nic => nic.state, cell: nic => <><State of={nic.state} /><small>{nic.reason}</small></> },
+  ];
+  return (
+    <List id="nics" label="NICs" placeholder="Guest, address or MAC" columns={columns} rows={rows} keyOf={nicKey}
+      filters={[{ name: "state", title: "State", valuesOf: nic => [nic.state] }]}
+      empty={<Empty icon={EthernetPort} title="No NICs">A VM gets a NIC when you create it, and further ones in its tab “Network”.</Empty>} />
+  );
+}
+
+export function Nics() {
+  const answer = useQuery("listNics", {});
+  return <><SectionTitle /><Loaded answer={answer}>{rows => <NicList rows={rows} />}</Loaded></>;
+}

@@ -1,3 +1,109 @@
-// PLACEHOLDER: its owner replaces this file, and keeps its exports.
+import { EthernetPort } from "lucide-preact";
+import { call } from "../../api/client";
+import { addressOf, networks } from "../../api/cluster";
 import type { Schema, Vm } from "../../api/types";
-export const VmNetwork = (_: { vm: Vm; detail: Schema<"VmDetail"> }) => <h1>VmNetwork</h1>;
+import { user } from "../../api/user";
+import { State } from "../../kit/Badge";
+import { Button } from "../../kit/Button";
+import { Dialog, openDialog } from "../../kit/Dialog";
+import { Checkbox, More, Row, Select, TextField, useForm } from "../../kit/Form";
+import { command } from "../../kit/format";
+import { Card, Link, Loaded } from "../../kit/Layout";
+import { notify } from "../../kit/notices";
+import { Table, type Column } from "../../kit/Table";
+import { networkChoices } from "./choices";
+import { serves, useForwarding } from "./forwarding";
+import { PortsCard } from "./Ports";
+
+type Nic = Schema<"VmNicInfo">;
+
+const SPOOFING = { label: "Allow spoofing", hint: "The guest may use other addresses than its own, as a router does. It can then pose as other guests." };
+
+const VLANS = { label: "VLANs (trunk)", placeholder: "None", hint: "The tagged frames that the guest may send and receive, such as 10,20-29." };
+
+/** Only an admin may choose a MAC, allow spoofing and give VLANs. The list of operations does not show this, because it depends on the request. */
+const isAdmin = () => user.value?.role === "admin";
+
+const canTrunk = (name: string) => networks.value.some(network => network.name === name && network.type === "bridge" && network.allNodes && !network.vlan);
+
+const inform = (text: string, nic: Schema<"NicInfo">) =>
+  notify(text, [...nic.reason ? [`The NIC on ${nic.network} is ${nic.state}: ${nic.reason}`] : [], ...nic.warnings ?? []]);
+
+function Attach({ vm, choices }: { vm: Vm; choices: ReturnType<typeof networkChoices> }) {
+  const { values, field } = useForm({ network: choices[0]?.value ?? "", ip: "", mac: "", vlans: "", spoofing: false as boolean });
+  const { network, ip, mac, spoofing } = values, vlans = canTrunk(network) ? values.vlans : "";
+  const request = { network, ip: ip || undefined, macAddress: mac || undefined, vlans: vlans || undefined, allowSpoofing: spoofing || undefined };
+  return (
+    <Dialog title={`Attach a NIC to ${vm.name}`} submit="Attach"
+      onSubmit={async () => inform(`${vm.name} has a NIC on ${network}`, await call("attachVmNic", { name: addressOf(vm) }, request))}
+      command={command("kctl", "attach", "nic", "--vm", addressOf(vm), "--network", network, ip && "--ip", ip, mac && "--mac", mac, vlans && "--vlans", vlans,
+        spoofing && "--allow-spoofing")}>
+      <Row><Select label="Network" options={choices} {...field("network")} /><TextField label="Address" placeholder="Automatic" {...field("ip")} /></Row>
+      <p>The system in the VM configures the NIC at its next start. Until then, configure it there yourself, for example by DHCP.</p>
+      {isAdmin() && (
+        <More summary="MAC, VLANs, spoofing">
+          <TextField label="MAC" placeholder="Automatic" {...field("mac")} />
+          {canTrunk(network) && <TextField {...VLANS} {...field("vlans")} />}
+          <Checkbox {...SPOOFING} {...field("spoofing")} />
+        </More>
+      )}
+    </Dialog>
+  );
+}
+
+function Change({ vm, nic }: { vm: Vm; nic: Nic }) {
+  const { values, field } = useForm({ vlans: nic.vlans ?? "", spoofing: Boolean(nic.allowSpoofing) }), name = addressOf(vm);
+  const vlans = values.vlans === (nic.vlans ?? "") ? undefined : values.vlans || "none", { network } = nic;
+  const allowSpoofing = values.spoofing === Boolean(nic.allowSpoofing) ? undefined : values.spoofing;
+  return (
+    <Dialog title={`Change the NIC on ${nic.network}`} submit="Change" disabled={!vlans && allowSpoofing === undefined}
+      onSubmit={async () => notify(`${vm.name} was changed`, (await call("setVm", { name }, { vlans, network, allowSpoofing })).warnings)}
+      command={command("kctl", "set", "vm", name, vlans && "--vlans", vlans, "--network", network,
+        allowSpoofing !== undefined && `--allow-spoofing${allowSpoofing ? "" : "=false"}`)}>
+      {canTrunk(nic.network) && <TextField {...VLANS} {...field("vlans")} />}
+      <Checkbox {...SPOOFING} {...field("spoofing")} />
+    </Dialog>
+  );
+}
+
+const Detach = ({ vm, nic }: { vm: Vm; nic: Nic }) => (
+  <Dialog title={`Detach ${vm.name} from ${nic.network}?`} submit="Detach" isDanger
+    command={command("kctl", "detach", "nic", vm.name, "--network", nic.network)}
+    onSubmit={async () => inform(`The NIC on ${nic.network} is being detached`, await call("detachVmNic", { name: addressOf(vm), nic: nic.network }))}>
+    <p>The VM loses {nic.address ? `the address ${nic.address}` : "this NIC"}, also while it runs.</p>
+  </Dialog>
+);
+
+const COLUMNS: Column<Nic>[] = [
+  {
+    title: "Network",
+    cell: ({ network, vlans, allowSpoofing }) => <>
+      <Link page="networks" name={network} /><small>{[vlans && `VLANs ${vlans}`, allowSpoofing && "Spoofing allowed"].filter(Boolean).join(" · ")}</small>
+    </>,
+  },
+  { title: "Address", cell: nic => <>{nic.address ?? "Not known"}<small>{nic.ipv6Address}</small></> },
+  { title: "MAC", value: nic => nic.mac },
+  { title: "State", kind: "text", cell: nic => <><State of={nic.state} /><small>{nic.reason}</small></> },
+];
+
+export function VmNetwork({ vm, detail: { nics } }: { vm: Vm; detail: Schema<"VmDetail"> }) {
+  const forwarding = useForwarding(), free = networkChoices().filter(choice => nics.every(nic => nic.network !== choice.value));
+  const hasSeveral = nics.filter(nic => nic.state !== "Detaching").length > 1;
+  return (
+    <>
+      <Card id="nics" title="NICs" icon={EthernetPort}
+        actions={free.length > 0 && <Button needs="attachVmNic" onClick={() => openDialog(<Attach vm={vm} choices={free} />)}>Attach a NIC</Button>}>
+        <Table label="NICs" columns={COLUMNS} rows={nics} keyOf={nic => nic.network} empty={<p>The VM has no NIC.</p>}
+          actions={nic => nic.state !== "Detaching" && <>
+            {(isAdmin() || nic.vlans || nic.allowSpoofing) && (
+              <Button needs="setVm" label={`Change the NIC on ${nic.network}`} onClick={() => openDialog(<Change vm={vm} nic={nic} />)}>Change…</Button>
+            )}
+            {hasSeveral && (
+              <Button needs="detachVmNic" label={`Detach from ${nic.network}`} onClick={() => openDialog(<Detach vm={vm} nic={nic} />)}>Detach…</Button>
+            )}
+          </>} />
+      </Card>
+      <Loaded answer={forwarding}>{all => <PortsCard vm={vm} networks={all.filter(network => serves(network, vm))} />}</Loaded>
+    </>
+  );
+}
