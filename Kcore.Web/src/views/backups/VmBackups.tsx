@@ -1,3 +1,117 @@
-// PLACEHOLDER: its owner replaces this file, and keeps its exports.
-export const VmBackups = (_: { name: string }) => <h1>VmBackups</h1>;
-export const LastBackup = (_: { name: string }) => <div class="card" />;
+// The backups on the page of a VM.
+
+import { Archive, Check, TriangleAlert } from "lucide-preact";
+import { useState } from "preact/hooks";
+import { vms } from "../../api/cluster";
+import { useQuery } from "../../api/query";
+import { Badge, Mark } from "../../kit/Badge";
+import { Button } from "../../kit/Button";
+import { Warning } from "../../kit/Failure";
+import { count, moment, size } from "../../kit/format";
+import { Card, Empty, Loaded, Time } from "../../kit/Layout";
+import { Table } from "../../kit/Table";
+import { lacksBackup, type LatestBackup } from "../vms/vm";
+import { editSchedule } from "./EditSchedule";
+import { restoreVm } from "./Restore";
+import { hasFailed, timesOf, type Schedule } from "./schedule";
+import { BackUpButton, BackupState, Failures, RestoreButton } from "./Series";
+import { useBackups } from "./useBackups";
+
+const MARKS = 14, ROWS = 30;
+
+/** Returns the backups of a VM by each schedule. The one with the latest backup comes first. */
+const seriesOf = (schedules: Schedule[], name: string) => schedules
+  .flatMap(schedule => schedule.vms.filter(series => series.vm === name).map((series): LatestBackup => ({ ...series, schedule })))
+  .sort((a, b) => Date.parse(b.latest ?? "1970") - Date.parse(a.latest ?? "1970"));
+
+const AddSchedule = () => <Button needs="createSchedule" onClick={() => editSchedule()}>Add schedule</Button>;
+
+function SeriesCard({ of: series }: { of: LatestBackup }) {
+  const { schedule, vm, latest, state, copied } = series, answer = useBackups(schedule.name, latest ? vm : null, series), [isAll, setAll] = useState(false);
+  return (
+    <Card id={`backups-${schedule.name}`} title={`Backup schedule “${schedule.name}”`} icon={Archive}
+      actions={<>
+        <BackupState of={state} /><BackUpButton schedule={schedule.name} series={series} />
+        {answer.error && <RestoreButton schedule={schedule.name} series={series} />}
+      </>}>
+      <p class="series-times">{timesOf(schedule)}, to {schedule.spec.to}. {copied && <>The offsite copy has the backup of <Time of={copied} />.</>}</p>
+      {(series.failure ?? series.copyFailure) && <Warning><Failures of={series} /></Warning>}
+      {!latest ? <Empty title="No backups yet">The next run is {moment(schedule.next)}.</Empty> : (
+        <Loaded answer={answer}>
+          {backups => <>
+            <Table label={`Backups by ${schedule.name}`} rows={isAll ? backups : backups.slice(0, ROWS)} keyOf={backup => backup.name}
+              columns={[
+                { title: "Time", cell: backup => <Time of={backup.time} /> },
+                { title: "Disks", kind: "text", cell: ({ damage, disks }) => damage ? <><Badge tone="bad">Damaged</Badge> {damage}</> : disks.join(", ") },
+                { title: "Size", kind: "number", cell: backup => size(backup.bytes) },
+              ]}
+              actions={({ name, time, damage }) => !damage && (
+                <Button needs="restoreBackup" label={`Restore the backup of ${moment(time)}`} onClick={() => restoreVm(schedule.name, vm, name)}>
+                  Restore
+                </Button>
+              )}
+              empty={<Empty title="The directory has no backups of this VM" />} />
+            {!isAll && backups.length > ROWS && <div class="buttons"><Button onClick={() => setAll(true)}>Show all {backups.length}</Button></div>}
+          </>}
+        </Loaded>
+      )}
+    </Card>
+  );
+}
+
+/** The tab of a VM. It also shows the backups of a VM that no longer exists. */
+export function VmBackups({ name }: { name: string }) {
+  const answer = useQuery("listSchedules", {}), all = seriesOf(answer.value ?? [], name);
+  return (
+    <Loaded answer={answer}>
+      {() => all.length > 0 ? all.map(series => <SeriesCard key={series.schedule.name} of={series} />) : vms.value.some(vm => vm.name === name) && (
+        <div class="card" id="backups"><Empty icon={Archive} title="No schedule backs up this VM" action={<AddSchedule />} /></div>
+      )}
+    </Loaded>
+  );
+}
+
+/** The daemon keeps no history of failed runs, so the marks stand for the stored backups, and for the latest attempt if it has failed. */
+function Marks({ of: series }: { of: LatestBackup }) {
+  const { schedule, vm, latest, failure } = series, { value: backups = [], error } = useBackups(schedule.name, latest ? vm : null, series);
+  const marks = [
+    ...failure ? [{ isGood: false, text: `${moment(failure.time)}: failed` }] : [],
+    ...backups.map(({ time, bytes, damage }) => ({ isGood: !damage, text: `${moment(time)}: ${damage ? "damaged" : size(bytes)}` })),
+  ].slice(0, MARKS).reverse();
+  const damaged = backups.filter(backup => backup.damage).length;
+  const stored = error ? "The backups cannot be listed" : `${count(backups.length || series.backups, "backup")} kept${damaged ? `, ${damaged} damaged` : ""}`;
+  return (
+    <>
+      <div class="backup-marks">
+        {marks.map(({ isGood, text }, i) =>
+          <span key={i} role="img" class={isGood ? "good" : "warn"} title={text} aria-label={text}>{isGood ? <Check /> : <TriangleAlert />}</span>)}
+      </div>
+      <div class="backup-line">
+        <small title={error?.message}>{latest && stored}</small><small>Next: <Time of={schedule.next} /></small>
+      </div>
+    </>
+  );
+}
+
+/** The card in the summary of a VM. */
+export function LastBackup({ name }: { name: string }) {
+  const answer = useQuery("listSchedules", {}), [series] = seriesOf(answer.value ?? [], name);
+  const isAtRisk = !series || hasFailed(series) || lacksBackup(series), note = series?.state === "Running" ? "Backing up now by" : "Backup schedule";
+  return (
+    <Card id="last-backup" title="Last backup" icon={Archive}
+      actions={series && <RestoreButton kind="link" schedule={series.schedule.name} series={series} />}>
+      <Loaded answer={answer}>
+        {() => <>
+          <div class="backup-line">
+            <div>
+              <b class={`last-backup ${isAtRisk ? "warn" : ""}`}>{isAtRisk && <Mark tone="warn" />}{series?.latest ? <Time of={series.latest} /> : "None"}</b>
+              <small>{series ? `${note} “${series.schedule.name}”` : "No schedule backs up this VM."}</small>
+            </div>
+            {series ? <BackUpButton schedule={series.schedule.name} series={series} /> : <AddSchedule />}
+          </div>
+          {series && <><Failures of={series} /><Marks of={series} /></>}
+        </>}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,35 @@
+// The parts that show the backups of one VM by one schedule.
+
+import { call } from "../../api/client";
+import type { Schema } from "../../api/types";
+import { Badge, State } from "../../kit/Badge";
+import { Button } from "../../kit/Button";
+import { age } from "../../kit/format";
+import { notify } from "../../kit/notices";
+import { restoreVm } from "./Restore";
+import type { Series } from "./schedule";
+import "./backups.css";
+
+interface Props { schedule: string; series: Series }
+
+/** Without a VM, it backs up all VMs of the schedule. */
+export async function backUp(schedule: string, vm?: string) {
+  const { warnings } = await call("runSchedule", { name: schedule }, { vms: vm ? [vm] : undefined });
+  notify(vm ? `The backup of ${vm} was requested` : `The backups of ${schedule} were requested`, warnings);
+}
+
+/** The state of a schedule, or of one of its VMs. */
+export const BackupState = ({ of }: { of: string }) =>
+  of === "Running" ? <Badge tone="busy">Backing up</Badge> : of === "Failed" ? <Badge tone="warn">Failed</Badge> : <State of={of} />;
+
+const Reason = ({ what, of }: { what: string; of: Schema<"BackupFailure"> | undefined }) => !of ? null : (
+  <small class="backup-failure">{what} failed on {of.node}, {age(of.time)} ago: {of.reason}{of.next && <code class="sentence">{of.next}</code>}</small>
+);
+
+export const Failures = ({ of }: { of: Series }) => <><Reason what="The backup" of={of.failure} /><Reason what="The offsite copy" of={of.copyFailure} /></>;
+
+export const BackUpButton = ({ schedule, series: { vm, state } }: Props) => state === "Deleted" ? null
+  : <Button needs="runSchedule" label={`Back up now: ${vm}`} onClick={() => backUp(schedule, vm)}>Back up now</Button>;
+
+export const RestoreButton = ({ schedule, series: { vm, latest }, kind }: Props & { kind?: "link" }) => !latest ? null
+  : <Button needs="restoreBackup" kind={kind} label={`Restore ${vm}`} onClick={() => restoreVm(schedule, vm)}>Restore</Button>;

@@ -1,0 +1,33 @@
+// What the views need to know about a backup schedule.
+
+import type { Schema } from "../../api/types";
+import { command, count, listOf, words } from "../../kit/format";
+
+export type Schedule = Schema<"BackupSummary">;
+export type Spec = Schema<"CreateBackupRequest">;
+
+/** The backups that one schedule has made of one VM. */
+export type Series = Schema<"VmBackups">;
+
+export const DEFAULTS = { at: "01:00", keepDaily: 7, keepWeekly: 4 };
+
+export function retentionOf({ keepDaily, keepWeekly, keepMonthly, keepLast }: Partial<Spec>) {
+  const periods = ([[keepDaily, "day"], [keepWeekly, "week"], [keepMonthly, "month"]] as const).flatMap(([number, unit]) => number ? count(number, unit) : []);
+  const rules = [periods.length > 0 && `the last backup of each of ${listOf(periods)}`, keepLast && `the latest ${count(keepLast, "backup")}`];
+  return `Keeps ${rules.filter(Boolean).join(", and ") || "all backups"}`;
+}
+
+export const timesOf = ({ spec, timeZone }: Schedule) => `Every day at ${listOf(words(spec.at ?? DEFAULTS.at))}${timeZone ? ` (${timeZone})` : ""}`;
+
+export const hasFailed = (series: Series) => series.state === "Failed" || Boolean(series.failure ?? series.copyFailure);
+
+/** The command that creates a schedule. */
+export function commandOf(spec: Spec) {
+  const option = (name: string, value: string | number | undefined) => value ? [name, String(value)] : [];
+  return command(
+    "kctl", "create", "schedule", spec.name || "NAME", "--to", spec.to || "DIRECTORY", ...option("--at", spec.at !== DEFAULTS.at ? spec.at : undefined),
+    ...option("--time-zone", spec.timeZone), ...spec.nodes?.flatMap(node => ["--node", node]) ?? [], ...spec.vms?.flatMap(vm => ["--vm", vm]) ?? [],
+    ...option("--keep-daily", spec.keepDaily), ...option("--keep-weekly", spec.keepWeekly), ...option("--keep-monthly", spec.keepMonthly),
+    ...option("--keep-last", spec.keepLast), ...option("--limit", spec.limit), spec.boot ? "--boot" : spec.check && "--check",
+    ...option("--copy-to", spec.copyTo), ...option("--password-file", spec.copyTo && "FILE"), ...option("--copy-keep-days", spec.copyKeepDays));
+}
