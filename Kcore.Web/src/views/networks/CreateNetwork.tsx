@@ -40,7 +40,7 @@ function CreateNetwork() {
   const hosts = nodes.value.filter(node => node.status === "alive" && !node.witness).map(node => node.name);
   const { values, field } = useForm({
     name: "", type: "vxlan", gateway: freeGateway(networks.value, nodes.value.map(node => node.address)), router: "", uplink: "", vlan: "", encryption: "",
-    node: hosts.find(name => name === servingNode.value) ?? hosts[0] ?? "", dhcp: true as boolean, ipv6: false as boolean, isolated: false as boolean,
+    node: hosts.find(name => name === servingNode.value) ?? hosts[0] ?? "", dhcp: true, ipv6: false, isolated: false,
   });
   const { name, type } = values, isBridge = type === "lan" || type === "bridge", isLocal = type === "nat" || type === "bridge";
   const request: Request = {

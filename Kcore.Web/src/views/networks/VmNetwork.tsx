@@ -30,7 +30,7 @@ const inform = (text: string, nic: Schema<"NicInfo">) =>
   notify(text, [...nic.reason ? [`The NIC on ${nic.network} is ${nic.state}: ${nic.reason}`] : [], ...nic.warnings ?? []]);
 
 function Attach({ vm, choices }: { vm: Vm; choices: ReturnType<typeof networkChoices> }) {
-  const { values, field } = useForm({ network: choices[0]?.value ?? "", ip: "", mac: "", vlans: "", spoofing: false as boolean });
+  const { values, field } = useForm({ network: choices[0]?.value ?? "", ip: "", mac: "", vlans: "", spoofing: false });
   const { network, ip, mac, spoofing } = values, vlans = canTrunk(network) ? values.vlans : "";
   const request = { network, ip: ip || undefined, macAddress: mac || undefined, vlans: vlans || undefined, allowSpoofing: spoofing || undefined };
   return (

@@ -18,7 +18,7 @@ const NAMES_MAX = 20, RESTORES_MAX = 5;
 export function RemoveNode({ node: { name, status } }: { node: Node }) {
   const isAlive = status === "alive", own = vms.value.filter(vm => vm.node === name), nics = useQuery("listNics", {}).value ?? [];
   const guests = [...new Set([...own, ...nics.filter(nic => nic.node === name)].map(guest => guest.name))];
-  const backups = latestBackups(useQuery("listSchedules", isAlive ? null : {}).value), { field } = useForm({ confirmed: false as boolean });
+  const backups = latestBackups(useQuery("listSchedules", isAlive ? null : {}).value), { field } = useForm({ confirmed: false });
   const restorable = own.flatMap(vm => backups.get(vm.name) ?? []).filter(backup => backup.latest);
 
   async function remove() {

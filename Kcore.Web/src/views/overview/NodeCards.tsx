@@ -1,6 +1,5 @@
 import { ArrowRight, Plus, Scale, Server } from "lucide-preact";
-import { addressOf, lost, nodes, status, vms } from "../../api/cluster";
-import { useQuery } from "../../api/query";
+import { addressOf, nodes, status, vms } from "../../api/cluster";
 import type { Node, Schema } from "../../api/types";
 import { Mark, NodeState, toneOf, wordOf } from "../../kit/Badge";
 import { count, percent, size, sizeOf } from "../../kit/format";
@@ -8,17 +7,12 @@ import { Card, Link } from "../../kit/Layout";
 import { Gauge } from "../../kit/Progress";
 import { href } from "../../kit/route";
 import { addNode } from "../nodes/AddNode";
+import { useUsage } from "../nodes/usage";
 import { isTroubled } from "../vms/vm";
 
 type Usage = Schema<"NodeUsage">;
 
 const VMS_MAX = 9;
-
-/** Old load is never shown as current, so a node that does not answer has none. */
-export function useUsage() {
-  const { value, error } = useQuery("getUsage", { all: true }), alive = new Set(nodes.value.filter(node => node.status === "alive").map(node => node.name));
-  return new Map(error || lost.value ? [] : value?.nodes.filter(usage => alive.has(usage.node)).map(usage => [usage.node, usage]));
-}
 
 const Head = ({ node, detail }: { node: Node; detail?: string }) => (
   <div class="node-head">
