@@ -20,7 +20,17 @@ public sealed record CreateAccountRequest
 
 /// <summary>A user or a token, without its secrets.</summary>
 /// <param name="Vms">Null means all VMs.</param>
-public sealed record AccountInfo(string Name, string Role, ImmutableArray<string>? Vms, DateTimeOffset? ExpiresAt);
+public sealed record AccountInfo(string Name, string Role, ImmutableArray<string>? Vms, DateTimeOffset? ExpiresAt)
+{
+    /// <summary>The ids of the operations that the caller may use. Only <c>whoami</c> has them.</summary>
+    public ImmutableArray<string>? Operations { get; init; }
+
+    /// <summary>Whether a user has set a password. Null for a token.</summary>
+    public bool? HasPassword { get; init; }
+
+    /// <summary>Whether this login may set the password without the current one. Only <c>whoami</c> has it, for a user.</summary>
+    public bool? MayResetPassword { get; init; }
+}
 
 /// <summary>The only answer that contains the secret of a user or token.</summary>
 /// <param name="Verb"><c>created</c>, or <c>updated</c> if an existing user got another link.</param>
@@ -28,8 +38,14 @@ public sealed record AccountInfo(string Name, string Role, ImmutableArray<string
 /// <param name="ExpiresAt">The end of the link or the token.</param>
 public sealed record AccountReceipt(string Verb, string Name, string? Link, string? Token, DateTimeOffset ExpiresAt);
 
+/// <summary>Has either a code, or a name and a password.</summary>
 /// <param name="Code">The part of a login link after <c>#</c>.</param>
-public sealed record LoginRequest(string Code);
+/// <param name="Password">In the Unicode normalization form NFKC.</param>
+public sealed record LoginRequest(string? Code = null, string? Name = null, string? Password = null);
+
+/// <param name="Password">10 to 128 characters, in the Unicode normalization form NFKC.</param>
+/// <param name="CurrentPassword">A login that came from a link may omit it once.</param>
+public sealed record SetPasswordRequest(string Password, string? CurrentPassword = null);
 
 /// <param name="Token">For the header <c>Authorization: Bearer TOKEN</c>.</param>
 public sealed record LoginReply(string Token, DateTimeOffset ExpiresAt);

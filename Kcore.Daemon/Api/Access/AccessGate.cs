@@ -13,7 +13,7 @@ namespace Kcore.Daemon.Api.Access;
 /// Checks each request that has a token or comes from the web process. The node that receives a request decides before it forwards anything, and filters the
 /// answer. Other nodes trust it, because a node has the cluster key anyway.
 /// </summary>
-internal sealed class AccessGate(CatalogHub catalog, NamedObjects objects, DiskLists disks, TransferWorkers workers, TimeProvider time)
+internal sealed class AccessGate(CatalogHub catalog, LoginService logins, NamedObjects objects, DiskLists disks, TransferWorkers workers, TimeProvider time)
 {
     private const string Scheme = "Bearer";
     private const int LoginBytes = 1024;
@@ -69,7 +69,7 @@ internal sealed class AccessGate(CatalogHub catalog, NamedObjects objects, DiskL
                 ErrorCode.Unauthenticated, "the request has no valid token", ["it is missing, has expired, or was revoked", "an admin can create a new one"]);
         }
 
-        return ServeAsync(context, grant.Account, route ?? throw RouteTable.NoSuchResource(), serve);
+        return ServeAsync(context, grant, route ?? throw RouteTable.NoSuchResource(), serve);
     }
 
     private static string TokenOf(HttpContext context) =>
@@ -93,8 +93,10 @@ internal sealed class AccessGate(CatalogHub catalog, NamedObjects objects, DiskL
 
     private Grant? Verify(string secret, CatalogSnapshot now) => new StoredAccounts(now.View).Verify(secret, time.GetUtcNow());
 
-    private async Task ServeAsync(HttpContext context, Account account, ApiRoute route, RequestDelegate serve)
+    private async Task ServeAsync(HttpContext context, Grant grant, ApiRoute route, RequestDelegate serve)
     {
+        await logins.ExtendAsync(grant);
+        Account account = grant.Account;
         using var served = new CancellationTokenSource();
         Task watch = route.Revokes ? Task.CompletedTask : AbortWhenInvalidAsync(context, served.Token);
         try

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
-using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
@@ -19,23 +18,20 @@ internal enum AccountKind
     Token,
 }
 
-/// <summary>Creates and deletes users and tokens, and logs users in and out. None of this needs a quorum.</summary>
-internal sealed class AccountService(LocalNode self, ClusterLoop cluster, CatalogHub catalog, NodeProxy proxy, EventLog events, TimeProvider time)
-    : IDisposable
+/// <summary>Creates and deletes users and tokens. None of this needs a quorum.</summary>
+internal sealed class AccountService(LocalNode self, ClusterLoop cluster, CatalogHub catalog, EventLog events, TimeProvider time) : IDisposable
 {
-    /// <summary>A further link ends the oldest link of the user, and its login.</summary>
-    public const int LinksMax = 8;
-
-    private static readonly TimeSpan LinkLife = TimeSpan.FromDays(1), LoginLife = TimeSpan.FromDays(30), TokenLife = TimeSpan.FromDays(90);
-
-    /// <summary>How long a login waits until this node knows the token that another one has issued.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LinkLife = TimeSpan.FromDays(1), TokenLife = TimeSpan.FromDays(90);
 
     private readonly SemaphoreSlim _turn = new(1);
 
     private StoredAccounts Stored => new(catalog.Current.Current.View);
 
-    public ImmutableArray<AccountInfo> List(AccountKind kind) => [.. Stored.All.Where(a => KindOf(a) == kind).Select(a => a.Describe())];
+    public ImmutableArray<AccountInfo> List(AccountKind kind) => [.. Stored.All.Where(a => KindOf(a) == kind).Select(Describe)];
+
+    /// <summary>Describes the caller of a request.</summary>
+    public AccountInfo Describe(Grant grant) =>
+        Describe(grant.Account) with { ExpiresAt = grant.ExpiresAt, MayResetPassword = grant.Login is null ? null : Stored.MayResetPassword(grant) };
 
     /// <exception cref="RefusedException">InvalidArgument, AlreadyExists, PermissionDenied or FailedPrecondition.</exception>
     public Task<AccountReceipt> CreateAsync(AccountKind kind, CreateAccountRequest request, ApiCaller? caller, CancellationToken token) =>
@@ -59,26 +55,6 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         },
         token);
 
-    /// <summary>Exchanges the code of a link for a token. Only the node that created the link does this, so two nodes never both accept a code.</summary>
-    /// <exception cref="RefusedException">Unauthenticated, or Unavailable if that node cannot be reached.</exception>
-    public async Task<LoginReply> LoginAsync(LoginRequest request, CancellationToken token)
-    {
-        string code = (request.Code ?? "").Trim();
-        if (!NodeId.TryParse(LinkOf(code).Link.Node, out NodeId issuer) || issuer == self.Id)
-        {
-            return await InTurnAsync(() => RedeemAsync(code), token);
-        }
-
-        LoginReply reply = await proxy.SendAsync(
-            issuer, HttpMethod.Post, Routes.Login, request, ApiJson.Default.LoginRequest, ApiJson.Default.LoginReply, null, token);
-        await catalog.Current.WhenAsync(s => new StoredAccounts(s.View).Verify(reply.Token, time.GetUtcNow()) is not null, Patience, time, token);
-        return reply;
-    }
-
-    /// <summary>Ends one login of a user, or deletes a token.</summary>
-    public Task<ChangeReceipt> LogoutAsync(Grant grant, CancellationToken token) =>
-        InTurnAsync(() => grant.Link is { } link ? EndLoginAsync(grant.Account, link) : RemoveAsync(AccountKind.Token, grant.Account.Name), token);
-
     public void Dispose() => _turn.Dispose();
 
     private static AccountKind KindOf(Account account) => account.TokenHash is null ? AccountKind.User : AccountKind.Token;
@@ -87,8 +63,6 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
 
     private static string RightsOf(Account account) =>
         Account.NameOf(account.Role) + (account.Vms is { } vms ? $" of the VMs {string.Join(", ", vms)}" : "");
-
-    private static DateTimeOffset Within(Account account, DateTimeOffset end) => account.ExpiresAt is { } last && last < end ? last : end;
 
     /// <summary>Returns the user if the request asks for nothing but another link.</summary>
     private static Account Unchanged(Account present, AccountKind kind, CreateAccountRequest request, DateTimeOffset now) =>
@@ -101,10 +75,13 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
                 ["to change it, delete it and create it again", "a user gets another link if the command has no options"],
                 KindOf(present) == AccountKind.User ? $"kctl delete user {present.Name}" : $"kctl delete token {present.Name}");
 
+    private AccountInfo Describe(Account account) =>
+        account.Describe() with { HasPassword = KindOf(account) == AccountKind.User ? Stored.PasswordOf(account) is not null : null };
+
     private async Task<AccountReceipt> StoreAsync(AccountKind kind, CreateAccountRequest request, ApiCaller? caller)
     {
         DateTimeOffset now = time.GetUtcNow();
-        Account? present = Stored.Find(request.Name.Trim()) is { } found && (found.ExpiresAt is null || now < found.ExpiresAt) ? found : null;
+        Account? present = Stored.FindValid(request.Name.Trim(), now);
         Account account = present is null ? Account.Of(request, now) : Unchanged(present, kind, request, now);
         CheckCreation(account, caller);
         string secret = StoredAccounts.NewSecret(account.Name), hash = StoredAccounts.HashOf(secret);
@@ -116,10 +93,9 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         }
         else
         {
-            int slot = account.Links is [.., var latest] ? (latest.Slot + 1) % LinksMax : 0;
-            var link = new LoginLink(slot, hash, Within(account, now + LinkLife), self.Id.ToString());
-            receipt = new AccountReceipt(present is null ? "created" : "updated", account.Name, $"{LoginPage()}#{secret}", null, link.ExpiresAt);
-            account = account with { Links = [.. account.Links.TakeLast(LinksMax - 1), link] };
+            DateTimeOffset end = account.Within(now + LinkLife);
+            receipt = new AccountReceipt(present is null ? "created" : "updated", account.Name, $"{LoginPage()}#{secret}", null, end);
+            account = account.WithLink(hash, end, self.Id.ToString());
         }
 
         await SetAsync(StoredAccounts.SettingOf(account.Name), JsonSerializer.Serialize(account, AccountJson.Default.Account));
@@ -162,6 +138,11 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
     {
         Account account = Find(kind, name);
         await SetAsync(StoredAccounts.SettingOf(account.Name), "");
+        if (Stored.PasswordOf(account) is not null)
+        {
+            await SetAsync(StoredAccounts.PasswordSettingOf(account), "");
+        }
+
         events.Add($"{kind}Deleted", $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
         ImmutableArray<string> late =
         [
@@ -171,29 +152,6 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         ];
         return new ChangeReceipt("deleted", kind.ToString(), account.Name, self.Name) { Warnings = late.IsEmpty ? null : late };
     }
-
-    private (Account User, LoginLink Link) LinkOf(string code) => Stored.UnusedLink(code, time.GetUtcNow()) ?? throw new RefusedException(
-        ErrorCode.Unauthenticated, "this login link is unknown, was used already, or has expired", ["an admin creates another one with kctl create user"]);
-
-    private async Task<LoginReply> RedeemAsync(string code)
-    {
-        (Account user, LoginLink link) = LinkOf(code);
-        var reply = new LoginReply(StoredAccounts.NewSecret(user.Name), Within(user, time.GetUtcNow() + LoginLife));
-        await SetAsync(user, link, new LoginSession(link.Hash, StoredAccounts.HashOf(reply.Token), reply.ExpiresAt));
-        using IDisposable onBehalf = events.Actors.Begin(new EventActor(user.Name, null, self.Name, "page"), "", []);
-        events.Add("UserLoggedIn", $"user '{user.Name}' logged in", self.Id.ToString());
-        return reply;
-    }
-
-    private async Task<ChangeReceipt> EndLoginAsync(Account user, LoginLink link)
-    {
-        await SetAsync(user, link, new LoginSession(link.Hash, null, time.GetUtcNow()));
-        events.Add("UserLoggedOut", $"user '{user.Name}' logged out", self.Id.ToString());
-        return new ChangeReceipt("logged out", nameof(AccountKind.User), user.Name, self.Name);
-    }
-
-    private Task SetAsync(Account user, LoginLink link, LoginSession session) =>
-        SetAsync(StoredAccounts.SettingOf(user, link), JsonSerializer.Serialize(session, AccountJson.Default.LoginSession));
 
     /// <summary>A client that disconnects does not cancel this, because the following change must see the result.</summary>
     private Task SetAsync(string setting, string value) => ClusterSetting.SetAsync(self, cluster, catalog, setting, value, CancellationToken.None);

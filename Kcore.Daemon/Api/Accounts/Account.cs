@@ -17,7 +17,7 @@ internal enum Role
 /// <summary>A user or a token. The names of all properties in this file are stored.</summary>
 /// <param name="Vms">Patterns in lower case. Null means all VMs.</param>
 /// <param name="TokenHash">Null for a user.</param>
-/// <param name="Links">The latest login links of a user, oldest first.</param>
+/// <param name="Links">The first and the latest login links of a user, oldest first.</param>
 internal sealed record Account(
     string Name, Role Role, ImmutableArray<string>? Vms, DateTimeOffset? ExpiresAt, string? TokenHash, ImmutableArray<LoginLink> Links)
 {
@@ -27,7 +27,10 @@ internal sealed record Account(
     /// <summary>Nodes with a lower feature level would run the restore of an operator with the rights of root.</summary>
     public const int Level = 13;
 
-    private const int PatternsMax = 16, DaysMax = 3650;
+    /// <summary>A further link ends the oldest link of the user, and its login.</summary>
+    public const int LinksMax = 8;
+
+    private const int PatternsMax = 16, DaysMax = 3650, NoSlot = -1;
 
     /// <summary>Returns an account without secrets.</summary>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
@@ -57,6 +60,26 @@ internal sealed record Account(
 
     public static string NameOf(Role role) => role.ToString().ToLowerInvariant();
 
+    /// <summary>
+    /// Tells a user from an earlier one with the same name. It is the hash of the first link, because released nodes refuse an account with further members.
+    /// </summary>
+    public string? Identity() => Links is [var first, ..] ? first.Hash : null;
+
+    /// <summary>Adds a link. If that ends the first link, it stays as the <see cref="Identity"/>, expired and without a slot.</summary>
+    public Account WithLink(string hash, DateTimeOffset expiresAt, string node)
+    {
+        var link = new LoginLink(Links is [.., var latest] ? (latest.Slot + 1) % LinksMax : 0, hash, expiresAt, node);
+        return this with
+        {
+            Links = Links.Length < LinksMax
+                ? Links.Add(link)
+                : [Links[0] with { Slot = NoSlot, ExpiresAt = DateTimeOffset.UnixEpoch }, .. Links.TakeLast(LinksMax - 1), link],
+        };
+    }
+
+    /// <summary>Returns the earlier one of a time and the end of the account.</summary>
+    public DateTimeOffset Within(DateTimeOffset end) => ExpiresAt is { } last && last < end ? last : end;
+
     public bool Covers(string? vm) => Vms is not { } patterns || (vm is not null && patterns.Any(p => GuestPattern.Matches(p, vm)));
 
     public AccountInfo Describe() => new(Name, NameOf(Role), Vms, ExpiresAt);
@@ -75,12 +98,24 @@ internal sealed record Account(
 }
 
 /// <param name="Slot">Selects the setting with the <see cref="LoginSession"/>. Slots are reused, so that the catalog does not grow.</param>
-/// <param name="Node">The id of the only node that redeems the link.</param>
+/// <param name="Node">The id of the node that redeems the link while it is alive.</param>
 internal sealed record LoginLink(int Slot, string Hash, DateTimeOffset ExpiresAt, string Node);
 
 /// <summary>A link that was used. It is stored apart from its user, so that a login on a node with a stale catalog cannot undo a deletion.</summary>
 /// <param name="TokenHash">Null after the logout.</param>
 internal sealed record LoginSession(string LinkHash, string? TokenHash, DateTimeOffset ExpiresAt);
+
+/// <summary>The password of a user. Like a login, it is stored apart from its user.</summary>
+/// <param name="User">The <see cref="Account.Identity"/>.</param>
+/// <param name="SetBy">The token hash of the login that has set the password. Only this login outlasts the change.</param>
+internal sealed record UserPassword(string User, PasswordHash Hash, string SetBy);
+
+/// <summary>A login with a password.</summary>
+/// <param name="Salt">That of the password, so that a new password ends the login.</param>
+internal sealed record PasswordLogin(string Salt, string TokenHash, DateTimeOffset ExpiresAt);
+
+/// <summary>A later end of a login. It is stored apart from the login, so that a use on a node with a stale catalog cannot undo a logout.</summary>
+internal sealed record LoginExtension(string TokenHash, DateTimeOffset ExpiresAt);
 
 /// <summary>Unknown members are refused, because they may be limits that a newer version has added.</summary>
 [JsonSourceGenerationOptions(
@@ -90,4 +125,7 @@ internal sealed record LoginSession(string LinkHash, string? TokenHash, DateTime
     RespectRequiredConstructorParameters = true)]
 [JsonSerializable(typeof(Account))]
 [JsonSerializable(typeof(LoginSession))]
+[JsonSerializable(typeof(UserPassword))]
+[JsonSerializable(typeof(PasswordLogin))]
+[JsonSerializable(typeof(LoginExtension))]
 internal sealed partial class AccountJson : JsonSerializerContext;

@@ -8,22 +8,35 @@ using Kcore.Daemon.Catalog.View;
 namespace Kcore.Daemon.Api.Accounts;
 
 /// <summary>What a valid token proves.</summary>
-/// <param name="Link">The link with which a user has logged in. Null if the account is a token.</param>
-internal sealed record Grant(Account Account, DateTimeOffset ExpiresAt, LoginLink? Link);
+/// <param name="Login">Null if the account is a token.</param>
+internal sealed record Grant(Account Account, DateTimeOffset ExpiresAt, UserLogin? Login);
+
+/// <summary>A login of a user that has not been ended. It may have expired.</summary>
+/// <param name="Link">Null for a login with the password.</param>
+internal sealed record UserLogin(int Slot, string TokenHash, DateTimeOffset ExpiresAt, LoginLink? Link);
 
 /// <summary>Reads users and tokens from the settings of the cluster, and verifies their secrets.</summary>
 internal sealed class StoredAccounts(CatalogView view)
 {
+    /// <summary>A further login with the password ends the one that was unused for the longest time.</summary>
+    public const int PasswordLoginsMax = 16;
+
     private const string SettingPrefix = "account/", SecretPrefix = "kcore_";
     private const int SecretDigits = 64;
 
     public IEnumerable<Account> All =>
         view.Settings.Keys.Where(k => k.StartsWith(SettingPrefix, StringComparison.Ordinal)).Select(k => Find(k[SettingPrefix.Length..])).OfType<Account>();
 
+    private static IEnumerable<int> PasswordSlots => Enumerable.Range(Account.LinksMax, PasswordLoginsMax);
+
     public static string SettingOf(string name) => SettingPrefix + name.ToLowerInvariant();
 
-    public static string SettingOf(Account user, LoginLink link) =>
-        string.Create(CultureInfo.InvariantCulture, $"login/{user.Name.ToLowerInvariant()}/{link.Slot}");
+    public static string LoginSettingOf(Account user, int slot) => string.Create(CultureInfo.InvariantCulture, $"login/{user.Name.ToLowerInvariant()}/{slot}");
+
+    public static string ExtensionSettingOf(Account user, int slot) =>
+        string.Create(CultureInfo.InvariantCulture, $"used/{user.Name.ToLowerInvariant()}/{slot}");
+
+    public static string PasswordSettingOf(Account user) => $"password/{user.Name.ToLowerInvariant()}";
 
     /// <summary>Returns a token or the code of a link. It contains the name, so that a check reads only one account.</summary>
     public static string NewSecret(string name) => $"{SecretPrefix}{name}_{RandomNumberGenerator.GetHexString(SecretDigits, lowercase: true)}";
@@ -42,12 +55,32 @@ internal sealed class StoredAccounts(CatalogView view)
         }
 
         string hash = HashOf(token);
-        IEnumerable<Grant> logins =
-            from link in account.Links
-            let session = SessionOf(account, link)
-            where session is not null && session.TokenHash == hash && now < session.ExpiresAt
-            select new Grant(account, session.ExpiresAt, link);
-        return account.TokenHash == hash && account.ExpiresAt is { } end ? new Grant(account, end, null) : logins.FirstOrDefault();
+        return account.TokenHash == hash && account.ExpiresAt is { } end ? new Grant(account, end, null)
+            : LoginsOf(account).FirstOrDefault(l => l.TokenHash == hash && now < l.ExpiresAt) is { } login ? new Grant(account, login.ExpiresAt, login)
+            : null;
+    }
+
+    /// <returns>Null if the account is unknown or has expired.</returns>
+    public Account? FindValid(string name, DateTimeOffset now) =>
+        Find(name) is { } account && (account.ExpiresAt is null || now < account.ExpiresAt) ? account : null;
+
+    public UserPassword? PasswordOf(Account user) =>
+        Read(PasswordSettingOf(user), AccountJson.Default.UserPassword) is { } password && password.User == user.Identity() ? password : null;
+
+    /// <summary>Whether a login may set the password without the current one. Each link allows that once.</summary>
+    public bool MayResetPassword(Grant grant) => grant.Login is { Link: not null } login && PasswordOf(grant.Account)?.SetBy != login.TokenHash;
+
+    public IEnumerable<UserLogin> LoginsOf(Account user) =>
+        from login in LinkLoginsOf(user).Concat(PasswordLoginsOf(user))
+        let later = Read(ExtensionSettingOf(user, login.Slot), AccountJson.Default.LoginExtension)
+        select later is not null && later.TokenHash == login.TokenHash ? login with { ExpiresAt = later.ExpiresAt } : login;
+
+    /// <summary>Chooses among the free slots at random, so that simultaneous logins on two nodes rarely replace each other.</summary>
+    public int SlotForPasswordLogin(Account user)
+    {
+        UserLogin[] logins = [.. LoginsOf(user).Where(l => l.Link is null).OrderBy(l => l.ExpiresAt)];
+        int[] free = [.. PasswordSlots.Except(logins.Select(l => l.Slot))];
+        return free.Length > 0 ? free[RandomNumberGenerator.GetInt32(free.Length)] : logins[0].Slot;
     }
 
     /// <returns>Null if the code is unknown, used or expired.</returns>
@@ -59,12 +92,23 @@ internal sealed class StoredAccounts(CatalogView view)
 
     private Account? NamedIn(string secret, DateTimeOffset now) =>
         secret.Length - SecretPrefix.Length - SecretDigits - 1 is > 0 and <= Account.NameMax and var length
-        && Find(secret.Substring(SecretPrefix.Length, length)) is { } account && (account.ExpiresAt is null || now < account.ExpiresAt)
-            ? account
+            ? FindValid(secret.Substring(SecretPrefix.Length, length), now)
             : null;
 
+    private IEnumerable<UserLogin> LinkLoginsOf(Account user) =>
+        from link in user.Links
+        let session = SessionOf(user, link)
+        where session is { TokenHash: not null }
+        select new UserLogin(link.Slot, session.TokenHash!, session.ExpiresAt, link);
+
+    private IEnumerable<UserLogin> PasswordLoginsOf(Account user) => PasswordOf(user) is not { } password ? [] :
+        from slot in PasswordSlots
+        let login = Read(LoginSettingOf(user, slot), AccountJson.Default.PasswordLogin)
+        where login is not null && (login.Salt == password.Hash.Salt || login.TokenHash == password.SetBy)
+        select new UserLogin(slot, login.TokenHash, login.ExpiresAt, null);
+
     private LoginSession? SessionOf(Account user, LoginLink link) =>
-        Read(SettingOf(user, link), AccountJson.Default.LoginSession) is { } session && session.LinkHash == link.Hash ? session : null;
+        Read(LoginSettingOf(user, link.Slot), AccountJson.Default.LoginSession) is { } session && session.LinkHash == link.Hash ? session : null;
 
     private T? Read<T>(string setting, JsonTypeInfo<T> type)
         where T : class

@@ -11,16 +11,18 @@ using static Kcore.Daemon.Api.Requests.Declaration;
 namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes of users, tokens and logins.</summary>
-internal sealed class AccountEndpoints(AccountService accounts) : IApiEndpoints
+internal sealed class AccountEndpoints(AccountService accounts, LoginService logins) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
-        Post<LoginRequest, LoginReply>(Anybody, "/v1/login", "logIn", "Exchanges the code of a login link for a token, once.")
-            .Answers((call, request) => accounts.LoginAsync(request, call.Token)).Shows(Shown.All),
+        Post<LoginRequest, LoginReply>(Anybody, "/v1/login", "logIn", "Exchanges the code of a login link, or a name and a password, for a token.")
+            .Answers((call, request) => logins.LoginAsync(request, WebConnection.PeerOf(call.Http), call.Token)).Shows(Shown.All),
+        Post<SetPasswordRequest, ChangeReceipt>(Viewer, "/v1/password", "setPassword", "Sets the password of the caller, and ends the user's other logins.")
+            .Answers((call, request) => logins.SetPasswordAsync(call.Caller?.Grant, request, WebConnection.PeerOf(call.Http), call.Token)).Shows(Shown.All),
         Post<ChangeReceipt>(Viewer, "/v1/logout", "logOut", "Revokes the token of the request.")
-            .Answers(call => accounts.LogoutAsync(GrantOf(call), call.Token)).Shows(Shown.All) with { Revokes = true },
-        Get<AccountInfo>(Viewer, "/v1/whoami", "whoAmI", "Returns name, role and VMs of the caller.")
-            .Answers(call => Describe(call.Caller)).Shows(Shown.All),
+            .Answers(call => LogoutAsync(GrantOf(call), call.Token)).Shows(Shown.All) with { Revokes = true },
+        Get<AccountInfo>(Viewer, "/v1/whoami", "whoAmI", "Returns name, role and VMs of the caller. `operations` lists what the role allows.")
+            .Answers(call => Describe(call.Caller) with { Operations = RouteTable.OperationsOf(call) }).Shows(Shown.All),
         Get<ImmutableArray<AccountInfo>>(Admin, "/v1/users", "listUsers", "Lists the users.")
             .Answers(_ => accounts.List(AccountKind.User)),
         Post<CreateAccountRequest, AccountReceipt>(Admin, "/v1/users", "createUser", "Creates a user, or another login link for one.")
@@ -40,7 +42,10 @@ internal sealed class AccountEndpoints(AccountService accounts) : IApiEndpoints
     private static Grant GrantOf(ApiCall call) =>
         call.Caller?.Grant ?? throw new RefusedException(ErrorCode.FailedPrecondition, "the request has no token to revoke");
 
-    private static AccountInfo Describe(ApiCaller? caller) => caller?.Grant is { } grant
-        ? grant.Account.Describe() with { ExpiresAt = grant.ExpiresAt }
+    private Task<ChangeReceipt> LogoutAsync(Grant grant, CancellationToken token) =>
+        grant.Login is { } login ? logins.LogoutAsync(grant.Account, login, token) : accounts.DeleteAsync(AccountKind.Token, grant.Account.Name, token);
+
+    private AccountInfo Describe(ApiCaller? caller) => caller?.Grant is { } grant
+        ? accounts.Describe(grant)
         : new AccountInfo(SystemUser.NameOf(caller?.UserId ?? ApiCaller.Nobody), Account.NameOf(Role.Admin), null, null);
 }
