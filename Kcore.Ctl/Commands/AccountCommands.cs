@@ -97,6 +97,24 @@ internal sealed class AccountCommands(
         return command.Does(open, (parsed, session) => session.PrintReceipt(delete(session.Client, parsed.Required(name))));
     }
 
+    /// <summary>Creates the user <c>admin</c> and prints its link, unless the cluster has a user with this role.</summary>
+    public static void CreateFirstAdmin(KcoreClient client, TextWriter output)
+    {
+        const string Admin = "admin";
+        try
+        {
+            if (!client.ListUsers().Value.Any(user => user.Role == Admin))
+            {
+                Write(output, client.CreateUser(new CreateAccountRequest { Name = Admin, Role = Admin }).Value);
+            }
+        }
+        catch (ProblemException e) when (e.Problem.Code is ErrorCode.PermissionDenied or ErrorCode.AlreadyExists or ErrorCode.FailedPrecondition)
+        {
+            // HTTPS is on nevertheless, so the command has not failed.
+            output.WriteLine(Printable.Of($"The cluster has no admin user, and none was created: {e.Problem.Message}"));
+        }
+    }
+
     private static long SecondsOf(string text) => (long)Durations.Parse(text, TimeSpan.FromDays(3650), sample: "90d").TotalSeconds;
 
     private static void Write(TextWriter output, AccountReceipt receipt)

@@ -58,6 +58,12 @@ internal static class SetCluster
                 {
                     changes.ForEach(change => output.WriteLine(Printable.Of($"{change.Reply.Value.Verb}: {change.Name} {change.Reply.Value.Name}")));
                     ClusterText.WriteAccess(output, report);
+
+                    // Only this format can show the link.
+                    if (parsed.GetValue(https) is not null && report.Https is not null)
+                    {
+                        AccountCommands.CreateFirstAdmin(session.Client, output);
+                    }
                 },
                 receipt => receipt.Name);
             return (report.Https?.Problem ?? report.Address?.Problem) is null ? ExitCode.Done : ExitCode.Degraded;

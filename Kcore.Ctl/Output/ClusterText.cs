@@ -76,6 +76,8 @@ internal static class ClusterText
         .Add("HTTPS", https.Address)
         .Indent(https.Problem is { } problem ? [problem] : [])
         .Add("Certificate", https.Certificate)
+        .Add("Fingerprint", https.Fingerprint)
+        .Indent(https.IsShared == false ? ["other nodes can have another certificate"] : [])
         .Add("Pin", https.Pin);
 
     private static string Quorum(ClusterReport report, int voters) =>

@@ -6,15 +6,17 @@ using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Dataplane.ClusterAddresses;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Web;
 
 /// <summary>The port on which all nodes serve HTTPS, and the URL at which users reach it.</summary>
 internal sealed class HttpsSetting(
-    LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, Published<Underlay> underlay, EventLog events, TimeProvider time)
+    LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, OwnKeys keys, Published<Underlay> underlay, EventLog events, TimeProvider time)
 {
     private const string Name = SettingFact.Https, Off = "off";
     private const int Level = 13;
@@ -29,6 +31,8 @@ internal sealed class HttpsSetting(
     /// <returns>Null if HTTPS is off.</returns>
     public static int? PortOf(CatalogSnapshot now) => Number(now.View.Settings.GetValueOrDefault(Name)?.Value);
 
+    public static string? CertificateOf(CatalogSnapshot now) => now.View.Settings.GetValueOrDefault(WebCertificate.Setting)?.Value;
+
     /// <returns>Null for <c>off</c>.</returns>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static int? Parse(string text) => text.Trim().Equals(Off, StringComparison.OrdinalIgnoreCase) ? null : Number(text.Trim())
@@ -37,6 +41,12 @@ internal sealed class HttpsSetting(
     /// <returns>Null if HTTPS is off.</returns>
     public HttpsInfo? Report() => web.Status.Current is { Port: { } port } now
         ? new HttpsInfo(UrlOf(catalog.Current.Current, underlay.Current.Advertised.Address, port), now.Certificate?.Source, now.Certificate?.Pin, now.Obstacle)
+        {
+            Fingerprint = now.Certificate?.Fingerprint,
+            IsShared = now.Certificate?.IsShared,
+            Port = port,
+            Url = now.Url,
+        }
         : null;
 
     /// <summary>Changes the setting, and waits until this node has applied it.</summary>
@@ -45,18 +55,20 @@ internal sealed class HttpsSetting(
     {
         int? port = Parse(text), before = PortOf(catalog.Current.Current);
         string value = TextOf(port);
+        if (port != before && port is { } wanted)
+        {
+            Check(wanted);
+        }
+
+        // The certificate comes first, so that no node starts with another one.
+        string? certificate = port is null ? null : await ShareCertificateAsync(token);
         if (port != before)
         {
-            if (port is { } wanted)
-            {
-                Check(wanted);
-            }
-
             await ClusterSetting.SetAsync(self, cluster, catalog, Name, port is null ? "" : value, token);
             events.Add("ClusterSettingChanged", $"port for HTTPS: {TextOf(before)} -> {value}", self.Id.ToString(), Name, ("value", value));
         }
 
-        await web.Status.WhenAsync(status => status.Port == port, Patience, time, token);
+        await web.Status.WhenAsync(status => status.Port == port && (port is null || status.SharedCertificate == certificate), Patience, time, token);
         return new ChangeReceipt(port == before ? "unchanged" : "set", "Https", value, self.Name);
     }
 
@@ -79,6 +91,26 @@ internal sealed class HttpsSetting(
         ushort.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out ushort port) && port > 0 ? port : null;
 
     private static string TextOf(int? port) => port?.ToString(CultureInfo.InvariantCulture) ?? Off;
+
+    /// <summary>Stores the certificate for all nodes, unless the stored one is still right.</summary>
+    private async Task<string> ShareCertificateAsync(CancellationToken token)
+    {
+        CatalogSnapshot now = catalog.Current.Current;
+        (string Name, IPAddress Address)[] nodes =
+        [
+            .. now.Gossip.Members.Members.Where(m => m.Status != MemberStatus.Left).OrderBy(m => m.Name, StringComparer.Ordinal)
+                .Take(WebCertificate.NodesMax).Select(m => (m.Name, m.Endpoint.Address)),
+        ];
+        IPAddress[] addresses = [.. nodes.Select(n => n.Address).Append(ClusterAddress.Of(now.View)).OfType<IPAddress>()];
+        string certificate = WebCertificate.ForSetting(
+            keys.Status.Current.Content.ActiveKey.Secret, CertificateOf(now), [.. nodes.Select(n => n.Name)], addresses, time.GetUtcNow());
+        if (certificate != CertificateOf(now))
+        {
+            await ClusterSetting.SetAsync(self, cluster, catalog, WebCertificate.Setting, certificate, token);
+        }
+
+        return certificate;
+    }
 
     private void Check(int port)
     {

@@ -10,6 +10,7 @@ using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage;
+using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Api.Web;
@@ -22,6 +23,9 @@ internal sealed record WebStatus(int? Port, WebCertificate? Certificate, string?
 {
     /// <summary>The <see cref="PublicUrl"/> at that time.</summary>
     public string? Url { get; init; }
+
+    /// <summary>The value of <see cref="WebCertificate.Setting"/> at that time.</summary>
+    public string? SharedCertificate { get; init; }
 }
 
 /// <summary>
@@ -59,6 +63,7 @@ internal sealed class WebLoop(
     {
         int? wanted = HttpsSetting.PortOf(read.Read(catalog.Current, HttpsSetting.PortOf));
         string? url = PublicUrl.Of(read.Read(catalog.Current, PublicUrl.Of)), obstacle = null;
+        string? stored = HttpsSetting.CertificateOf(read.Read(catalog.Current, HttpsSetting.CertificateOf));
         try
         {
             if (_serving is null || _serving.Port != wanted || _serving.Ended.IsCompleted)
@@ -73,7 +78,7 @@ internal sealed class WebLoop(
             }
 
             // If the user's file is invalid, for example in the middle of its renewal, the process continues with the former certificate.
-            if (wanted is { } port && Certificate(read) is var certificate && certificate != _serving?.Certificate)
+            if (wanted is { } port && Certificate(read, stored) is var certificate && certificate != _serving?.Certificate)
             {
                 _serving = _serving is null ? await StartAsync(port, certificate, url, token) : Renew(_serving, certificate);
             }
@@ -83,7 +88,7 @@ internal sealed class WebLoop(
             obstacle = e.Message;
         }
 
-        Status.Replace(new WebStatus(wanted, _serving?.Certificate, obstacle) { Url = url });
+        Status.Replace(new WebStatus(wanted, _serving?.Certificate, obstacle) { Url = url, SharedCertificate = stored });
         if (_serving is not null)
         {
             read.Until(_serving.Ended);
@@ -109,12 +114,13 @@ internal sealed class WebLoop(
         }
     }
 
-    private WebCertificate Certificate(Watch read)
+    private WebCertificate Certificate(Watch read, string? stored)
     {
         string own = Path.Join(Path.GetDirectoryName(options.Cluster.KeyFile), "https.pem");
         IPAddress? shared = ClusterAddress.Of(read.Read(catalog.Current, now => ClusterAddress.Of(now.View)).View);
-        return File.Exists(own) ? WebCertificate.Read(own) : WebCertificate.OfCluster(
-            read.Read(keys.Status).Content.ActiveKey.Secret,
+        ClusterSecret secret = read.Read(keys.Status).Content.ActiveKey.Secret;
+        return File.Exists(own) ? WebCertificate.Read(own) : WebCertificate.OfSetting(secret, stored, Time.GetUtcNow()) ?? WebCertificate.OfCluster(
+            secret,
             self.Name,
             [read.Read(underlay).Advertised.Address, .. shared is null ? [] : (IPAddress[])[shared]],
             Path.Combine(options.Node.DataDir, "https.crt"),

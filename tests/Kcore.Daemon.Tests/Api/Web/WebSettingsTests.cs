@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Gossip.Wire.Sealing;
 
 namespace Kcore.Daemon.Tests.Api.Web;
@@ -29,6 +30,25 @@ public sealed class WebSettingsTests : IDisposable
         Assert.Equal(first, Make(_secret, "node-a"));
         Assert.Equal(first.Pin, Make(_secret, "node-b").Pin);
         Assert.NotEqual(first.Pin, Make(new ClusterSecret(RandomNumberGenerator.GetBytes(ClusterSecret.Size)), "node-b").Pin);
+    }
+
+    [Fact]
+    public void The_shared_certificate_fits_into_a_setting_and_stays_until_the_key_or_the_addresses_change()
+    {
+        DateTimeOffset now = DateTimeOffset.UnixEpoch;
+        string[] nodes = [.. Enumerable.Repeat(new string('n', 63), WebCertificate.NodesMax)];
+        IPAddress[] addresses = [.. Enumerable.Range(1, WebCertificate.NodesMax + 1).Select(i => IPAddress.Parse($"2001:db8::{i}"))];
+        string stored = WebCertificate.ForSetting(_secret, null, nodes, addresses, now);
+        WebCertificate shared = WebCertificate.OfSetting(_secret, stored, now)!;
+
+        Assert.InRange(stored.Length, 1, SettingFact.ValueBytesMax);
+        Assert.DoesNotContain("PRIVATE", stored, StringComparison.Ordinal);
+        Assert.Matches("^([0-9A-F]{2}:){31}[0-9A-F]{2}$", shared.Fingerprint);
+        Assert.Equal(Make(_secret, "node-a").Pin, shared.Pin);
+        Assert.Equal(stored, WebCertificate.ForSetting(_secret, stored, nodes, addresses, now));
+        Assert.NotEqual(stored, WebCertificate.ForSetting(_secret, stored, nodes, [IPAddress.Loopback], now));
+        Assert.Null(WebCertificate.OfSetting(new ClusterSecret(RandomNumberGenerator.GetBytes(ClusterSecret.Size)), stored, now));
+        Assert.Null(WebCertificate.OfSetting(_secret, "damaged", now));
     }
 
     [Fact]
