@@ -69,6 +69,9 @@ public sealed partial class KcoreClient
     public Reply<ChangeReceipt> CreateSchedule(CreateBackupRequest request, bool update = false, bool dryRun = false) =>
         Post(Routes.Backups.With("dryRun", dryRun).With("update", update), Body(request, Json.CreateBackupRequest));
 
+    public Reply<BackupDirectoryTest> TestBackupDirectory(TestBackupDirectoryRequest request) =>
+        Post(Routes.BackupDirectory + Routes.Test, Body(request, Json.TestBackupDirectoryRequest), Json.BackupDirectoryTest);
+
     public Reply<ChangeReceipt> DeleteSchedule(string schedule) => Delete(Paths.Backup(schedule));
 
     public Reply<ChangeReceipt> RunSchedule(string schedule, RunBackupRequest request) =>

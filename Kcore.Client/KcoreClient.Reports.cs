@@ -43,6 +43,8 @@ public sealed partial class KcoreClient
 
     public Reply<ChangeReceipt> CreateAlert(CreateAlertRequest request) => Post(Routes.Alerts, Body(request, Json.CreateAlertRequest));
 
+    public Reply<ChangeReceipt> TestAlert(string name) => Post(Paths.Named(Routes.Alerts, name) + Routes.Test, []);
+
     public Reply<ChangeReceipt> DeleteAlert(string name) => Delete(Paths.Named(Routes.Alerts, name));
 
     public Reply<TaskReport> ListTasks() => Get(Routes.Tasks, Json.TaskReport);

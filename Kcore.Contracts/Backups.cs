@@ -58,6 +58,56 @@ public sealed record CreateBackupRequest
     public int? CopyKeepDays { get; init; }
 }
 
+/// <summary>Body of <c>POST /v1/backup-directory/test</c>.</summary>
+public sealed record TestBackupDirectoryRequest
+{
+    /// <summary>Absolute path of a directory on <see cref="Node"/>.</summary>
+    public required string To { get; init; }
+
+    /// <summary>Null means the serving node.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>Creates a missing directory, unless it belongs to a share that is not mounted.</summary>
+    public bool? Create { get; init; }
+
+    /// <summary>Accepts a directory on the system disk, also for all later backups.</summary>
+    public bool? AllowSystemDisk { get; init; }
+
+    /// <summary>A repository of restic that is opened too, and created if it does not exist. It needs <see cref="CopySecret"/>.</summary>
+    public string? CopyTo { get; init; }
+
+    /// <summary>The text of the password file for <see cref="CopyTo"/>. It is not stored.</summary>
+    public string? CopySecret { get; init; }
+}
+
+/// <summary>Whether a node can write backups to a directory.</summary>
+/// <param name="State">One of <see cref="BackupDirectoryStates"/>.</param>
+public sealed record BackupDirectoryTest(string State)
+{
+    /// <summary>The reason for the state. A directory that is ready has one only if there is a doubt.</summary>
+    public string? Reason { get; init; }
+
+    /// <summary>A command that helps on that node. Null if there is none.</summary>
+    public string? Next { get; init; }
+
+    /// <summary>Null unless the directory is ready.</summary>
+    public long? FreeBytes { get; init; }
+}
+
+/// <summary>The values of <see cref="BackupDirectoryTest.State"/>.</summary>
+public static class BackupDirectoryStates
+{
+    public const string Ready = "Ready";
+    public const string Missing = "Missing";
+    public const string SystemDisk = "SystemDisk";
+
+    /// <summary>The directory belongs to a file system in <c>/etc/fstab</c> that is not mounted.</summary>
+    public const string NotMounted = "NotMounted";
+
+    /// <summary>The node is down, or its version lacks the test.</summary>
+    public const string Untested = "Untested";
+}
+
 /// <summary>Body of <c>POST /v1/backups/{name}/run</c>.</summary>
 public sealed record RunBackupRequest
 {

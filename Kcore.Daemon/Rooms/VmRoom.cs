@@ -109,6 +109,7 @@ internal static class VmRoom
             .AddSingleton<BackupSchedules>()
             .AddSingleton<BackupReports>()
             .AddSingleton<BackupRestore>()
+            .AddSingleton<DirectoryTests>()
             .AddSingleton<ScheduledBackups>()
             .AddSingleton<ScheduledCopies>()
             .AddSingleton<IFindingSource>(p => p.GetRequiredService<BackupReports>())

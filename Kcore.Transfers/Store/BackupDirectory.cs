@@ -31,8 +31,7 @@ public static class BackupDirectory
 
         if (!File.Exists(mark))
         {
-            IEnumerable<string> planned = File.Exists("/etc/fstab") ? File.ReadLines("/etc/fstab") : [];
-            switch (isNew ? null : BackupMount.Doubt(BackupMount.RealPath(directory), File.ReadLines("/proc/self/mountinfo"), planned))
+            switch (isNew ? null : DoubtAbout(directory))
             {
                 case (var reason, true, var unmounted):
                     throw ProblemException.Invalid(
@@ -51,13 +50,23 @@ public static class BackupDirectory
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                throw ProblemException.Invalid(
-                    $"{directory} cannot be written: {e.Message}", $"ls -ld {directory}", "an NFS server may treat root as the user nobody (root_squash)");
+                throw Unwritable(directory, e);
             }
         }
 
         return directory;
     }
+
+    /// <summary>Returns <see cref="BackupMount.Doubt"/> for the mounts of this host. Null for a directory that has the mark.</summary>
+    internal static (string Reason, bool IsStrong, string? Unmounted)? DoubtAbout(string directory) => File.Exists(Path.Combine(directory, Mark))
+        ? null
+        : BackupMount.Doubt(
+            BackupMount.RealPath(directory), File.ReadLines("/proc/self/mountinfo"), File.Exists("/etc/fstab") ? File.ReadLines("/etc/fstab") : []);
+
+    internal static ProblemException Unwritable(string directory, Exception cause) => ProblemException.Invalid(
+        $"{directory} cannot be written: {cause.Message}",
+        $"ls -ld {ShellWord.Of(directory)}",
+        "an NFS server may treat root as the user nobody (root_squash)");
 
     /// <summary>Returns the names of all folders that have a complete backup.</summary>
     internal static string[] Folders(string directory) => [.. Names(directory).Where(folder => !BackupFolder.All(directory, folder).IsEmpty)];

@@ -5,7 +5,7 @@ using Kcore.Daemon.Storage.Events;
 
 namespace Kcore.Daemon.Api.Alerts;
 
-/// <summary>Creates, lists and deletes alerts.</summary>
+/// <summary>Creates, lists, tests and deletes alerts.</summary>
 internal sealed class AlertService(
     LocalNode self, ICatalog catalog, AlertStore store, AlertDelivery delivery, Webhook webhook, EventLog events, TimeProvider time)
 {
@@ -60,20 +60,25 @@ internal sealed class AlertService(
                 "kctl get nodes -o wide");
         }
 
-        await TestAsync(alert, token);
+        string note = await SendTestAsync(alert, token);
         if (present is null)
         {
             await store.SetAsync(name, alert, token);
             events.Add("AlertCreated", $"alert '{name}' sends to {to}", self.Id.ToString());
         }
 
-        string note = AlertRequest.RecipientsOf(to) is null
-            ? $"a test message was sent to {to} in the format {AlertFormat.Of(alert.Spec).Name}; check that it is shown"
-            : $"a test message to {to} was handed to sendmail; check that it arrives";
         return new ChangeReceipt(present is null ? "created" : "unchanged", "Alert", name, self.Name) { Warnings = [note] };
     }
 
-    private async Task TestAsync(Alert alert, CancellationToken token)
+    /// <exception cref="RefusedException">NotFound, or FailedPrecondition if the receiver does not accept the message.</exception>
+    public async Task<ChangeReceipt> TestAsync(string name, CancellationToken token)
+    {
+        Alert alert = Existing(name);
+        return new ChangeReceipt("tested", "Alert", alert.Spec.Name, self.Name) { Warnings = [await SendTestAsync(alert, token)] };
+    }
+
+    /// <returns>A note that tells the user what to check.</returns>
+    private async Task<string> SendTestAsync(Alert alert, CancellationToken token)
     {
         if (alert.Spec.Heartbeat is { } url && await webhook.GetAsync(new Uri(url), token) is { } cause)
         {
@@ -90,16 +95,23 @@ internal sealed class AlertService(
                     : ["nothing was changed"],
                 failure.Reason == Sendmail.Missing ? "apt-get install msmtp-mta" : null);
         }
+
+        string to = AlertRequest.Redacted(alert.Spec.To);
+        return AlertRequest.RecipientsOf(to) is null
+            ? $"a test message was sent to {to} in the format {AlertFormat.Of(alert.Spec).Name}; check that it is shown"
+            : $"a test message to {to} was handed to sendmail; check that it arrives";
     }
 
     public async Task<ChangeReceipt> DeleteAsync(string text, CancellationToken token)
     {
-        string name = Find(text.Trim())?.Spec.Name
-            ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{text.Trim()}' does not exist", next: "kctl get alerts");
+        string name = Existing(text).Spec.Name;
         await store.SetAsync(name, null, token);
         events.Add("AlertDeleted", $"alert '{name}' deleted", self.Id.ToString());
         return new ChangeReceipt("deleted", "Alert", name, self.Name);
     }
+
+    private Alert Existing(string name) =>
+        Find(name.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{name.Trim()}' does not exist", next: "kctl get alerts");
 
     private Alert? Find(string name) => store.Current.Alerts.FirstOrDefault(a => a.Spec.Name == name);
 }

@@ -17,6 +17,8 @@ internal sealed class AlertEndpoints(AlertService alerts) : IApiEndpoints
         Post<CreateAlertRequest, ChangeReceipt>(Admin, "/v1/alerts", "createAlert",
             "Creates a receiver of alerts, and sends it a test message. Without `format`, the URL selects the format.")
             .Answers((call, request) => alerts.CreateAsync(request, call.Token)),
+        Post<ChangeReceipt>(Admin, "/v1/alerts/{name}/test", "testAlert", "Sends a test message from the serving node to a receiver of alerts.")
+            .Answers(call => alerts.TestAsync(call.Name, call.Token)),
         Delete<ChangeReceipt>(Admin, "/v1/alerts/{name}", "deleteAlert", "Deletes a receiver of alerts.")
             .Answers(call => alerts.DeleteAsync(call.Name, call.Token)),
     ];

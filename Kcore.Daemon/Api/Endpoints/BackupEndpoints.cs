@@ -7,6 +7,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Vms.Schedules;
 using Kcore.Gossip;
+using Kcore.Transfers.Backups;
 using Kcore.Transfers.Restores;
 using Microsoft.AspNetCore.Http;
 using static Kcore.Daemon.Api.Requests.Audience;
@@ -18,7 +19,8 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// Serves the routes of backup schedules. All nodes know them, so only requests for single backups are forwarded, to a live node that has the files.
 /// </summary>
 internal sealed class BackupEndpoints(
-    BackupSchedules schedules, BackupReports reports, BackupRestore restores, LocalNode self, CatalogHub catalog, NodeProxy proxy) : IApiEndpoints
+    BackupSchedules schedules, BackupReports reports, BackupRestore restores, DirectoryTests tests, LocalNode self, CatalogHub catalog, NodeProxy proxy)
+    : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -27,6 +29,9 @@ internal sealed class BackupEndpoints(
         Post<CreateBackupRequest, ChangeReceipt>(Admin, "/v1/backups?update!&dryRun!", "createSchedule",
             "Creates a backup schedule. On the Unix socket, only root may do this. No answer contains `copySecret`.")
             .Answers((call, request) => schedules.CreateAsync(request, call.Flag("update"), call.Flag("dryRun"), call.Token)).Through(OnlyRoot),
+        Post<TestBackupDirectoryRequest, BackupDirectoryTest>(Admin, "/v1/backup-directory/test", "testBackupDirectory",
+            "Tests whether a node can write backups to a directory, and marks it for backups if so. On the Unix socket, only root may do this.")
+            .Answers(TestAsync).Through(OnlyRoot),
         Delete<ChangeReceipt>(Admin, "/v1/backups/{name}", "deleteSchedule", "Deletes a schedule. Its backups stay.")
             .Answers(call => schedules.DeleteAsync(call.Name, call.Token)),
         Post<RunBackupRequest, ChangeReceipt>(Operator, "/v1/backups/{name}/run", "runSchedule",
@@ -38,6 +43,39 @@ internal sealed class BackupEndpoints(
         Get<ImmutableArray<SingleBackup>>(Viewer, "/v1/backups/{name}/vms/{vm}", "listBackups", "Lists the backups of a VM, oldest first.")
             .Answers(ListAsync).Shows(Shown.All),
     ];
+
+    private async Task<BackupDirectoryTest> TestAsync(ApiCall call, TestBackupDirectoryRequest request)
+    {
+        DirectoryTestJob job = DirectoryTests.JobOf(request);
+        CatalogSnapshot now = catalog.Current.Current;
+        string name = string.IsNullOrWhiteSpace(request.Node) ? self.Name : ScheduleRequest.NodeOf(request.Node, now);
+        if (name == self.Name)
+        {
+            return await tests.RunAsync(job, call.Token);
+        }
+
+        if (now.Gossip.Members.Members.Where(m => m.Name == name && m.IsActive).Select(m => m.Id).ToArray() is not [var node, ..])
+        {
+            return new BackupDirectoryTest(BackupDirectoryStates.Untested) { Reason = $"node {name} is down" };
+        }
+
+        try
+        {
+            return await proxy.SendAsync(
+                node,
+                HttpMethod.Post,
+                Routes.BackupDirectory + Routes.Test,
+                request with { Node = null },
+                ApiJson.Default.TestBackupDirectoryRequest,
+                ApiJson.Default.BackupDirectoryTest,
+                ApiCaller.Of(call.Http),
+                call.Token);
+        }
+        catch (RefusedException e) when (e.Message == RouteTable.NoSuchResource().Message)
+        {
+            return new BackupDirectoryTest(BackupDirectoryStates.Untested) { Reason = $"node {name} runs an older version, which lacks the test" };
+        }
+    }
 
     private Task<ImmutableArray<SingleBackup>> ListAsync(ApiCall call)
     {

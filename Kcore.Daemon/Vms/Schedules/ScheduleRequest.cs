@@ -149,7 +149,7 @@ internal static class ScheduleRequest
         ?? throw new RefusedException(
             ErrorCode.InvalidArgument, $"'{name}' is not a time zone", ["a zone has a name such as Europe/Berlin or UTC"], "timedatectl list-timezones");
 
-    private static string? RepositoryOf(CreateBackupRequest request)
+    public static string? RepositoryOf(CreateBackupRequest request)
     {
         if (string.IsNullOrWhiteSpace(request.CopyTo))
         {
@@ -169,7 +169,7 @@ internal static class ScheduleRequest
         }
     }
 
-    private static string NodeOf(string name, CatalogSnapshot now) => now.FindNode(name.Trim()) is { } node
+    public static string NodeOf(string name, CatalogSnapshot now) => now.FindNode(name.Trim()) is { } node
         ? now.NameOf(node)
         : throw new RefusedException(ErrorCode.NotFound, $"node '{name.Trim()}' does not exist", next: "kctl get nodes");
 }
