@@ -9,7 +9,7 @@ import { parseSize } from "./format";
 export interface Bound<T> { name: string; value: T; onChange: (value: T) => void }
 
 /** Keeps the values of a form. `values` has them without surrounding spaces, and `typed` as they are, which passwords need. */
-export function useForm<Values extends Record<string, string | boolean>>(initial: Values) {
+export function useForm<Values extends Record<string, unknown>>(initial: Values) {
   const [typed, setTyped] = useState(initial), set = (changes: Partial<Values>) => setTyped(old => ({ ...old, ...changes }));
   const values = Object.fromEntries(Object.entries(typed).map(([name, value]) => [name, typeof value === "string" ? value.trim() : value])) as Values;
   const field = <Name extends keyof Values & string>(name: Name): Bound<Values[Name]> =>
