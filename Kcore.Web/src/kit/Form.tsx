@@ -47,11 +47,14 @@ export interface TextProps extends Labelled, Bound<string> {
 export function TextField({ label, hint, error, unit, suggestions, onChange, type = "text", autocomplete = "off", ...rest }: TextProps) {
   const input = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => input.current?.setCustomValidity(error || ""), [error]);
+
+  // Preact's types accept each kind of input, but no union of them.
+  const kind = type as "text";
   return (
     <Field label={label} hint={hint} error={error || undefined}>
       {(id, describedBy) => (
         <div class="control">
-          <input ref={input} id={id} type={type} list={suggestions && `${id}-list`} autocomplete={autocomplete} autocapitalize="none"
+          <input ref={input} id={id} type={kind} list={suggestions && `${id}-list`} autocomplete={autocomplete} autocapitalize="none"
             spellcheck={false} aria-describedby={describedBy} aria-invalid={Boolean(error)} onInput={event => onChange(event.currentTarget.value)} {...rest} />
           {unit && <span class="unit">{unit}</span>}
           {suggestions && <datalist id={`${id}-list`}>{suggestions.map(text => <option key={text} value={text} />)}</datalist>}

@@ -9,8 +9,8 @@ import { parseLabels } from "./vm";
 export const OWN = "own";
 
 export const BLANK = {
-  system: "", image: "", checksum: "", os: "", drivers: "", driversSum: "", name: "", network: "", cpu: "2", memory: "2", disk: "", protect: false as boolean,
-  node: "", ip: "", keys: "", password: "", userData: "", description: "", labels: "", dataDisks: "", firmware: "", start: true as boolean,
+  system: "", image: "", checksum: "", os: "", drivers: "", driversSum: "", name: "", network: "", cpu: "2", memory: "2", disk: "", protect: false,
+  node: "", ip: "", keys: "", password: "", userData: "", description: "", labels: "", dataDisks: "", firmware: "", start: true,
 };
 
 export type NewVm = typeof BLANK;
