@@ -24,4 +24,7 @@ public sealed record PullImageRequest
 public sealed record ImageInfo(string Name, string Sha256, string State, long SizeBytes, string Source, string Node, DateTimeOffset? PulledAt)
 {
     public TransferProgress? Progress { get; init; }
+
+    /// <summary><c>iso</c> or <c>disk</c>. Null if it is not known.</summary>
+    public string? Kind { get; init; }
 }

@@ -21,20 +21,29 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
     /// <summary>If true, the job makes all checks and creates nothing.</summary>
     public bool IsDryRun { get; init; }
 
+    /// <inheritdoc cref="ImportSources.IsArchiveOnly"/>
+    internal bool IsArchiveOnly { get; init; }
+
     /// <summary>Reports the plan before it copies anything.</summary>
     /// <exception cref="ProblemException">The VM was not created. Nothing of it is left.</exception>
-    public ImportOutcome Run(TransferContext context)
+    public ImportOutcome Run(TransferContext context) => Run(context, summary =>
     {
-        using var sources = new ImportSources(context, Choices);
+        Announce(context.Report, "Kept", summary.Kept);
+        Announce(context.Report, "Changed", summary.Changed);
+        Announce(context.Report, "Lost", summary.Lost);
+    });
+
+    /// <param name="onPlan">Called before the checks that depend on the cluster.</param>
+    internal ImportOutcome Run(TransferContext context, Action<ImportSummary> onPlan)
+    {
+        using var sources = new ImportSources(context, Choices) { IsArchiveOnly = IsArchiveOnly };
         IImportSource source = sources.Open(Path, Input);
         ImmutableArray<NetworkSummary> networks = context.Client.ListNetworks(all: true).Value;
         ImmutableHashSet<string> forTrunks = [.. networks.Where(n => n is { AllNodes: true, Vlan: 0 }).Select(n => n.Name)];
         var plan = new ImportPlan(source.Vm, Choices with { TrunkNetworks = forTrunks }, source.Sizes);
         CreateVmRequest request = plan.Request with { TargetNode = TargetNode };
         ImmutableArray<string> kept = [.. plan.Kept], changed = [.. plan.Changed], lost = [.. plan.Lost.Distinct(StringComparer.Ordinal)];
-        Announce(context.Report, "Kept", kept);
-        Announce(context.Report, "Changed", changed);
-        Announce(context.Report, "Lost", lost);
+        onPlan(new ImportSummary(request.Name, [.. source.Vm.Nics.Select(n => new ImportedNic(n.Key, n.Nic.Network!))], kept, changed, lost));
         CheckNetworks(networks, source.Vm);
         Reply<VmReceipt> planned = VmFromDisk.Check(context, request, source.DataBytes());
         return new ImportOutcome(IsDryRun ? planned : Create(context, source, request), plan.Request, kept, changed, lost);

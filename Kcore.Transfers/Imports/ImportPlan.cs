@@ -149,7 +149,7 @@ internal sealed class ImportPlan
         }
 
         return choices.Addresses.Length <= nics.Count
-            ? [.. nics.Select((nic, i) => nic with { Ip = choices.Addresses.ElementAtOrDefault(i) })]
+            ? [.. nics.Select((nic, i) => nic with { Ip = choices.Addresses.ElementAtOrDefault(i) is { Length: > 0 } ip ? ip : null })]
             : throw ProblemException.Invalid($"--ip is given {choices.Addresses.Length} times, which is more than the VM has NICs", "kctl help import vm");
     }
 

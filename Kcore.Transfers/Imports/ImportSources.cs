@@ -10,6 +10,9 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
     private Stream? _stream;
     private ImportInput? _input;
 
+    /// <summary>Refuses a description, because it can name any file of the host.</summary>
+    public bool IsArchiveOnly { get; init; }
+
     /// <param name="path">A single <c>-</c> stands for standard input.</param>
     /// <param name="input">Opens standard input. Null if it is a terminal.</param>
     /// <exception cref="ProblemException">The source cannot be read, is damaged, or is in use.</exception>
@@ -30,6 +33,8 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
             {
                 [] => throw ProblemException.Invalid($"{name} is empty"),
                 var head when VmaReader.IsArchive(head) => new VmaSource(context, new VmaReader(_input), choices),
+                var head when IsArchiveOnly && !TarArchive.IsHeader(head) =>
+                    throw ProblemException.Invalid("the file is neither a backup of Proxmox nor an OVA"),
                 var head when !TarArchive.IsHeader(head) => WithFiles(path, Describe(name, TextOf(_input)), archive: null),
                 _ when _input == given && _stream is FileStream { CanSeek: true } file => FromArchive(path, Appliance.In(file)),
                 _ => throw ProblemException.Invalid(

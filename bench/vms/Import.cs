@@ -33,7 +33,7 @@ internal static class Import
         }
     }
 
-    private static double Mebibytes(string kibibytes) => long.Parse(string.Concat(kibibytes.Where(char.IsAsciiDigit)), CultureInfo.InvariantCulture) / 1024.0;
+    public static double Mebibytes(string kibibytes) => long.Parse(string.Concat(kibibytes.Where(char.IsAsciiDigit)), CultureInfo.InvariantCulture) / 1024.0;
 
     private static void Write(string pipe, long diskBytes)
     {

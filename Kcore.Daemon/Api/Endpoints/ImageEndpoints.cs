@@ -17,6 +17,9 @@ internal sealed class ImageEndpoints(
     ImageStore images, VmTable vms, VmDisks disks, TargetNode target, NodeProxy proxy, NodeSurvey survey, CatalogHub catalog, LocalNode self, TaskBoard tasks)
     : IApiEndpoints
 {
+    /// <summary>Nodes below this feature level discard a list whose images have a kind.</summary>
+    private const int KindLevel = 17;
+
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<ImmutableArray<ImageInfo>>(Viewer, "/v1/images?targetNode&all!", "listImages",
@@ -33,7 +36,8 @@ internal sealed class ImageEndpoints(
         ImageInfo[] own = [.. images.List(onlyOffered: call.Caller is { UserId: ApiCaller.Nobody })];
         if (!call.Flag("all"))
         {
-            return [.. own];
+            bool mayBeOlder = call.Caller?.ForwardedBy is not null && OlderNodes.Below(KindLevel, catalog.Current.Current) is not null;
+            return [.. own.Select(image => mayBeOlder ? image with { Kind = null } : image)];
         }
 
         ImmutableArray<NodeReply<ImageInfo[]>> replies = await survey.AskAsync(
@@ -63,7 +67,7 @@ internal sealed class ImageEndpoints(
         {
             CachedImage image = await images.EnsureAsync(request, task.Report, token);
             images.Offer(image);
-            task.Keep(new VmProgress { Image = new ImageInfo(image.Name, image.Sha256, "Ready", image.SizeBytes, image.Source, self.Name, image.PulledAt) });
+            task.Keep(new VmProgress { Image = images.Describe(image) });
         })));
     }
 }

@@ -34,6 +34,10 @@ internal enum DiskFormat
     Tar = 9,
 }
 
+/// <summary>A file that was given as an image contains a whole VM.</summary>
+internal sealed class ProxmoxBackupException(string image)
+    : RefusedException(ErrorCode.InvalidArgument, $"image {image} is a backup of Proxmox, not a disk", ["kctl import vm takes the whole VM"]);
+
 /// <summary>Detects the format of an image from its first and last bytes. They are foreign data.</summary>
 internal static class DiskFormats
 {
@@ -103,6 +107,9 @@ internal static class DiskFormats
     /// <summary>Whether a file in this format contains another file, which has the disk.</summary>
     public static bool IsPacked(DiskFormat format) => format >= DiskFormat.Gzip;
 
+    /// <summary>Whether the file has the format VMA (vma_spec.txt in Proxmox's pve-qemu).</summary>
+    public static bool IsProxmoxBackup(ReadOnlySpan<byte> head) => head.StartsWith("VMA\0"u8);
+
     /// <summary>Treats every unknown format as a raw disk, because a raw disk may start with any bytes.</summary>
     /// <exception cref="RefusedException">
     /// The file has an unsupported format. Or it refers to other files, which could be any file of the host.
@@ -132,6 +139,7 @@ internal static class DiskFormats
         return ends switch
         {
             _ when ends.StartsWith(Qcow2Magic) => Qcow2(ends, image, path),
+            _ when IsProxmoxBackup(ends) => throw new ProxmoxBackupException(image),
             _ when ends.StartsWith("KDMV"u8) => Vmdk(ends, image, path),
 
             // A text that lists the files with the data, and a part of a disk of ESX.

@@ -231,7 +231,7 @@ internal sealed partial class ImageFolder : IDisposable
         }
     }
 
-    private static bool IsDigest(string text) => text.Length == DigestDigits && text.All(char.IsAsciiHexDigitLower);
+    public static bool IsDigest(string text) => text.Length == DigestDigits && text.All(char.IsAsciiHexDigitLower);
 
     private static partial class Log
     {

@@ -16,7 +16,7 @@ internal sealed class ImagePull(
     /// <summary>An example with three is a compressed OVA with a compressed disk.</summary>
     private const int LayersMax = 3;
 
-    private readonly PartFile _part = PartFile.Of(folder.Location, source.Name, KeyOf(source, query));
+    private readonly PartFile _part = (source as ImageSource.Uploaded)?.Part ?? PartFile.Of(folder.Location, source.Name, KeyOf(source, query));
 
     /// <summary>Requests with the same key share one pull and one temporary file.</summary>
     public string Key => KeyOf(source, query);
@@ -53,7 +53,7 @@ internal sealed class ImagePull(
         finally
         {
             _part.DeleteConverted();
-            if (!isKept || !_part.CanContinue)
+            if (source is not ImageSource.Uploaded && (!isKept || !_part.CanContinue))
             {
                 _part.Delete();
             }
@@ -71,7 +71,7 @@ internal sealed class ImagePull(
                 return cached;
             }
 
-            bool isResumed = await FetchAsync(progress, token);
+            bool isResumed = source is not ImageSource.Uploaded && await FetchAsync(progress, token);
             long length = new FileInfo(_part.Path).Length;
             FileDigests found = await FileDigests.ReadAsync(_part.Path, expected, done => Report(progress, "verifying " + Title, done, length), token);
             if (expected is null || found.Match(expected))
@@ -189,6 +189,7 @@ internal sealed class ImagePull(
             Format = DiskFormats.NameOf(format),
             SizeBytes = new FileInfo(disk).Length,
             PulledAt = time.GetUtcNow(),
+            DiskDigest = await DiskBlocks.SendAsync(disk, Stream.Null, (done, total) => Report(progress, "verifying " + Title, done, total), token),
         };
         CachedImage cached = folder.Publish(image, NameIn(found.Sha256), source is ImageSource.Alias, disk)!;
         _part.Delete();
@@ -259,7 +260,7 @@ internal sealed class ImagePull(
         source is not ImageSource.Alias && isAlias(source.Name) ? ImageFolder.Distinct(source.Name, sha256) : source.Name,
         source.Place)
     {
-        IsPrivate = source is not ImageSource.Alias,
+        IsPrivate = source is not (ImageSource.Alias or ImageSource.Uploaded),
     };
 
     private RefusedException Mismatch(ImageDigest expected, FileDigests found) => Mismatch(expected, found.TextLike(expected));

@@ -21,6 +21,9 @@ internal sealed record ImageRecord
 
     public required DateTimeOffset PulledAt { get; init; }
 
+    /// <summary>The digest of the stored disk, as <see cref="DiskBlocks"/> computes it. Null from older versions.</summary>
+    public string? DiskDigest { get; init; }
+
     public bool HasDigest(ImageDigest digest) => digest.Hex == Sha256 || digest.Hex == Sha512;
 
     public ImageName? NameOf(string name) => Names.FirstOrDefault(n => string.Equals(n.Name, name, StringComparison.OrdinalIgnoreCase));
@@ -55,5 +58,7 @@ internal sealed record MapPart(long Length, [property: JsonPropertyName("zero")]
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, WriteIndented = true)]
 [JsonSerializable(typeof(ImageRecord))]
 [JsonSerializable(typeof(PartRecord))]
+[JsonSerializable(typeof(UploadRecord))]
+[JsonSerializable(typeof(OfferedImage))]
 [JsonSerializable(typeof(MapPart))]
 internal sealed partial class ImageJson : JsonSerializerContext;

@@ -50,6 +50,16 @@ internal abstract record ImageSource
         public override string Key => $"path {Caller.UserId} {Caller.GroupId} {Path}";
     }
 
+    /// <summary>A complete upload on the file system of the cache.</summary>
+    public sealed record Uploaded(PartFile Part, string Id) : ImageSource
+    {
+        public override string Name => Part.Name;
+
+        public override string Place => $"upload {Id[..8]}";
+
+        public override string Key => $"upload {Id}";
+    }
+
     /// <summary>Interprets the text of a request that is not a name in the cache.</summary>
     /// <exception cref="RefusedException">The text is unknown, a URL has no digest, or the caller may not use paths.</exception>
     public static ImageSource Of(ImageQuery query, PathCaller? caller, ImmutableSortedDictionary<string, CatalogueImage> catalogue)
@@ -96,7 +106,7 @@ internal abstract record ImageSource
         ErrorCode.InvalidArgument, $"the SHA-256 of {image} is missing", ["publishers list it in a file such as SHA256SUMS", "imageSha256: the 64 hexadecimal digits from there"], "kctl pull image --help");
 
     /// <summary>Converts the last part of a path to a name that can be typed and displayed.</summary>
-    private static string FileName(string path, string otherwise)
+    public static string FileName(string path, string otherwise)
     {
         string name = new([.. path[(path.TrimEnd('/').LastIndexOf('/') + 1)..].TrimEnd('/').Select(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_' or '+' ? c : '-')]);
         name = name.Length > NameMax ? name[^NameMax..] : name;

@@ -14,8 +14,10 @@ namespace Kcore.Daemon.Vms.Images;
 /// <param name="directory">Directory of the cache, normally <c>/var/lib/kcore-vm/images</c>. It is created at the first request for an image.</param>
 /// <param name="node">Name of this node, for lists.</param>
 /// <param name="transport">Replaces the handler of https requests. Null uses the default.</param>
+/// <param name="peers">Null uses no images of other nodes.</param>
 internal sealed partial class ImageStore(
-    string directory, ImageCatalogue catalogue, string node, EventLog events, TimeProvider time, ILogger logger, HttpMessageHandler? transport = null) : IDisposable
+    string directory, ImageCatalogue catalogue, string node, EventLog events, TimeProvider time, ILogger logger, HttpMessageHandler? transport = null,
+    IImagePeers? peers = null) : IDisposable
 {
     private readonly string _directory = Path.GetFullPath(directory);
     private readonly ImageDownload _download = new(transport, time, new Random());
@@ -23,7 +25,7 @@ internal sealed partial class ImageStore(
     private readonly Lock _lock = new();
     private ImageFolder? _folder = OpenPresent(directory, time, logger);
 
-    /// <summary>Returns an image from the cache. Pulls it first if necessary.</summary>
+    /// <summary>Returns an image from the cache. If necessary, first fetches it from another node, or pulls it.</summary>
     /// <param name="progress">Called a few times a second at most.</param>
     /// <param name="token">Cancels the wait, and also the pull if no other caller waits for it. The next request continues the download.</param>
     /// <exception cref="RefusedException">The image does not exist, or cannot be pulled or used.</exception>
@@ -47,20 +49,14 @@ internal sealed partial class ImageStore(
             return folder.ToCached(only.Image, only.Name);
         }
 
-        var source = ImageSource.Of(query, request.Caller, aliases);
-        var pull = new ImagePull(folder, _download, new QemuImg(time), new PathReader(time), source, query, IsAlias, time);
-        return pull.FromCache() ?? await _pulls.JoinAsync(
-            pull.Key,
-            source.Name,
-            source.Place,
-            async (report, stop) =>
-            {
-                CachedImage image = await pull.RunAsync(report, stop);
-                events.Add("ImagePulled", $"image {image.Name} is in the cache of node {node}", details: [("source", image.Source), ("sha256", image.Sha256)]);
-                return image;
-            },
-            progress,
-            token);
+        // A refresh asks the publisher, whose image may be newer than that of any node.
+        CatalogueImage? alias = aliases.GetValueOrDefault(query.Image);
+        if (isName && cached is null && !(request.IsRefresh && alias is not null) && await FetchAsync(query, alias, progress, token) is { } fetched)
+        {
+            return fetched;
+        }
+
+        return await PullAsync(ImageSource.Of(query, request.Caller, aliases), query, progress, token);
     }
 
     /// <summary>
@@ -90,6 +86,11 @@ internal sealed partial class ImageStore(
                 return IsoFile.Read(Folder().ToCached(cached.Image, cached.Name).Path) is not null;
             }
         }
+        else if (isName && !aliases.ContainsKey(query.Image) && await OffersAsync(query, alias: null, token) is [var offer, ..])
+        {
+            CheckSize(query.Image, offer.Image.SizeBytes, diskBytes);
+            return offer.IsIso;
+        }
         else if (ImageSource.Of(query, request.Caller, aliases) is ImageSource.HostFile file)
         {
             (byte[] ends, long length) = await new PathReader(time).PeekAsync(file.Path, file.Caller, token);
@@ -116,7 +117,7 @@ internal sealed partial class ImageStore(
                 from image in Folder().Images
                 from name in image.Names
                 where name.IsOffered || !onlyOffered
-                select new ImageInfo(name.Name, image.Sha256, "Ready", image.SizeBytes, name.Source, node, image.PulledAt));
+                select Describe(Folder().ToCached(image, name)));
         }
 
         rows.AddRange(_pulls.Running.Where(p => !onlyOffered || IsAlias(p.Name))

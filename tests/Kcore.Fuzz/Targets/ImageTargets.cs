@@ -12,12 +12,40 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Image lists of publishers and administrators, headers of images, archives, and the output of qemu-img.</summary>
 internal static class ImageTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso];
+    public static readonly Func<FuzzTarget>[] All = [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks];
 
     private const int InfoBytes = 4096;
 
     private static readonly string Sha256 = new('a', 64);
     private static readonly string Sha512 = new('b', 128);
+
+    private static FuzzTarget Upload() => new(
+        "image-upload",
+        new ByteMutator(isBigEndian: true),
+        [[.. "VMA\0"u8, .. new byte[508]], [0x1F, 0x8B, .. new byte[510]]],
+        bytes => UploadKinds.Detect(bytes, bytes.Length, "a.ova").Kind)
+    {
+        IsRefusal = exception => exception is RefusedException,
+    };
+
+    private static FuzzTarget Blocks()
+    {
+        // A disk of 3 bytes.
+        byte[] frames = [.. new byte[8], 1, 2, 3, .. new byte[7], 3];
+        return new("image-blocks", new ByteMutator(isBigEndian: true), [[.. frames, .. System.Security.Cryptography.SHA256.HashData(frames)]], bytes =>
+        {
+            using var stream = new MemoryStream(bytes);
+            return DiskBlocks.ReceiveAsync(
+                stream,
+                3,
+                (at, block) => _ = at >= 0 && at + block.Length <= 3 ? at : throw new FuzzFailureException("A block is outside of its disk.", bytes),
+                CancellationToken.None).GetAwaiter().GetResult();
+        })
+        {
+            IsRefusal = exception => exception is InvalidDataException or EndOfStreamException,
+            AllocationBase = 128 * 1024,
+        };
+    }
 
     private static FuzzTarget Checksums() => new(
         "image-checksums",

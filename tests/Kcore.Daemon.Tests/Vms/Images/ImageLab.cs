@@ -33,6 +33,9 @@ internal sealed class ImageLab : IAsyncDisposable
 
     public ImageStore Store { get; private set; }
 
+    /// <summary>The other nodes, from the next <see cref="Restart"/> on.</summary>
+    public IImagePeers? Peers { get; set; }
+
     public string Cache => Path.Combine(_directory, "vm", "images");
 
     private string Additions => Path.Combine(_directory, "images.d");
@@ -104,7 +107,8 @@ internal sealed class ImageLab : IAsyncDisposable
         new EventLog(_database, TimeProvider.System, "node-a", NullLogger.Instance),
         TimeProvider.System,
         NullLogger.Instance,
-        Server.Trusting());
+        Server.Trusting(),
+        Peers);
 }
 
 internal static class Refusals
