@@ -32,6 +32,9 @@ public sealed record FindingInfo(string Check, string Severity, string Text, str
     /// <summary>Further lines for people: what has happened to the VMs, and the findings that only follow from this one.</summary>
     public ImmutableArray<string>? Details { get; init; }
 
+    /// <summary>The texts of the findings that only follow from this one. Null if there are none.</summary>
+    public ImmutableArray<string>? Consequences { get; init; }
+
     /// <summary><see cref="Next"/> in a form for programs.</summary>
     public FindingAction? Action { get; init; }
 }
@@ -61,6 +64,9 @@ public sealed record FindingAction(string Command)
     /// <summary>The <c>operationId</c> in the OpenAPI description.</summary>
     public string? Operation { get; init; }
 
-    /// <summary>The values for the path, the query and the body of the operation, by name.</summary>
+    /// <summary>The values for the path and the query of the operation, by name. For <c>restoreBackup</c>, also the VM of its body.</summary>
     public ImmutableSortedDictionary<string, string>? Arguments { get; init; }
+
+    /// <summary>The body of the request as JSON text. Null if the operation takes none.</summary>
+    public string? Body { get; init; }
 }

@@ -14,6 +14,9 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
     /// <summary>A detail of a refusal whose cause ends by itself. Clients recognise it by this text, which older nodes send too.</summary>
     public const string Temporary = "the command can be repeated afterwards";
 
+    /// <summary>The operation that does the same as <see cref="Next"/>. Null if there is none, and in answers to kctl and to other nodes.</summary>
+    public FindingAction? Action { get; init; }
+
     /// <summary>The HTTP status code for a category.</summary>
     public static int StatusOf(ErrorCode code) => code switch
     {

@@ -43,4 +43,7 @@ public sealed record GuestUsage(string Name, double? Cpu, long? MemoryBytes, dou
 {
     /// <summary>Number of virtual processors. Null if <see cref="Cpu"/> is null, and from older nodes.</summary>
     public int? Processors { get; init; }
+
+    /// <summary>Memory that is in use according to the guest, without its caches. Null if the guest does not report it, and from older nodes.</summary>
+    public long? GuestMemoryBytes { get; init; }
 }

@@ -302,6 +302,9 @@ public sealed record VmSummary(
     /// </summary>
     public bool? Protected { get; init; }
 
+    /// <summary>The node with the complete replica of a protected VM. Only in lists, and null from older nodes.</summary>
+    public string? ReplicaNode { get; init; }
+
     /// <summary>When the guest has booted. Null if it does not run, in receipts, and from older nodes.</summary>
     public DateTimeOffset? StartedAt { get; init; }
 
@@ -457,6 +460,11 @@ public sealed record VmProgress
     public SnapshotInfo? Snapshot { get; init; }
 
     public DiskInfo? Disk { get; init; }
+
+    /// <summary>An uploaded file that waits for its import.</summary>
+    public FileUploadInfo? Upload { get; init; }
+
+    public ImportSummary? Import { get; init; }
 
     /// <summary>A warning of a task. The receipt of a VM repeats it.</summary>
     public string? Warning { get; init; }

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
+using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
@@ -40,6 +41,7 @@ internal static partial class ApiServer
         app.Use(access.IdentifyAsync);
         app.Use(new RequestJournal(logger).ServeAsync);
         app.Use((context, next) => EndAsync(context, next, app.Lifetime.ApplicationStopping));
+        app.Use(ProblemActions.ServeAsync);
         app.Use((context, next) => AnswerAsync(context, next, logger));
         app.Use(SocketConnections.AnswerAsync);
         app.Use(access.AuthoriseAsync);

@@ -36,12 +36,15 @@ namespace Kcore.Daemon.Cluster;
 /// The address of the cluster; floating addresses of guests; one MTU for overlays; bridge networks on all nodes; changed uplinks; VLAN trunks;
 /// formats of alerts; the former VM of a kept disk; dry runs of moves.
 /// </description></item>
+/// <item><term>17</term><description>
+/// The kinds of images; uploads; the memory that guests report.
+/// </description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 16;
+    public const int Current = 17;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>

@@ -26,6 +26,8 @@ using Kcore.Daemon.Storage;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Vms;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Images;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -55,6 +57,9 @@ internal static class ApiRoom
             .AddSingleton(Proxy)
             .AddSingleton<NetworkReports>()
             .AddSingleton<NodeSurvey>()
+            .AddSingleton<IImagePeers, ImagePeers>()
+            .AddSingleton(Uploads)
+            .AddLoop<UploadStore>((uploads, token) => uploads.RunAsync(token))
             .AddSingleton<SubnetUsers>()
             .AddSingleton<AddressDecisions>()
             .AddSingleton<AddressReservations>()
@@ -113,6 +118,7 @@ internal static class ApiRoom
         .AddSingleton<UsageReports>()
         .AddSingleton<EventReports>()
         .AddSingleton<UsageArchive>()
+        .AddUpkeep<GuestMemory>()
         .AddUpkeep<UsageHistory>()
         .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))
         .AddLoop<FindingFacts>((facts, token) => facts.RunAsync(token))
@@ -126,6 +132,8 @@ internal static class ApiRoom
     private static IServiceCollection AddAccess(this IServiceCollection services) => services
         .AddSingleton<RequestActors>()
         .AddSingleton<AccountService>()
+        .AddSingleton<PasswordChecks>()
+        .AddSingleton<LoginService>()
         .AddSingleton<AccessGate>()
         .AddSingleton<NamedObjects>();
 
@@ -141,6 +149,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, ExportEndpoints>()
         .AddSingleton<IApiEndpoints, TransferEndpoints>()
         .AddSingleton<IApiEndpoints, ImageEndpoints>()
+        .AddSingleton<IApiEndpoints, UploadEndpoints>()
         .AddSingleton<IApiEndpoints, BackupEndpoints>()
         .AddSingleton<IApiEndpoints, GroupEndpoints>()
         .AddSingleton<IApiEndpoints, NetworkEndpoints>()
@@ -154,6 +163,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, TaskEndpoints>()
         .AddSingleton<IApiEndpoints, AccountEndpoints>()
         .AddSingleton<INodeEndpoints, ArrivalEndpoints>()
+        .AddSingleton<INodeEndpoints, OfferedImageEndpoints>()
         .AddSingleton<INodeEndpoints, CopyEndpoints>();
 
     private static NodeProxy Proxy(IServiceProvider p)
@@ -162,6 +172,9 @@ internal static class ApiRoom
         var streams = new NodeStreams(node => RemoteNode.Find(catalog.Current.Current, node), p.GetRequiredService<PeerConnector>(), p.GetRequiredService<TimeProvider>());
         return new NodeProxy(p.GetRequiredService<LocalNode>().Name, streams, p.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
     }
+
+    private static UploadStore Uploads(IServiceProvider p) =>
+        ActivatorUtilities.CreateInstance<UploadStore>(p, p.GetRequiredService<VmDirectories>().Images, p.GetRequiredService<LocalNode>().Name);
 
     private static TaskBoard Tasks(IServiceProvider p) => new(
         p.GetRequiredService<LocalNode>().Name,

@@ -159,6 +159,13 @@ internal sealed class StateDatabase : IDisposable
                 slot INTEGER NOT NULL, guest TEXT NOT NULL, cpu REAL NOT NULL, memory INTEGER NOT NULL,
                 received REAL NOT NULL, sent REAL NOT NULL, dropped REAL NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID
             """);
+
+        // Not a column of usage, because older versions insert their rows without naming the columns.
+        Execute(
+            """
+            CREATE TABLE IF NOT EXISTS guest_memory (
+                slot INTEGER NOT NULL, guest TEXT NOT NULL, used INTEGER NOT NULL, PRIMARY KEY (slot, guest)) WITHOUT ROWID
+            """);
     }
 
     private void Execute(string sql)

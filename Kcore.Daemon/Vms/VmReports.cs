@@ -38,6 +38,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
                 Protected = protection.Describe(v)?.IsComplete,
                 StartedAt = locals.Of(v).Status.Current.StartedAt,
                 InstanceId = nics.InstanceOf(v),
+                ReplicaNode = ReplicaNodeOf(v.Id, now),
             }));
         var byAttachment = now.View.Nics.ToDictionary(n => n.Fact.AttachmentId, n => n.Fact);
         IEnumerable<(NodeId Node, VmSummary Vm)> others = now.View.Vms.Where(v => v.Node != self.Id).Select(v => (v.Node, Summarise(v, now, byAttachment)));
@@ -296,9 +297,13 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             Description = vm.Fact.Description,
             Labels = VmNotes.LabelsIn(vm.Fact.Labels),
             Protected = vm.Fact.Cover == VmCover.None ? null : isHeard && vm.Fact.Cover == VmCover.Complete,
+            ReplicaNode = ReplicaNodeOf(vm.Fact.Id, now),
             StartedAt = isHeard && vm.Fact.StartedAt > 0 ? DateTimeOffset.FromUnixTimeSeconds(vm.Fact.StartedAt) : null,
         };
     }
+
+    private static string? ReplicaNodeOf(UInt128 vm, CatalogSnapshot now) =>
+        now.View.Protections.GetValueOrDefault(vm) is { IsComplete: true, Ending: CopyEnding.None } row ? now.NameOf(row.Copy) : null;
 
     private static HypervisorKind RunningKind(VmRecord vm, VmStatus status) =>
         vm.Hypervisor != HypervisorKind.CloudHypervisor && status.Process?.CommandLine() is [_, _, ..] arguments

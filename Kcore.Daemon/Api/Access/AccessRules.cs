@@ -58,7 +58,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
     /// <summary>Checks the role, and the names in the path and in the query.</summary>
     public void CheckRoute(ApiRoute route, HttpRequest request)
     {
-        if (account.Role < route.Role || (route.NeedsAllVms && account.Vms is not null))
+        if (!route.Admits(account))
         {
             throw Denied($"use {route.Method} {route.Path}", route.Requirement);
         }
@@ -160,6 +160,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
                 OptionalVm(restore.AttachTo);
                 PlainName(restore.Disk, "disk");
                 break;
+            case SetPasswordRequest:
             case null or StopVmRequest or MoveVmRequest or SnapshotRequest or RollbackRequest or AttachDiskRequest or SetDiskRequest or CreateGroupRequest:
                 break;
             default:

@@ -65,6 +65,7 @@ internal sealed class AlertSettings(ImmutableSortedDictionary<string, SettingFac
         Next = finding.Next is { } command && Encoding.UTF8.GetByteCount(command) <= CommandBytes && !command.Any(char.IsControl) ? finding.Next : null,
         Vms = finding.Vms is { } vms ? [.. vms.Select(vm => vm with { Text = null, Action = null })] : null,
         Details = null,
+        Consequences = null,
         Action = null,
     };
 

@@ -41,7 +41,8 @@ internal sealed class StatusEndpoints(
         Get<string>(ViewerOfAll, "/metrics", "getMetrics", "Returns metrics in the text format of Prometheus.")
             .Writes(call => MetricsServer.WriteAsync(call.Http, metrics.Page())).Shows(Shown.All),
         Get<UsageReport>(Viewer, "/v1/usage?all!", "getUsage", "Returns CPU, memory, disk and traffic of this node or all nodes, with guests.")
-            .Answers(call => call.Flag("all") ? usage.AllAsync(call.Caller, call.Token) : usage.OwnAsync(call.Token)).Shows(Shown.Usage),
+            .Answers(call => call.Flag("all") ? usage.AllAsync(call.Caller, call.Token) : usage.OwnAsync(call.Caller, call.Token))
+            .Shows(Shown.Usage),
         Get<UsageSeries>(Viewer, "/v1/usage/history?guest&range&targetNode", "getUsageHistory",
             "Returns the figures of a node or guest for the last `hour`, `day` or `week`. Points are 15 s, 10 minutes or an hour apart. Day and week "
             + "cover only nodes and VMs. A point without `cpu` has no measurement.")
@@ -52,7 +53,7 @@ internal sealed class StatusEndpoints(
     private Task DescribeAsync(HttpContext context)
     {
         context.Response.ContentType = "application/json";
-        JsonObject description = OpenApiDocument.Create(context.RequestServices.GetRequiredService<RouteTable>(), self.Version);
+        JsonObject description = OpenApiDocument.Create(context.RequestServices.GetRequiredService<RouteTable>().All, self.Version);
         return context.Response.WriteAsync(description.ToJsonString(), context.RequestAborted);
     }
 

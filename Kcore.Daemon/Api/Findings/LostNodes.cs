@@ -52,10 +52,12 @@ internal static class LostNodes
             .. own.Concat(following.Where(f => f.Kind == "unprotected").SelectMany(f => f.Vms?.Select(vm => vm with { Text = f.Text }) ?? []))
                 .DistinctBy(vm => vm.Name),
         ];
-        string[] lines = [.. VmFates.Lines(own), .. following.Where(f => f.Kind != "failed-over").Select(f => $"Also: {f.Text}")];
+        string[] consequences = [.. following.Where(f => f.Kind != "failed-over").Select(f => f.Text)];
+        string[] lines = [.. VmFates.Lines(own), .. consequences.Select(text => $"Also: {text}")];
         return loss with
         {
             Vms = vms.IsEmpty ? null : vms,
+            Consequences = consequences.Length == 0 ? null : [.. consequences.Take(LinesMax)],
             Details = lines.Length == 0 ? null : lines.Length <= LinesMax ? [.. lines] : [.. lines[..LinesMax], $"and {lines.Length - LinesMax} more"],
         };
     }

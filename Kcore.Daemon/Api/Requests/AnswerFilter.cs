@@ -100,6 +100,7 @@ internal static partial class Shown
         foreach (JsonObject finding in Items(findings).Where(f => f["vms"] is not null || f["details"] is not null))
         {
             Keep(sight, finding["vms"], "name");
+            Prune(sight, finding["consequences"]);
 
             // A line can have the VMs of several teams.
             IEnumerable<string> fates =

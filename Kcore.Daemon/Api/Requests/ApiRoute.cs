@@ -71,6 +71,9 @@ internal sealed record ApiRoute(string Method, Audience Audience, string Target,
     /// <returns>Null if the request is not for a public route.</returns>
     public static ApiRoute? Of(HttpContext context) => context.GetEndpoint()?.Metadata.GetMetadata<ApiRoute>();
 
+    /// <summary>Whether the role and the scope of an account suffice. The objects that a request names are checked separately.</summary>
+    public bool Admits(Account account) => account.Role >= Role && (!NeedsAllVms || account.Vms is null);
+
     /// <summary>Adds a step before the handler, which may forward the request instead.</summary>
     public ApiRoute Through(Func<HttpContext, RequestDelegate, Task> step) => this with { Serve = context => step(context, Serve) };
 

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Kcore.Daemon.Api.Requests;
 
@@ -12,6 +13,13 @@ internal sealed class RouteTable(IEnumerable<IApiEndpoints> endpoints)
     public ImmutableArray<ApiRoute> All { get; } = [.. endpoints.SelectMany(e => e.Declare()).Select(Checked)];
 
     public static RefusedException NoSuchResource() => new(ErrorCode.NotFound, "there is no such resource", [$"GET {Routes.OpenApi} lists the routes"]);
+
+    /// <summary>Returns the ids of the operations that the caller of a request may use. A caller without a token has passed the Unix socket.</summary>
+    public static ImmutableArray<string> OperationsOf(ApiCall call) =>
+    [
+        .. call.Http.RequestServices.GetRequiredService<RouteTable>().All
+            .Where(route => call.Caller?.Grant is not { } grant || route.Admits(grant.Account)).Select(route => route.Id),
+    ];
 
     public void Map(IEndpointRouteBuilder routes)
     {

@@ -59,9 +59,13 @@ internal sealed class UsageArchive(StateDatabase database)
         connection,
         """
         WITH RECURSIVE wanted (slot) AS (VALUES ($1) UNION ALL SELECT slot + 1 FROM wanted WHERE slot < $2)
-        SELECT slot, cpu, memory, received, sent, dropped FROM usage WHERE slot IN wanted AND guest = $0
+        SELECT slot, cpu, memory, received, sent, dropped, used
+        FROM usage LEFT JOIN guest_memory USING (slot, guest) WHERE slot IN wanted AND guest = $0
         """,
-        row => (row.GetInt64(0), new GuestUsage(name, row.GetDouble(1), row.GetInt64(2), row.GetDouble(3), row.GetDouble(4), row.GetDouble(5))),
+        row => (row.GetInt64(0), new GuestUsage(name, row.GetDouble(1), row.GetInt64(2), row.GetDouble(3), row.GetDouble(4), row.GetDouble(5))
+        {
+            GuestMemoryBytes = row.IsDBNull(6) ? null : row.GetInt64(6),
+        }),
         name,
         first,
         last)).ToDictionary();
@@ -79,6 +83,16 @@ internal sealed class UsageArchive(StateDatabase database)
                     from guest in _current
                     let point = guest.Value.ToPoint(guest.Key)
                     select new object[] { _slot, point.Name, point.Cpu ?? 0, point.MemoryBytes ?? 0, point.Received, point.Sent, point.Dropped });
+
+                // The second condition removes the rows of a slot that is written again, after the clock was set back.
+                SqlStatement.Run(connection, "DELETE FROM guest_memory WHERE slot <= $0 OR slot = $1", _slot - (Retention.Ticks / Slot.Ticks), _slot);
+                SqlStatement.RunEach(
+                    connection,
+                    "INSERT INTO guest_memory VALUES ($0, $1, $2)",
+                    from guest in _current
+                    let used = guest.Value.ToPoint(guest.Key).GuestMemoryBytes
+                    where used is not null
+                    select new object[] { _slot, guest.Key, used.GetValueOrDefault() });
             });
         }
         catch (StorageException)

@@ -6,11 +6,20 @@ namespace Kcore.Daemon.Api.Usage;
 /// <param name="Count">Number of measurements. The other values are their sums.</param>
 internal readonly record struct UsageAverage(int Count, double Cpu, long MemoryBytes, double Received, double Sent, double Dropped)
 {
+    /// <summary>The guest's own figure has its own count, because a guest reports none while it boots.</summary>
+    private (int Count, long Bytes) GuestMemory { get; init; }
+
     public UsageAverage With(GuestUsage point) => new(
-        Count + 1, Cpu + (point.Cpu ?? 0), MemoryBytes + (point.MemoryBytes ?? 0), Received + point.Received, Sent + point.Sent, Dropped + point.Dropped);
+        Count + 1, Cpu + (point.Cpu ?? 0), MemoryBytes + (point.MemoryBytes ?? 0), Received + point.Received, Sent + point.Sent, Dropped + point.Dropped)
+    {
+        GuestMemory = point.GuestMemoryBytes is { } bytes ? (GuestMemory.Count + 1, GuestMemory.Bytes + bytes) : GuestMemory,
+    };
 
     /// <summary>Without a measurement, the point has no processors and no memory, like that of a stopped VM.</summary>
     public GuestUsage ToPoint(string name) => Count == 0
         ? new GuestUsage(name, null, null, 0, 0, 0)
-        : new GuestUsage(name, Cpu / Count, MemoryBytes / Count, Received / Count, Sent / Count, Dropped / Count);
+        : new GuestUsage(name, Cpu / Count, MemoryBytes / Count, Received / Count, Sent / Count, Dropped / Count)
+        {
+            GuestMemoryBytes = GuestMemory.Count == 0 ? null : GuestMemory.Bytes / GuestMemory.Count,
+        };
 }

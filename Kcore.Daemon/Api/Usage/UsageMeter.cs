@@ -12,7 +12,9 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Api.Usage;
 
 /// <summary>Measures what this host and its guests use. Reads the kernel only when somebody asks.</summary>
-internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, VmTable vms, LocalVms locals, VmDirectories directories, DataplaneReports kernel, TimeProvider time) : IDisposable
+internal sealed class UsageMeter(
+    LocalNode self, AttachmentTable attachments, VmTable vms, LocalVms locals, VmDirectories directories, DataplaneReports kernel, GuestMemory guestMemory,
+    TimeProvider time) : IDisposable
 {
     /// <summary>Shortest time for a rate. Processor time is counted in steps of 10 ms.</summary>
     private static readonly TimeSpan Shortest = TimeSpan.FromSeconds(1);
@@ -56,8 +58,13 @@ internal sealed class UsageMeter(LocalNode self, AttachmentTable attachments, Vm
         ImmutableDictionary<string, GuestCounters>.Builder guests = ImmutableDictionary.CreateBuilder<string, GuestCounters>(StringComparer.Ordinal);
         foreach (VmRecord vm in vms.Current.Current.Records.Values.Where(v => v.IsHere))
         {
-            VmStatus status = locals.Of(vm).Status.Current;
-            guests[vm.Name] = new GuestCounters(status.Process?.CpuTime(), status.Process?.MemoryBytes(), 0, 0, 0) { Processors = status.Size?.Cpu };
+            LocalVm local = locals.Of(vm);
+            VmStatus status = local.Status.Current;
+            guests[vm.Name] = new GuestCounters(status.Process?.CpuTime(), status.Process?.MemoryBytes(), 0, 0, 0)
+            {
+                Processors = status.Size?.Cpu,
+                GuestMemoryBytes = guestMemory.UsedBy(local) is { } used ? Math.Min(used, status.Size?.MemoryBytes ?? vm.MemoryBytes) : null,
+            };
         }
 
         foreach (AttachmentRecord nic in attachments.Current.Current.Wanted)

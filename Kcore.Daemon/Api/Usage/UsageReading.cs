@@ -29,6 +29,7 @@ internal sealed record UsageReading(TimeSpan At, TimeSpan BusyTime, int Processo
                         Rate(now.Dropped, then.Dropped))
                     {
                         Processors = now.Processors,
+                        GuestMemoryBytes = now.GuestMemoryBytes,
                     };
                 }),
             ]);
@@ -45,4 +46,7 @@ internal sealed record GuestCounters(TimeSpan? CpuTime, long? MemoryBytes, long 
 {
     /// <summary>Number of virtual processors. Null if no hypervisor of Kcore runs the guest.</summary>
     public int? Processors { get; init; }
+
+    /// <summary>As <see cref="GuestUsage.GuestMemoryBytes"/>.</summary>
+    public long? GuestMemoryBytes { get; init; }
 }

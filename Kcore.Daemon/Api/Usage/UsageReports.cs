@@ -10,7 +10,15 @@ namespace Kcore.Daemon.Api.Usage;
 /// <summary>Collects the usage of all nodes.</summary>
 internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObservationSets paths, NodeSurvey survey)
 {
-    public async Task<UsageReport> OwnAsync(CancellationToken token) => new([await MeasureAsync(token)], []);
+    /// <summary>Leaves out the guests' own figures if an older node asks, because it refuses an answer with an unknown member.</summary>
+    public async Task<UsageReport> OwnAsync(ApiCaller? caller, CancellationToken token)
+    {
+        NodeUsage own = await MeasureAsync(token);
+        CatalogSnapshot now = catalog.Current.Current;
+        bool isOlder = caller?.ForwardedBy is { } asking
+            && !now.View.Nodes.Any(node => node.Value.Level >= GuestMemory.Level && now.NameOf(node.Key) == asking);
+        return new UsageReport([isOlder ? own with { Guests = [.. own.Guests.Select(guest => guest with { GuestMemoryBytes = null })] } : own], []);
+    }
 
     private async Task<NodeUsage> MeasureAsync(CancellationToken token)
     {
@@ -30,7 +38,7 @@ internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObs
     {
         CatalogSnapshot now = catalog.Current.Current;
         ImmutableArray<NodeReply<UsageReport>> replies = await survey.AskAsync(
-            now.Surveyed, Routes.Usage, ApiJson.Default.UsageReport, OwnAsync, caller, token);
+            now.Surveyed, Routes.Usage, ApiJson.Default.UsageReport, ended => OwnAsync(null, ended), caller, token);
         return new UsageReport(
             [.. replies.SelectMany(r => r.Answer?.Nodes ?? []).Select(n => NodeRoom.WithVms(n, now)).OrderBy(n => n.Node, StringComparer.Ordinal)],
             [.. replies.Select(r => r.Failure).OfType<string>().Order(StringComparer.Ordinal)]);

@@ -19,7 +19,7 @@ public sealed class RoleTests
     private const string Viewing = """
         logIn logOut whoAmI listVms getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
         listAddresses listNics listNodes getNode getCluster getVersion getOpenApi getStatus getDoctor getDigest getUsage getUsageHistory streamEvents
-        listEvents listTasks listFindings
+        listEvents listTasks listFindings setPassword
         """;
 
     private const string Operating = """
@@ -98,7 +98,7 @@ public sealed class RoleTests
             from endpoint in bench.Services.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>()
             from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? []
             select $"{method} {endpoint.RoutePattern.RawText}")
-            .ToLookup(route => route.Split('/') is [_, _, "arrivals" or "copies" or "copying-nodes", ..]);
+            .ToLookup(route => route.Split('/') is [_, _, "arrivals" or "copies" or "copying-nodes" or "offered-images", ..]);
         Assert.Equal(betweenNodes[false].Order(StringComparer.Ordinal), DeclaredRoutes.All.Select(r => $"{r.Method} {r.Path}").Order(StringComparer.Ordinal));
         await AllAsync(admin, 404, betweenNodes[true].Select(route => Filled(route, "1")));
 
@@ -184,11 +184,14 @@ public sealed class RoleTests
         var sight = new Sight(shop, TestFacts.Snapshot([TestFacts.Node(TestFacts.A), TestFacts.Vm(TestFacts.A, TestFacts.VmFact(1, "bank"))]).View);
         var findings = System.Text.Json.Nodes.JsonNode.Parse("""
             [{"details":["VMs bank, shop-1 are down","Also: VM bank is not protected","Also: VM shop-2 is not protected"],
+              "consequences":["VM bank is not protected","VM shop-2 is not protected"],
               "vms":[{"name":"bank","text":"VM bank is down"},{"name":"shop-1","text":"VM shop-1 is down","action":{"command":"kctl top"}}]}]
             """);
 
-        Assert.Equal(
-            """["VM shop-1 is down: kctl top","Also: VM shop-2 is not protected"]""", Shown.Findings(sight, findings!)![0]!["details"]!.ToJsonString());
+        System.Text.Json.Nodes.JsonNode shown = Shown.Findings(sight, findings!)![0]!;
+
+        Assert.Equal("""["VM shop-1 is down: kctl top","Also: VM shop-2 is not protected"]""", shown["details"]!.ToJsonString());
+        Assert.Equal("""["VM shop-2 is not protected"]""", shown["consequences"]!.ToJsonString());
     }
 
     [Theory]

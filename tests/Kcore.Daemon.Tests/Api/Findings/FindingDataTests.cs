@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Findings;
-using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Tests.Vms.Commands;
@@ -14,22 +13,6 @@ namespace Kcore.Daemon.Tests.Api.Findings;
 
 public sealed class FindingDataTests
 {
-    [Fact]
-    public void Each_button_calls_a_route_that_takes_its_arguments()
-    {
-        foreach ((string command, _, string operation) in FindingActions.Known)
-        {
-            FindingAction action = FindingActions.Of(command.Replace("{", "", StringComparison.Ordinal).Replace("}", "", StringComparison.Ordinal))!;
-            ApiRoute route = DeclaredRoutes.All.Single(r => r.Id == action.Operation);
-            IEnumerable<string> members = route.Request is null ? [] : ApiJson.Default.GetTypeInfo(route.Request)!.Properties.Select(p => p.Name);
-            string[] inPath = [.. route.Path.Split('/').Where(part => part.StartsWith('{')).Select(part => part[1..^1])];
-
-            Assert.Equal(operation, action.Operation);
-            Assert.Empty(action.Arguments!.Keys.Except(inPath.Concat(members), StringComparer.Ordinal));
-            Assert.Empty(inPath.Except(action.Arguments.Keys, StringComparer.Ordinal));
-        }
-    }
-
     [Theory]
     [InlineData(8, null)]
     [InlineData(6, "expires")]

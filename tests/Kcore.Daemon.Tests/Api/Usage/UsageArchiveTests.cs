@@ -34,6 +34,21 @@ public sealed class UsageArchiveTests : IDisposable
     }
 
     [Fact]
+    public void The_figure_of_the_guest_is_the_average_of_the_points_that_have_one()
+    {
+        var archive = new UsageArchive(_test.Database);
+        archive.Add(Noon, [Point("web", 1)]);
+        archive.Add(Noon.AddMinutes(1), [Point("web", 1) with { GuestMemoryBytes = 100 }]);
+        archive.Add(Noon.AddMinutes(2), [Point("web", 1) with { GuestMemoryBytes = 300 }]);
+        archive.Add(Noon.AddMinutes(10), [Point("web", 1)]);
+        archive.Add(Noon.AddMinutes(20), []);
+
+        ImmutableArray<GuestUsage> day = new UsageArchive(_test.Reopen()).Read("web", Noon.AddMinutes(10), Day, UsageArchive.Slot);
+
+        Assert.Equal([Point("web", 1) with { GuestMemoryBytes = 200 }, Point("web", 1)], day.TakeLast(2));
+    }
+
+    [Fact]
     public void Only_the_end_of_a_slot_writes_and_rows_older_than_a_week_are_deleted()
     {
         var archive = new UsageArchive(_test.Database);

@@ -85,6 +85,8 @@ public sealed class MachineIdentityTests : IDisposable
 
         Assert.Equal(Identity, new MachineIdentity(await IdAsync("query-uuid", "UUID"), await IdAsync("query-vm-generation-id", "guid")));
         Assert.Equal("true", await PropertyAsync("/machine/peripheral/balloon", "free-page-reporting"));
+        Assert.Null(await BalloonStatistics.ReadUsedAsync(monitor, TimeProvider.System, CancellationToken.None));
+        Assert.Equal("15", await PropertyAsync("/machine/peripheral/balloon", "guest-stats-polling-interval"));
         Assert.Equal("3", await PropertyAsync($"/machine/peripheral/{QemuCommand.DiskNode}", "num-queues"));
         Assert.Equal("3", await PropertyAsync($"/machine/peripheral/{data.Id}", "num-queues"));
     }
