@@ -51,7 +51,7 @@ internal static class WebServer
                 .ConfigureKestrel(kestrel => Listen(kestrel, port, certificate));
             await using WebApplication server = builder.Build();
             server.UseWebSockets(new WebSocketOptions { KeepAliveInterval = SignsOfLife });
-            server.Run(context => ServeAsync(context, daemon, url));
+            server.Run(context => !context.Request.IsHttps ? PlainHttp.AnswerAsync(context) : ServeAsync(context, daemon, url));
             await server.RunAsync();
             return 0;
         }
@@ -81,11 +81,11 @@ internal static class WebServer
             // With HTTP/1.1, the limit of connections also limits the requests.
             listen.Protocols = HttpProtocols.Http1;
             listen.Use(serve => connection => AdmitAsync(connection, places, serve));
-            listen.UseHttps(new TlsHandshakeCallbackOptions
+            PlainHttp.Bypass(listen, Patience, () => listen.UseHttps(new TlsHandshakeCallbackOptions
             {
                 HandshakeTimeout = Patience,
                 OnConnection = _ => ValueTask.FromResult(new SslServerAuthenticationOptions { ServerCertificateContext = certificate.Read() }),
-            });
+            }));
         });
     }
 
@@ -136,19 +136,17 @@ internal static class WebServer
 
         return context.WebSockets.IsWebSocketRequest || request.Path.StartsWithSegments("/v1", StringComparison.Ordinal) || request.Path == Routes.Metrics
             ? daemon.ServeAsync(context)
-            : FileAsync(context, request.Path.Value is null or "" or "/" or "/login" ? "index.html" : request.Path.Value[1..]);
+            : FileAsync(context);
     }
 
-    private static async Task FileAsync(HttpContext context, string name)
+    private static async Task FileAsync(HttpContext context)
     {
-        await using Stream? file = context.Request.Method is "GET" or "HEAD" ? PageFiles.Open(name) : null;
-        if (file is null)
+        (HttpRequest request, HttpResponse response) = (context.Request, context.Response);
+        string path = request.Path.Value is ['/', .. var rest] ? rest : "";
+        if (request.Method is not ("GET" or "HEAD") || !await PageFiles.TryServeAsync(
+            path, request.Headers.AcceptEncoding, (name, value) => response.Headers[name] = value, response.Body, context.RequestAborted))
         {
             await DaemonProxy.RefuseAsync(context, ErrorCode.NotFound, "there is no such page");
-            return;
         }
-
-        context.Response.ContentType = PageFiles.MediaTypeOf(name);
-        await file.CopyToAsync(context.Response.Body, context.RequestAborted);
     }
 }
