@@ -86,14 +86,18 @@ async function* stepsOf(response: Response) {
   }
 }
 
-/** Requests long work, such as the creation of a VM, and waits for its end. Returns the last step, and the warnings of all steps. */
-export async function follow<O extends Operation>(report: Report, operation: O, params: Params<O>, ...[body]: Body<O>) {
+/** Requests long work, such as the creation of a VM, and waits for its end. */
+export const follow = async <O extends Operation>(report: Report, operation: O, params: Params<O>, ...[body]: Body<O>) =>
+  endOf(await send(operation, params, body), report);
+
+/** Returns the last step, and the warnings of all steps. Long work can fail in its last line, after the status 200. */
+export async function endOf(response: Response, report?: Report) {
   const warnings = new Set<string>();
   let last: Schema<"VmProgress"> = {};
-  for await (last of stepsOf(await send(operation, params, body))) {
+  for await (last of stepsOf(response)) {
     if (last.problem) throw new Refusal({ ...last.problem, details: [...last.problem.details, ...warnings] });
     for (const text of [last.warning ?? [], last.vm?.warnings ?? []].flat()) warnings.add(text);
-    report(last);
+    report?.(last);
   }
   announceChange();
   return { ...last, warnings: [...warnings] };

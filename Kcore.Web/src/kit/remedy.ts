@@ -1,6 +1,6 @@
 // Turns the action of a finding or a refusal into a button.
 
-import { announceChange, send } from "../api/client";
+import { endOf, send } from "../api/client";
 import type { Action, Operation } from "../api/types";
 import { may } from "../api/user";
 import { notify } from "./notices";
@@ -21,9 +21,8 @@ export function remedyOf(action: Action | undefined): Remedy | undefined {
   const { label, arguments: values = {}, body } = action, handler = handlers[operation];
 
   async function call() {
-    await (await send(operation ?? "", values, body === undefined ? undefined : JSON.parse(body))).text();
-    announceChange();
-    notify(`Done: ${label}`);
+    const { warnings } = await endOf(await send(operation ?? "", values, body === undefined ? undefined : JSON.parse(body)));
+    notify(`Done: ${label}`, warnings);
   }
 
   return { label, run: handler ? () => handler(values) : call };
