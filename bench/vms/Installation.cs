@@ -66,12 +66,11 @@ internal static class Installation
         await using BackgroundProcess server = BackgroundProcess.Start(
             "ip", ["netns", "exec", mirror.Namespace, "/usr/bin/python3", "-m", "http.server", "--bind", mirror.Address, "--directory", repository, "80"], Path.Combine(lan.Directory, "mirror.log"));
 
-        await Browser.RequireScreenAsync(lan.Directory);
         await using Browser browser = await Browser.OpenAsync(node.Socket, node.Directory);
         TestVm vm = new(node, (await node.KctlAsync(
             "create", "vm", Name, "--network", Network, "--iso", iso, "--disk", "4G", "--cpus", "1", "--memory", "1G", "-o", "json")).OrThrow().Read(ApiJson.Default.VmReceipt));
         Screen screen = new(browser, Directory.CreateDirectory(Pictures).FullName);
-        browser.Go($"screen/{Name}");
+        await browser.GoAsync($"screen/{Name}");
         long begun = Stopwatch.GetTimestamp();
         try
         {

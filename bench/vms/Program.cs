@@ -25,7 +25,7 @@ numbers["--rounds"] = args.Contains("writes") ? 3 : numbers["--rounds"];
 for (int i = 0; i < args.Length; i++)
 {
     if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm" or "big" or "protection" or "empty" or "import" or "offsite"
-        or "protect" or "writes")
+        or "protect" or "writes" or "upload")
     {
         words.Add(args[i]);
     }
@@ -42,6 +42,7 @@ for (int i = 0; i < args.Length; i++)
         Console.Error.WriteLine("       vms storm [--minutes N] [--seed N]");
         Console.Error.WriteLine("       vms big [backups] [moves] [protection] [offsite] [empty] [--gibibytes N]");
         Console.Error.WriteLine("       vms import [--gibibytes N]");
+        Console.Error.WriteLine("       vms upload [--gibibytes N]");
         return 2;
     }
 }
@@ -65,6 +66,12 @@ if (words.Contains("storm"))
 if (words.Contains("import"))
 {
     await Import.RunAsync(numbers["--gibibytes"]);
+    return 0;
+}
+
+if (words.Contains("upload"))
+{
+    await FileUpload.RunAsync(numbers["--gibibytes"]);
     return 0;
 }
 

@@ -82,7 +82,7 @@ internal sealed class Screen(Browser browser, string pictures)
     }
 
     /// <summary>Keeps a picture of the page.</summary>
-    public void Keep() => ((ITakesScreenshot)browser.Driver).GetScreenshot().SaveAsFile(Path.Combine(pictures, $"{++_picture:00}.png"));
+    public void Keep() => browser.Driver.GetScreenshot().SaveAsFile(Path.Combine(pictures, $"{++_picture:00}.png"));
 
     /// <summary>Types a text as a person does, who also presses the shift key.</summary>
     public async Task TypeAsync(string text)

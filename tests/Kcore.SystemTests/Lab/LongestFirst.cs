@@ -19,9 +19,9 @@ public sealed class LongestFirst : ITestCollectionOrderer
     private static readonly string[] _first =
     [
         VmNodes.Name, nameof(DocumentationTests), ThreeNodes.Name, PageNodes.Name, nameof(OrdinaryLifeTests), OverlayNodes.Name, DisturbedNodes.Name,
-        nameof(DiskSafetyTests), nameof(PageTests), nameof(ProtectedVmServiceTests), DepartingNodes.Name, SharedHosts.Name, nameof(VmShutdownTests),
-        nameof(HostBridgeTests), nameof(RecoveryTests), nameof(VoterTests), nameof(VmServiceTests), nameof(DockerTests), nameof(BookwormPodmanTests),
-        nameof(LanHostTests), nameof(RotationTests), nameof(TrixieTests), nameof(VmMoveTests),
+        nameof(DiskSafetyTests), nameof(AppearanceTests), nameof(WeekTests), nameof(ProtectedVmServiceTests), DepartingNodes.Name, SharedHosts.Name,
+        nameof(VmShutdownTests), nameof(HostBridgeTests), nameof(RecoveryTests), nameof(VoterTests), nameof(VmServiceTests), nameof(DockerTests),
+        nameof(BookwormPodmanTests), nameof(LanHostTests), nameof(RotationTests), nameof(TrixieTests), nameof(VmMoveTests),
     ];
 
     public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>

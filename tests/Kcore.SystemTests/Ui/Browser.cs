@@ -5,69 +5,68 @@ using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using OpenQA.Selenium;
 using OpenQA.Selenium.Chrome;
-using Command = Kcore.TestKit.Processes.Command;
 
 namespace Kcore.SystemTests.Ui;
 
-/// <summary>Debian's Chromium with the page of a node, which <c>kctl ui</c> or the web process serves.</summary>
+/// <summary>Operates the web UI as a user does: by the texts of its buttons and the names of its fields. Each step waits until it is possible.</summary>
 internal sealed class Browser : IAsyncDisposable
 {
-    private const string Program = "/usr/lib/chromium/chromium-headless-shell", DriverProgram = "/usr/bin/chromedriver";
-
     /// <summary>Long enough for a machine that is busy with other tests.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    /// <summary>Where <see cref="RequireScreenAsync"/> puts noVNC, below the directory of a page.</summary>
-    private const string ScreenFolder = "novnc/usr/share/novnc";
+    /// <summary>Functions for all scripts. A user can only operate the uppermost menu or dialog.</summary>
+    private const string Prelude = """
+        const all = (selector, root = document) => [...root.querySelectorAll(selector)];
+        const textOf = element => element?.innerText.replace(/\s+/g, ' ').trim() ?? '';
+        const front = () => document.querySelector(':popover-open') ?? all('dialog[open]').at(-1) ?? document.body;
+
+        """;
+
+    private static readonly int[] _refusals = [404, 409, 412];
 
     private readonly ChromeDriver _driver;
     private BackgroundProcess? _server;
 
     private Browser(ChromeDriver driver, BackgroundProcess? server, string address) => (_driver, _server, Address) = (driver, server, address);
 
-    /// <summary>The address that the command printed, with the token.</summary>
+    /// <summary>The first address, with its token.</summary>
     public string Address { get; }
 
-    public string Origin => new Uri(Address).GetLeftPart(UriPartial.Authority);
+    /// <summary>The first address without the token.</summary>
+    public string Page => new Uri(new Uri(Address), ".").AbsoluteUri;
 
-    public IWebDriver Driver => _driver;
+    public ChromeDriver Driver => _driver;
 
-    public static void Require() =>
-        Skip.IfNot(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium-headless-shell and chromium-driver (./dev setup installs them)");
-
-    /// <summary>Lets pages show the screens of VMs. Unpacks Debian's package novnc, which would install a web server and Node.js with it.</summary>
-    /// <param name="directory">For the files. Only pages that are opened with this directory get them.</param>
-    /// <returns>The directory of noVNC.</returns>
-    public static async Task<string> RequireScreenAsync(string directory)
-    {
-        string packages = Path.Combine(directory, "novnc");
-        Directory.CreateDirectory(packages);
-        CommandResult got = await Command.RunAsync("sh", ["-c", "cd \"$1\" && apt-get -qq -o APT::Sandbox::User=root download novnc && dpkg-deb -x novnc_*.deb .", "sh", packages]);
-        Skip.If(got.ExitCode != 0, $"cannot download the package novnc: {got.Stderr}");
-        return Path.Combine(directory, ScreenFolder);
-    }
-
+    /// <summary>Starts <c>kctl ui</c>, and opens its address.</summary>
     /// <param name="socket">Socket of the daemon.</param>
     /// <param name="directory">For the log of the command, and the secrets of a page with a port of its own.</param>
     /// <param name="port">0 lets the command choose.</param>
-    public static async Task<Browser> OpenAsync(string socket, string directory, bool isDark = false, int port = 0)
+    public static async Task<Browser> OpenAsync(string socket, string directory, int port = 0)
     {
         (BackgroundProcess server, string address) = await ServeAsync(socket, directory, port);
+        ChromeDriver driver;
         try
         {
-            Browser browser = new(Start(address, isDark), server, address);
-            await browser.FindsAsync("#menu a");
-            return browser;
+            driver = Chromium.Start(Patience);
         }
         catch
         {
             await StopAsync(server);
             throw;
         }
+
+        return await new Browser(driver, server, address).EnterAsync();
     }
 
-    /// <summary>Opens a login link of the web process, and accepts its certificate.</summary>
-    public static Browser OpenLink(string link) => new(Start(link, isDark: false), server: null, link);
+    /// <summary>Adds a computer to a LAN, and opens a login link there.</summary>
+    public static async Task<Browser> OpenInAsync(NodeLan lan, string link)
+    {
+        string netns = await lan.AddHostAsync("desktop", 100);
+
+        // Chromium cancels its requests when an address appears, as a link-local one does after a second.
+        Netns.Sysctl(netns, "net/ipv6/conf/all/disable_ipv6", "1");
+        return await new Browser(Chromium.Start(Patience, await Chromium.InNamespaceAsync(netns, lan.Directory)), server: null, link).EnterAsync();
+    }
 
     /// <summary>Ends <c>kctl ui</c> and starts it again.</summary>
     public async Task RestartServerAsync(string socket, string directory, int port)
@@ -76,57 +75,105 @@ internal sealed class Browser : IAsyncDisposable
         (_server, _) = await ServeAsync(socket, directory, port);
     }
 
-    /// <summary>Address of the page without the token.</summary>
-    public string Page => new Uri(new Uri(Address), ".").AbsoluteUri;
-
-    /// <summary>Shows a page, and returns when the former one is gone.</summary>
-    public void Go(string page)
+    /// <summary>Loads an address anew, also if only its fragment differs from the present one.</summary>
+    public async Task VisitAsync(string address)
     {
-        if (!_driver.Url.StartsWith(Page, StringComparison.Ordinal))
-        {
-            _driver.Navigate().GoToUrl($"{Page}#/{page}");
-            return;
-        }
-
-        _driver.ExecuteScript(
-            """
-            const wanted = arguments[0];
-            return location.hash === wanted || new Promise(done => {
-              addEventListener('hashchange', () => done(true), { once: true });
-              location.hash = wanted;
-            });
-            """,
-            $"#/{page}");
+        await _driver.Navigate().GoToUrlAsync("about:blank");
+        await _driver.Navigate().GoToUrlAsync(address);
     }
 
-    /// <summary>Waits until the page shows a text.</summary>
-    public Task SeesAsync(string text, TimeSpan? within = null) => Until.SeenAsync(within ?? Patience, $"the page shows '{text}'", () => Task.FromResult(Text() is var shown && shown.Contains(text, StringComparison.Ordinal) ? null : shown));
-
-    public Task FindsAsync(string selector, TimeSpan? within = null) => Until.SeenAsync(within ?? Patience, selector, () => Task.FromResult(_driver.FindElements(By.CssSelector(selector)).Count > 0 ? null : Text()));
-
-    public string Text() => (string?)_driver.ExecuteScript("return document.body.innerText") ?? "";
-
-    public void Click(string selector) => ClickFirst("document.querySelector(wanted)", selector);
-
-    /// <summary>Clicks the button or link with this text.</summary>
-    public void Press(string text) => ClickFirst("[...document.querySelectorAll('button, a')].find(b => b.checkVisibility() && b.innerText === wanted)", text);
-
-    /// <summary>Opens the dialog that creates an object of this page.</summary>
-    public async Task CreateAsync()
+    /// <summary>Shows a view, such as <c>vms/web-01</c>, and waits until it has its data.</summary>
+    public async Task GoAsync(string view)
     {
-        await FindsAsync("#create");
-        Click("#create");
+        await FindsAsync(".shell");
+        Run(
+            """
+            return location.hash === arguments[0] || new Promise(done => {
+              addEventListener('hashchange', () => setTimeout(done), { once: true });
+              location.hash = arguments[0];
+            });
+            """,
+            $"#/{view}");
+        await FindsAsync("main:has(h1):not(:has(.loading))");
+    }
+
+    /// <summary>Waits until the page shows a text. Cells and lines are separated by one space.</summary>
+    public Task SeesAsync(string text, string within = "body") =>
+        UntilAsync($"{within} shows '{text}'", "return all(arguments[1]).some(e => textOf(e).includes(arguments[0]))", text, within);
+
+    /// <summary>Waits until a part of the page exists, and does not show a text.</summary>
+    public Task MissesAsync(string text, string within = "main") => UntilAsync(
+        $"{within} lacks '{text}'", "return all(arguments[1]).length > 0 && !all(arguments[1]).map(textOf).join().includes(arguments[0])", text, within);
+
+    public Task FindsAsync(string selector) => UntilAsync(selector, "return all(arguments[0]).length > 0", selector);
+
+    /// <summary>Waits until the VNC console has a pixel that is not black.</summary>
+    public Task SeesScreenAsync() => UntilAsync("the VNC console shows the guest", """
+        const canvas = document.querySelector('.screen canvas');
+        return canvas?.width > 0 && canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data.some((value, i) => i % 4 < 3 && value > 0);
+        """);
+
+    /// <summary>Clicks the buttons, links or menu items with these texts or labels, one after the other.</summary>
+    public async Task PressAsync(params string[] texts)
+    {
+        foreach (string text in texts)
+        {
+            await UntilAsync($"'{text}' can be pressed", """
+                const usable = all('button:enabled:not([aria-busy=true]), a, summary, label, input:enabled', front()).filter(e => e.checkVisibility());
+                const named = usable.filter(e => e.ariaLabel === arguments[0] || textOf(e) === arguments[0]);
+                const found = named.find(e => e.closest('main')) ?? named[0];
+                found?.focus();
+                found?.click();
+                return Boolean(found);
+                """, text);
+        }
+    }
+
+    /// <summary>Types into fields, or chooses their options. The value of a checkbox or a switch is "on" or "off".</summary>
+    public async Task FillAsync(params (string Name, string Value)[] fields)
+    {
+        foreach ((string name, string value) in fields)
+        {
+            await UntilAsync($"the field {name} takes '{value}'", """
+                const [name, value] = arguments;
+                const field = all(`[name="${name}"]:enabled:not([hidden])`, front()).find(e => e.type !== 'radio' || e.value === value);
+                if (!field) return false;
+                field.closest('details')?.setAttribute('open', '');
+                field.focus();
+                if (field.type === 'radio') field.click();
+                else if (field.type === 'checkbox' || field.role === 'switch') (field.checked ?? field.ariaChecked === 'true') === (value === 'on') || field.click();
+                else if (field.options) {
+                  if (![...field.options].some(option => option.value === value)) return false;
+                  field.value = value;
+                  field.dispatchEvent(new Event('change', { bubbles: true }));
+                } else {
+                  field.select();
+                  document.execCommand(value ? 'insertText' : 'delete', false, value);
+                  return field.value === value;
+                }
+                return true;
+                """, name, value);
+        }
+    }
+
+    /// <summary>Presses the button of a dialog, and waits until the dialog has closed. A refusal fails the test at once.</summary>
+    public async Task FinishAsync(string button)
+    {
         await FindsAsync("dialog[open]");
+        await PressAsync(button);
+        await UntilAsync($"'{button}' has an outcome", "return !all('dialog[open]')[0] || all('dialog[open] .dialog-foot [role=alert]').length > 0");
+        Assert.Equal("", Run("return textOf(all('dialog[open] .dialog-foot [role=alert]')[0])"));
+    }
+
+    public async Task ChooseFileAsync(string path)
+    {
+        const string Field = "dialog[open] input[type=file]";
+        await FindsAsync(Field);
+        _driver.FindElement(By.CssSelector(Field)).SendKeys(path);
     }
 
     /// <summary>Types into the element that has the keyboard focus.</summary>
-    public void Type(string text) => _driver.SwitchTo().ActiveElement().SendKeys(text);
-
-    /// <summary>Does what the open dialog is for.</summary>
-    public void Submit() => Click("dialog[open] [type=submit]");
-
-    /// <summary>Closes the open dialog.</summary>
-    public void Cancel() => Click("dialog[open] .buttons [type=button]");
+    public void Type(string keys) => _driver.SwitchTo().ActiveElement().SendKeys(keys);
 
     /// <summary>Closes the tab, and continues in an empty one.</summary>
     public void CloseTab()
@@ -136,61 +183,36 @@ internal sealed class Browser : IAsyncDisposable
         _driver.SwitchTo().Window(next);
     }
 
-    /// <summary>Waits until an element contains a text. Cells and lines are separated by one space.</summary>
-    public Task SeesInAsync(string selector, string text) => Until.SeenAsync(Patience, $"{selector} shows '{text}'", () =>
+    public string Text(string selector = "body") => (string)Run("return all(arguments[0]).map(textOf).join('\\n')", selector)!;
+
+    public object? Run(string script, params object[] arguments) => _driver.ExecuteScript(Prelude + script, arguments);
+
+    /// <summary>Repeats a script until it returns true.</summary>
+    /// <param name="what">The expectation, as a clause.</param>
+    public Task UntilAsync(string what, string script, params object[] arguments) => Until.SeenAsync(Patience, what, () =>
     {
-        string shown = (string?)_driver.ExecuteScript(@"return document.querySelector(arguments[0])?.innerText.replace(/\s+/g, ' ')", selector) ?? "";
-        return Task.FromResult(shown.Contains(text, StringComparison.Ordinal) ? null : $"'{shown}'");
+        try
+        {
+            return Task.FromResult(Run(script, arguments) is true ? null : $"{_driver.Url}: {Run("return textOf(front()) + ' | ' + textOf(all('.notices')[0])")}");
+        }
+        catch (WebDriverException e) when (e is JavaScriptException or WebDriverTimeoutException || e.Message.Contains("navigat", StringComparison.Ordinal))
+        {
+            // The browser was loading another page.
+            return Task.FromResult<string?>(e.Message);
+        }
     });
 
-    /// <summary>Fills a field of the open dialog.</summary>
-    public void Fill(string name, string value)
-    {
-        IWebElement field = _driver.FindElement(By.CssSelector($"dialog[open] [name={name}]"));
-        if (field.TagName == "select")
-        {
-            field.FindElement(By.CssSelector($"option[value='{value}']")).Click();
-            return;
-        }
-
-        field.Clear();
-        field.SendKeys(value);
-    }
-
-    /// <summary>A browser with a window lets each page write to the clipboard. The headless one does not.</summary>
-    public void AllowCopying() => _driver.ExecuteCdpCommand(
-        "Browser.grantPermissions", new Dictionary<string, object?> { ["permissions"] = (string[])["clipboardSanitizedWrite", "clipboardReadWrite"] });
-
-    public object? Run(string script) => _driver.ExecuteScript(script);
-
     /// <summary>
-    /// Shows the page on a screen of this width and checks that nothing is wider. Tables have scroll bars of their own. Set <c>KCORE_TEST_PICTURES</c> to a directory to
-    /// keep a picture.
-    /// </summary>
-    public async Task FitsAsync(int width, string name)
-    {
-        _driver.ExecuteCdpCommand("Emulation.setDeviceMetricsOverride", new Dictionary<string, object?> { ["width"] = width, ["height"] = 900, ["deviceScaleFactor"] = 1, ["mobile"] = width < 600 });
-
-        // The content is at least as wide as the screen. In a new frame, the page knows the new width.
-        await Until.SeenAsync(Patience, $"{name} is {width} pixels wide", () => Task.FromResult(
-            _driver.ExecuteScript("return new Promise(done => requestAnimationFrame(() => done(document.documentElement.scrollWidth)))") is var found && Equals(found, (long)width) ? null : $"{found} pixels"));
-        if (Environment.GetEnvironmentVariable("KCORE_TEST_PICTURES") is { Length: > 0 } directory)
-        {
-            _driver.GetScreenshot().SaveAsFile(Path.Combine(directory, $"{name}.png"));
-        }
-    }
-
-    /// <summary>
-    /// Errors that the browser has reported, such as exceptions and violations of the content security policy. The page may ask for an object that was just deleted.
+    /// Returns the new errors in the console of the browser, such as exceptions and violations of the content security policy, which forbids other origins.
+    /// Refusals of the daemon do not count, because the page shows them.
     /// </summary>
     public ImmutableArray<string> Errors() =>
-        [.. _driver.Manage().Logs.GetLog(LogType.Browser).Where(l => l.Level == LogLevel.Severe && !l.Message.Contains("status of 404", StringComparison.Ordinal)).Select(l => l.Message)];
+    [
+        .. _driver.Manage().Logs.GetLog(LogType.Browser).Where(entry => entry.Level == LogLevel.Severe).Select(entry => entry.Message)
+            .Where(text => !_refusals.Any(status => text.Contains($"status of {status}", StringComparison.Ordinal)) || !text.Contains("/v1/", StringComparison.Ordinal)),
+    ];
 
-    /// <summary>Returns what axe-core finds on the present page, or nothing.</summary>
-    /// <param name="axe">The script.</param>
-    public string Obstacles(string axe) => (string?)_driver.ExecuteScript(
-        (_driver.ExecuteScript("return 'axe' in window") is true ? "" : axe) + "\nreturn window.axe.run(document, { resultTypes: ['violations'] })"
-        + ".then(r => r.violations.map(v => `${v.id}: ${v.nodes.slice(0, 3).map(n => n.html + ' ' + n.failureSummary).join(' | ')}`).join('\\n'));") ?? "";
+    public void AssertNoErrors() => Assert.Equal("", string.Join('\n', Errors()));
 
     public async ValueTask DisposeAsync()
     {
@@ -199,60 +221,23 @@ internal sealed class Browser : IAsyncDisposable
         await StopAsync(_server);
     }
 
-    /// <summary>Clicks an element as soon as it exists and is enabled. This is one step, because the page can replace the element at any time.</summary>
-    /// <param name="find">Expression that finds the element by the text `wanted`.</param>
-    /// <param name="wanted">This text.</param>
-    private void ClickFirst(string find, string wanted) => _driver.ExecuteScript(
-        $$"""
-        const wanted = arguments[0];
-        return new Promise(done => {
-          const look = () => {
-            const found = {{find}};
-            if (!found || found.disabled) {
-              setTimeout(look, 50);
-              return;
-            }
-
-            found.focus();
-            found.click();
-            done();
-          };
-          look();
-        });
-        """,
-        wanted);
-
-    private static ChromeDriver Start(string address, bool isDark)
-    {
-        ChromeOptions options = new() { BinaryLocation = Program, AcceptInsecureCertificates = true };
-        options.AddArguments(
-            "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900",
-            isDark ? "--force-dark-mode" : "--lang=en");
-        var service = ChromeDriverService.CreateDefaultService(Path.GetDirectoryName(DriverProgram), Path.GetFileName(DriverProgram));
-        service.SuppressInitialDiagnosticInformation = true;
-        ChromeDriver driver = new(service, options, 2 * Patience);
-        driver.Manage().Timeouts().AsynchronousJavaScript = Patience;
-        driver.ExecuteCdpCommand("Emulation.setEmulatedMedia", new Dictionary<string, object?>
-        {
-            ["features"] = new[] { new Dictionary<string, object> { ["name"] = "prefers-color-scheme", ["value"] = isDark ? "dark" : "light" } },
-        });
-        driver.Navigate().GoToUrl(address);
-        return driver;
-    }
-
     private static async Task<(BackgroundProcess Server, string Address)> ServeAsync(string socket, string directory, int port)
     {
         string log = Path.Combine(directory, $"ui-{Guid.NewGuid():N}.log");
         await File.WriteAllTextAsync(log, "");
         BackgroundProcess server = BackgroundProcess.Start(
             Binaries.Ctl, ["--socket", socket, "ui", "--no-browser", "--port", port.ToString(CultureInfo.InvariantCulture)], log,
-            new Dictionary<string, string> { ["XDG_STATE_HOME"] = directory, ["KCORE_NOVNC"] = Path.Combine(directory, ScreenFolder) });
+            new Dictionary<string, string> { ["XDG_STATE_HOME"] = directory });
         try
         {
-            string address = "";
+            string? address = null;
             await Until.SeenAsync(Patience, "kctl ui prints its address", async () =>
-                (address = (await File.ReadAllTextAsync(log)).Split(' ', '\n').FirstOrDefault(w => w.StartsWith("http://127.0.0.1:", StringComparison.Ordinal)) ?? "").Length > 0 ? null : "not yet");
-            return (server, address);
+            {
+                string text = await File.ReadAllTextAsync(log);
+                address = text.Split(' ', '\n').FirstOrDefault(word => word.StartsWith("http://127.0.0.1:", StringComparison.Ordinal));
+                return address is null ? text : null;
+            });
+            return (server, address!);
         }
         catch
         {
@@ -265,5 +250,20 @@ internal sealed class Browser : IAsyncDisposable
     {
         server?.Signal(Signal.Terminate);
         await (server?.DisposeAsync() ?? ValueTask.CompletedTask);
+    }
+
+    private async Task<Browser> EnterAsync()
+    {
+        try
+        {
+            await _driver.Navigate().GoToUrlAsync(Address);
+            await FindsAsync("main h1");
+            return this;
+        }
+        catch
+        {
+            await DisposeAsync();
+            throw;
+        }
     }
 }

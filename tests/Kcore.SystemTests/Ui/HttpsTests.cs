@@ -27,27 +27,18 @@ public sealed class HttpsTests(ITestOutputHelper output)
     [SkippableFact]
     public Task A_user_logs_in_and_has_console_and_screen_until_the_user_is_deleted() => OwnLan.OnAsync(1, output, async lan =>
     {
-        Browser.Require();
+        Chromium.Require();
         RequiresVms.Hypervisor();
-        string daemon = Path.Combine(lan.Directory, "kcored-with-novnc"), novnc = await Browser.RequireScreenAsync(lan.Directory);
-        await File.WriteAllTextAsync(daemon + ".sh", $"#!/bin/sh\nKCORE_NOVNC='{novnc}' exec '{Binaries.Daemon}' \"$@\"\n");
-        await Command.OutputAsync("install", daemon + ".sh", daemon);
-        await StartAsync(lan, VmNodes.BiosSettings with { Program = daemon, DefaultNetwork = true });
+        await StartAsync(lan, VmNodes.BiosSettings with { DefaultNetwork = true });
         await TestVm.CreateAsync(_node, "web", "default", BootSector.WriteImage(Path.Combine(lan.Directory, "sector.raw")), "--os", "linux");
 
-        using var entrance = new TcpListener(IPAddress.Loopback, 0);
-        entrance.Start();
-        _ = RelayAsync(entrance);
-        async Task<string> LinkAsync(string role) => $"https://{entrance.LocalEndpoint}/login{new Uri((await CreateAsync("user", role)).Link!).Fragment}";
-
-        await using Browser page = Browser.OpenLink(await LinkAsync("operator"));
-        await page.SeesInAsync("#user", "operator-user (operator)");
-        page.Go("screen/web");
-        await Until.SeenAsync("the page shows the screen", () =>
-            Task.FromResult(page.Run("return document.querySelector('.screen canvas')?.width >= 640") is true ? null : page.Text()));
-        page.Go("console/web");
+        await using Browser page = await Browser.OpenInAsync(lan, (await CreateAsync("user", "operator")).Link!);
+        await SetPasswordAsync("operator-user");
+        await page.GoAsync("screen/web");
+        await page.SeesScreenAsync();
+        await page.GoAsync("console/web");
         await page.SeesAsync(TestVm.ReadyLine);
-        Assert.Empty(page.Errors());
+        page.AssertNoErrors();
         string token = (string)page.Run("return localStorage.getItem('kcore-token')")!;
         Assert.Contains(TestVm.ReadyLine, (await RemoteAsync(token, _pin, "console", "vm", "web")).OrThrow().Stdout, StringComparison.Ordinal);
 
@@ -60,20 +51,21 @@ public sealed class HttpsTests(ITestOutputHelper output)
         await EndAsync(console);
         await page.SeesAsync("Your login has expired or was revoked.");
 
-        string link = await LinkAsync("viewer");
-        await page.Driver.Navigate().GoToUrlAsync(link);
-        await page.SeesInAsync("#user", "(viewer)");
-        page.Go("vms/web");
-        await page.FindsAsync("#facts");
-        Assert.DoesNotContain("Shut down", page.Text(), StringComparison.Ordinal);
-        page.Press("Log out");
-        await page.SeesAsync("You are not logged in.");
-        await page.Driver.Navigate().GoToUrlAsync(link);
+        string link = (await CreateAsync("user", "viewer")).Link!;
+        await page.VisitAsync(link);
+        await SetPasswordAsync("viewer-user");
+        await page.GoAsync("vms/web");
+        await page.MissesAsync("Shut down");
+        await page.PressAsync($"viewer-user via {_node.Name}: account", "Log out");
+        await page.SeesAsync("Log in", "h1");
+        await page.VisitAsync(link);
         await page.SeesAsync("The link did not work");
+        Assert.Empty(await (Appearance.Phone with { IsDark = true }).FaultsAsync(page, "login"));
+        Assert.Empty(await Appearance.Desktop.FaultsAsync(page, "login"));
 
         // Browsers let every site open a WebSocket, so the server must refuse it.
         token = (await CreateAsync("token", "admin")).Token!;
-        string opens = $"return new Promise(done => Object.assign(new WebSocket('wss://{entrance.LocalEndpoint}/console/web', ['kcore', '{token}']), "
+        string opens = $"return new Promise(done => Object.assign(new WebSocket('wss://{_node.Address}:{Port}/console/web', ['kcore', '{token}']), "
             + "{ onopen: () => done('open'), onerror: () => done('refused') }))";
         Assert.Equal("open", page.Run(opens));
         string otherSite = Path.Combine(lan.Directory, "other.html");
@@ -82,6 +74,13 @@ public sealed class HttpsTests(ITestOutputHelper output)
         Assert.Equal("refused", page.Run(opens));
         Assert.Contains(page.Errors(), error => error.Contains("response code: 403", StringComparison.Ordinal));
         (await RemoteAsync(token, _pin, "delete", "vm", "web", "--force")).OrThrow();
+
+        async Task SetPasswordAsync(string user)
+        {
+            await page.FillAsync(("password", WebCluster.Password));
+            await page.PressAsync("Set password");
+            await page.SeesAsync(user, ".sidebar");
+        }
     });
 
     [SkippableFact]
@@ -244,14 +243,5 @@ public sealed class HttpsTests(ITestOutputHelper output)
     {
         using StreamReader answer = await SendAsync(request, headers, body);
         return int.Parse((await answer.ReadLineAsync().WaitAsync(Until.Patience))!.Split(' ')[1], CultureInfo.InvariantCulture);
-    }
-
-    /// <summary>Passes the connections of the browser into the namespace, until the listener is disposed.</summary>
-    private async Task RelayAsync(TcpListener entrance)
-    {
-        using TcpClient browser = await entrance.AcceptTcpClientAsync();
-        _ = RelayAsync(entrance);
-        await using NetworkStream node = Connect(IPAddress.Loopback);
-        await Task.WhenAny(browser.GetStream().CopyToAsync(node), node.CopyToAsync(browser.GetStream()));
     }
 }

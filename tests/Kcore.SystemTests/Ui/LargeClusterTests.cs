@@ -1,47 +1,10 @@
-using Kcore.TestKit;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
 
-/// <summary>The page with made-up data for 500 hosts with 5,000 guests, one of them with a name that tries to run a script.</summary>
-public sealed class LargeClusterTests(ITestOutputHelper output)
+/// <summary>The web UI with made-up data for 500 nodes and 5,000 guests.</summary>
+public sealed class LargeClusterTests(ITestOutputHelper output) : PageTest
 {
-    [SkippableFact]
-    public async Task Five_thousand_guests_are_shown_and_names_stay_text()
-    {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(500, 10);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        await browser.SeesAsync("499 of 500");
-        output.WriteLine($"first view after {browser.Run("return Math.round(performance.getEntriesByName('first-view')[0].startTime)")} ms");
-        await browser.SeesAsync(MadeUpCluster.Hostile);
-        await Until.SeenAsync(Browser.Patience, "figures of all hosts", () =>
-            Task.FromResult(browser.Text().Contains("GiB free", StringComparison.Ordinal) ? null : browser.Text()));
-
-        // While the data is read again and again, the page stays usable.
-        output.WriteLine($"longest pause during updates: {browser.Run(LongestPause)} ms");
-        browser.Go("vms");
-        await browser.SeesAsync("5000");
-        browser.Click("#vms-filter");
-        browser.Driver.SwitchTo().ActiveElement().SendKeys("vm-123-04");
-        await browser.SeesAsync("1 of 5000");
-        await browser.FitsAsync(1280, "large-vms");
-
-        // The filter survives a reload. A double click opens one dialog, which does not stay open over another page.
-        browser.Driver.Navigate().Refresh();
-        await browser.SeesAsync("1 of 5000");
-        browser.Run("const create = document.querySelector('#create'); create.click(); create.click();");
-        await browser.FindsAsync("dialog");
-        Assert.Equal(1L, browser.Run("return document.querySelectorAll('dialog').length"));
-        browser.Go("overview");
-        await browser.SeesAsync("Recent events");
-        await browser.FindsAsync("body:not(:has(dialog))");
-        await browser.FitsAsync(1280, "large-overview");
-        Assert.DoesNotContain("run", browser.Driver.Title, StringComparison.Ordinal);
-        Assert.Equal(0L, browser.Run("return document.querySelectorAll('main script, main img').length"));
-        Assert.Empty(browser.Errors());
-    }
-
     /// <summary>Measures the longest time between two frames of ten seconds.</summary>
     private const string LongestPause = """
         return new Promise(done => {
@@ -51,4 +14,43 @@ public sealed class LargeClusterTests(ITestOutputHelper output)
           requestAnimationFrame(frame);
         });
         """;
+
+    /// <summary>Adds up the compressed sizes of the files that the browser has loaded, without the answers of the daemon.</summary>
+    private const string LoadedBytes = """
+        return document.fonts.ready.then(() => [...performance.getEntriesByType('navigation'), ...performance.getEntriesByType('resource')]
+          .filter(file => !file.name.includes('/v1/')).reduce((sum, file) => sum + file.encodedBodySize, 0));
+        """;
+
+    [SkippableFact]
+    public async Task Five_thousand_guests_are_shown_by_a_page_of_at_most_250_KiB()
+    {
+        await OpenAsync("overview", cluster => MadeUpData.Large(cluster, 500, 10));
+        await Page.SeesAsync("499 of 500", "#counts");
+        await Page.UntilAsync("the first view is marked", "return performance.getEntriesByName('first-view').length > 0");
+        long bytes = (long)Page.Run(LoadedBytes)!;
+        output.WriteLine($"first view after {Page.Run("return Math.round(performance.getEntriesByName('first-view')[0].startTime)")} ms, with {bytes >> 10} KiB");
+        Assert.InRange(bytes, 10 << 10, 250 << 10);
+        Assert.Equal(true, Page.Run("return performance.getEntriesByType('resource').every(file => new URL(file.name).origin === location.origin)"));
+        output.WriteLine($"longest pause during updates: {Page.Run(LongestPause)} ms");
+        Assert.Empty(await Appearance.Desktop.FaultsAsync(Page, "large overview"));
+
+        foreach (string view in (string[])["nodes", "map", "nics", "backups", "vms"])
+        {
+            await Page.GoAsync(view);
+            Appearance.Desktop.Show(Page, $"large {view}");
+        }
+
+        await Page.SeesAsync("Show more of 5000");
+        await Page.PressAsync("Filter");
+        Page.Type("vm-123-04");
+        await Page.SeesAsync("vm-123-04", "tbody tr:only-child");
+
+        // A double click opens one dialog, which does not stay open over another view.
+        Page.Run("const create = all('main button').find(button => textOf(button) === 'Create VM'); create.click(); create.click();");
+        await Page.FindsAsync("dialog");
+        Assert.Equal(1L, Page.Run("return all('dialog').length"));
+        await Page.GoAsync("overview");
+        await Page.FindsAsync("body:not(:has(dialog))");
+        Page.AssertNoErrors();
+    }
 }

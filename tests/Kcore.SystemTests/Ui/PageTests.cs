@@ -1,319 +1,243 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
-using Kcore.TestKit;
+using Kcore.Contracts;
 using OpenQA.Selenium;
 
 namespace Kcore.SystemTests.Ui;
 
-/// <summary>What the page of <c>kctl ui</c> does by itself, with made-up data.</summary>
-public sealed class PageTests
+/// <summary>What all views of the web UI have in common, with made-up data.</summary>
+public sealed class PageTests : PageTest
 {
-    private static readonly string[] Pages =
-    [
-        "overview", "vms", "vms/vm-000-00", "console/vm-000-00", "images", "disks", "backups", "networks", "networks/private", "groups", "groups/db", "nics",
-        "nodes", "nodes/host-000", "nodes/host-002", "tasks", "events",
-    ];
-
     [SkippableFact]
-    public Task No_page_has_an_obstacle_for_people_with_disabilities() => CheckObstaclesAsync(isDark: false, widths: [1280]);
-
-    [Trait("Category", "slow")]
-    [SkippableTheory]
-    [InlineData(false, 390)]
-    [InlineData(true, 390, 1280)]
-    public Task No_page_has_an_obstacle_on_a_phone_or_in_the_dark(bool isDark, params int[] widths) => CheckObstaclesAsync(isDark, widths);
-
-    [SkippableFact]
-    public async Task All_pages_stay_readable_with_twenty_hosts_and_two_hundred_VMs()
+    public async Task Only_the_browser_with_the_token_can_use_the_page_also_in_seven_windows()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(20, 10);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        await browser.SeesAsync("19 of 20");
+        await OpenAsync("overview");
+        string cookie = Page.Driver.Manage().Cookies.AllCookies.Single() is var c ? $"{c.Name}={c.Value}" : "", status = $"{Page.Page}v1/status";
+        Assert.Equal(HttpStatusCode.OK, await AskAsync(HttpMethod.Get, status, cookie));
 
-        // The map has lines only for faults, and there is none.
-        await browser.FindsAsync("svg circle");
-        Assert.Equal(0L, browser.Run("return document.querySelectorAll('.path').length"));
-        foreach (string page in Pages)
+        // With the cookie, but below another path, as another server on loopback would be.
+        Assert.NotEqual(HttpStatusCode.OK, await AskAsync(HttpMethod.Get, new Uri(new Uri(status), "/v1/status").AbsoluteUri, cookie));
+
+        // Without the cookie, also with the token, which was used already.
+        Assert.Equal(HttpStatusCode.Forbidden, await AskAsync(HttpMethod.Get, status, "kcore=0"));
+        Assert.Equal(HttpStatusCode.Forbidden, await AskAsync(HttpMethod.Get, Page.Address, "other=0"));
+
+        // With the cookie, but from another site, or by another name of the address. A request that changes something must name its origin.
+        Assert.Equal(HttpStatusCode.Forbidden, await AskAsync(HttpMethod.Get, status, cookie, ("Origin", "http://example.org")));
+        Assert.NotEqual(HttpStatusCode.OK, await AskAsync(HttpMethod.Get, status, cookie, ("Host", "example.org")));
+        Assert.Equal(HttpStatusCode.Forbidden, await AskAsync(HttpMethod.Delete, $"{Page.Page}v1/networks/private", cookie));
+
+        // A browser has only six connections to a server.
+        for (int window = 2; window <= 7; window++)
         {
-            browser.Go(page);
-            await browser.FindsAsync(page.StartsWith("console", StringComparison.Ordinal) ? ".xterm-screen" : "main .card");
-            foreach (int width in (int[])[1280, 390])
-            {
-                await browser.FitsAsync(width, $"many-{page.Replace('/', '-')}-{width}");
-            }
+            await Page.Driver.SwitchTo().NewWindow(WindowType.Window).Navigate().GoToUrlAsync($"{Page.Page}#/groups");
+            await Page.SeesAsync("db-01", "main");
         }
     }
 
     [SkippableFact]
     public async Task A_bookmark_works_after_a_restart_of_the_command_and_keeps_filter_and_order()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 2);
         int port = FreePort();
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory, port: port);
-        browser.Go("vms");
-        await browser.SeesAsync("Unknown (2)");
-        browser.Press("Unknown (2)");
-        await browser.SeesAsync("2 of 6");
-        browser.Click("#vms-sort-0");
-        await browser.FindsAsync("th[aria-sort=descending]");
-        string bookmark = browser.Driver.Url;
+        await OpenAsync("vms", port: port);
+        await Page.PressAsync("team=shop", "Name");
+        await Page.SeesAsync("web-02", "tbody tr:first-child:nth-last-child(3)");
+        string bookmark = Page.Driver.Url;
 
-        await browser.RestartServerAsync(cluster.Socket, cluster.Directory, port);
-        browser.Driver.Navigate().GoToUrl("about:blank");
-        browser.Driver.Navigate().GoToUrl(bookmark);
-        await browser.SeesAsync("2 of 6");
-        await browser.FindsAsync("th[aria-sort=descending]");
+        await Page.RestartServerAsync(Cluster.Socket, Cluster.Directory, port);
+        await Page.VisitAsync(bookmark);
+        await Page.SeesAsync("web-02", "tbody tr:first-child:nth-last-child(3)");
 
         // Without the cookie, the address alone is of no use.
-        browser.Driver.Manage().Cookies.DeleteAllCookies();
-        browser.Driver.Navigate().Refresh();
-        await browser.SeesAsync("Run kctl ui again");
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(cluster.Directory, "kcore", $"ui-{port}")));
+        Page.Driver.Manage().Cookies.DeleteAllCookies();
+        await Page.VisitAsync(bookmark);
+        await Page.SeesAsync("Run kctl ui again");
+        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(Cluster.Directory, "kcore", $"ui-{port}")));
     }
 
     [SkippableFact]
-    public async Task A_dead_host_is_removed_after_a_question()
+    public async Task Names_with_HTML_stay_text()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
+        string[] names = ["web-01", "node-b", "private", "nightly", "maria", "old-data", "no quorum", "Web shop"];
+        await OpenAsync("overview", cluster =>
+        {
+            MadeUpData.Outage(cluster);
+            Array.ForEach(names, name => cluster.Replace(name, name + MadeUpCluster.Hostile));
+        });
+        await Page.SeesAsync($"node node-b{MadeUpCluster.Hostile} is dead");
+        foreach (string view in AppearanceTests.Lists.Concat(AppearanceTests.Objects))
+        {
+            await Page.GoAsync(string.Join('/', view.Split('/').Select(part => names.Contains(part) ? Uri.EscapeDataString(part + MadeUpCluster.Hostile) : part)));
+            Assert.Equal((view, 0L), (view, (long)Page.Run("return all('img[onerror]').length")!));
+        }
 
-        // This is the address in the bookmarks of older versions.
-        browser.Go("hosts/host-002");
-        await browser.SeesAsync("Remove");
-        browser.Press("Remove");
-        await browser.SeesAsync("vm-002-00, and its addresses");
-
-        // A host that has returned keeps its guests.
-        cluster.HasReturned = true;
-        browser.Submit();
-        await browser.SeesAsync("host-002 is alive again");
-        Assert.Empty(cluster.Changes);
-        cluster.HasReturned = false;
-        browser.Submit();
-        await ChangedAsync(cluster, "DELETE /v1/nodes/host-002?force=true");
+        await Page.GoAsync("vms");
+        await Page.PressAsync($"Actions for web-01{MadeUpCluster.Hostile}", "Delete…");
+        await Page.SeesAsync($"Delete web-01{MadeUpCluster.Hostile}?", "dialog");
+        Page.AssertNoErrors();
     }
 
     [SkippableFact]
-    public async Task Several_VMs_are_deleted_and_all_failures_are_named()
+    public async Task A_viewer_has_no_button_that_changes_something()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 2);
-        cluster.Refusal = "the disk is busy";
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("vms");
-        browser.Click("[aria-label='Choose all']");
-        await browser.SeesAsync("6 chosen");
-        browser.Press("Delete");
-        await browser.SeesAsync("vm-000-00: the disk (10 GiB) with everything on it, 1 snapshot, the address 10.0.0.2/8 on private");
-        await browser.SeesInAsync("dialog", "are kept, on the page \"Disks\": data of vm-000-00 (100 GiB)");
-        browser.Submit();
-        await browser.SeesAsync("6 attempts failed");
-        await browser.SeesAsync("vm-002-01: the disk is busy");
-        cluster.Refusal = null;
-        cluster.Changes.Clear();
-        browser.Submit();
-        await browser.FindsAsync("body:not(:has(dialog))");
-        Assert.Equal(6, cluster.Changes.Distinct().Count(c => c.StartsWith("DELETE /v1/vms/vm-", StringComparison.Ordinal)));
+        await OpenAsync("overview", cluster =>
+        {
+            MadeUpData.Outage(cluster);
+            cluster.LogInAs("viewer");
+        });
+        foreach (string view in AppearanceTests.Lists.Concat(AppearanceTests.Objects))
+        {
+            await Page.GoAsync(view);
+
+            // Selects all rows, presses all buttons, and returns those that lead to a form or a menu.
+            object? offered = Page.Run("""
+                const pause = () => new Promise(done => setTimeout(done));
+                return (async () => {
+                  const found = [];
+                  all('[aria-label="Select all"]').forEach(box => box.click());
+                  await pause();
+                  for (const button of all('main button:enabled').filter(one => one.checkVisibility() && !one.closest('th, .segments'))) {
+                    button.click();
+                    await pause();
+                    if (button.ariaHasPopup || all('dialog [type=submit]')[0]) found.push(button.ariaLabel ?? textOf(button));
+                    all('dialog [aria-label="Close the dialog"]').forEach(close => close.click());
+                    await pause();
+                  }
+                  return found.join();
+                })();
+                """);
+            Assert.Equal((view, ""), (view, (string?)offered));
+        }
+
+        Assert.Empty(Cluster.Changes);
     }
 
     [SkippableFact]
-    public async Task The_first_link_leads_to_the_content_of_the_same_page()
+    public async Task The_search_a_dialog_and_a_menu_work_by_keyboard_alone()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("networks");
-        browser.Press("Skip to the content");
-        Assert.Equal("view", browser.Driver.SwitchTo().ActiveElement().GetAttribute("id"));
-        Assert.EndsWith("#/networks", browser.Driver.Url, StringComparison.Ordinal);
+        await OpenAsync("networks");
+        await Page.PressAsync("Skip to the content");
+        await Page.FindsAsync("main:focus");
+        Assert.EndsWith("#/networks", Page.Driver.Url, StringComparison.Ordinal);
+
+        await SearchAsync("create vm");
+        await Page.FindsAsync("[name=name]:focus");
+        await Page.SeesAsync("--image debian-12", "dialog");
+        Page.Type("wiki" + Keys.Enter);
+        await Page.SeesAsync("wiki", "h1");
+        Assert.StartsWith("POST /v1/vms {\"name\":\"wiki\"", Assert.Single(Cluster.Changes), StringComparison.Ordinal);
+
+        // The address finds its VM.
+        await SearchAsync("10.20.0.11");
+        await Page.SeesAsync("web-01", "h1");
+        for (int presses = 0; Page.Run("return document.activeElement.ariaLabel") is not "More actions"; presses++)
+        {
+            Assert.InRange(presses, 0, 30);
+            Page.Type(Keys.Tab);
+        }
+
+        Page.Type(Keys.Enter);
+        await Page.FindsAsync("[role=menuitem]:focus");
+        Page.Type(Keys.End);
+        Page.Type(Keys.Enter);
+        await Page.SeesAsync("This will be lost", "dialog");
+        Page.Type(Keys.Escape);
+        await Page.FindsAsync("body:not(:has(dialog)) [aria-label='More actions']:focus");
+        Assert.Single(Cluster.Changes);
+
+        async Task SearchAsync(string text)
+        {
+            Page.Type(Keys.Control + "k" + Keys.Null);
+            await Page.FindsAsync("[role=combobox]:focus");
+            Page.Type(text + Keys.Enter);
+        }
     }
 
     [SkippableFact]
-    public async Task An_image_from_the_internet_needs_its_checksum()
+    public async Task A_refusal_has_its_remedy_as_a_button_and_long_work_continues_in_the_background()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("images");
-        await browser.SeesAsync("33 % of 600 MiB");
-        await browser.CreateAsync();
-        browser.Fill("image", "https://example.org/disk.qcow2");
-        browser.Submit();
-        Assert.Equal("sha256", browser.Driver.SwitchTo().ActiveElement().GetAttribute("name"));
-        browser.Fill("sha256", new string('a', 64));
-        browser.Submit();
-        await ChangedAsync(cluster, $$"""POST /v1/images {"image":"https://example.org/disk.qcow2","sha256":"{{new string('a', 64)}}","targetNode":"host-000"}""");
-    }
+        await OpenAsync("vms/web-01");
+        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "VM web-01 has an ISO file", [], "kctl set vm web-01 --eject")
+        {
+            Action = new FindingAction("kctl set vm web-01 --eject")
+            {
+                Label = "Eject the ISO file",
+                Operation = "setVm",
+                Arguments = ImmutableSortedDictionary<string, string>.Empty.Add("name", "web-01"),
+                Body = """{"isos":[]}""",
+            },
+        };
+        await Page.PressAsync("More actions", "Live migration…", "Migrate");
+        await Page.SeesAsync("has an ISO file", "dialog [role=alert]");
+        Cluster.Refusal = null;
+        await Page.PressAsync("Eject the ISO file");
+        await Cluster.ChangedAsync("PATCH /v1/vms/web-01", """{"isos":[]}""");
+        await Page.MissesAsync("has an ISO file", "dialog");
+        Assert.Equal("kctl-ui", Cluster.Agent);
 
-    [SkippableFact]
-    public async Task A_creation_can_continue_in_the_background_and_does_not_change_the_page()
-    {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
+        // The end of the work must not take the user away from another view.
         TaskCompletionSource answer = new();
-        cluster.Answers = answer.Task;
-        browser.Go("vms");
-        await browser.CreateAsync();
-        browser.Fill("name", "web");
-        browser.Fill("image", "debian-12");
-        browser.Submit();
-        await browser.SeesAsync("Continue in the background");
-        browser.Press("Continue in the background");
-        browser.Go("networks");
-        browser.Run("window.isDone = false; addEventListener('changed', () => { window.isDone = true; });");
+        Cluster.Delay = answer.Task;
+        await Page.PressAsync("Cancel", "More actions", "Clone…", "Clone", "Continue in the background");
+        await Page.GoAsync("networks");
+
+        // The notice is shown only for seconds, so the script must see it.
+        Page.Run("new MutationObserver(() => window.shown += textOf(all('.notices')[0])).observe(all('.notices')[0], { childList: true })");
         answer.SetResult();
-        await Until.SeenAsync(Browser.Patience, "the VM is created", () => Task.FromResult(browser.Run("return window.isDone") is true ? null : "not yet"));
-        Assert.EndsWith("#/networks", browser.Driver.Url, StringComparison.Ordinal);
+        await Page.UntilAsync("a notice names the clone", "return String(window.shown).includes('web-01-clone was created')");
+        Assert.EndsWith("#/networks", Page.Driver.Url, StringComparison.Ordinal);
     }
 
     [SkippableFact]
-    public async Task An_error_has_one_button()
+    public async Task The_overview_has_the_findings_in_the_words_of_the_daemon_and_the_header_has_the_running_tasks()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        cluster.Refusal = "node host-002 is dead";
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("vms/vm-000-00");
-        browser.Press("Eject");
-        await browser.SeesInAsync("dialog", "node host-002 is dead");
-        Assert.Equal("Close", Assert.Single(browser.Driver.FindElements(By.CssSelector("dialog button"))).Text);
+        await OpenAsync("overview", MadeUpData.Outage);
+        await Page.SeesAsync("node node-b is dead 1 VM failed over. 1 VM is still down. wiki Down It has no replica. Last backup:", ".incident.bad");
+        await Page.SeesAsync("3 VMs may use more memory than node-a has kctl top", ".incident.warn");
+        await Page.SeesAsync("Down No load data", ".node.absent");
+        Appearance.Desktop.Show(Page, "outage");
+
+        // The user must confirm that the VM cannot run twice.
+        await Page.PressAsync("Restore");
+        await Page.SeesAsync("All later changes are lost.", "dialog");
+        await Page.PressAsync("Restore");
+        await Page.FindsAsync("[name=ownerIsOff]:focus");
+        Assert.Empty(Cluster.Changes);
+
+        // A VM whose node does not answer may still run.
+        await Page.GoAsync("vms/wiki");
+        await Page.PressAsync("More actions");
+        await Page.SeesAsync("Delete…", ":popover-open");
+        Assert.Equal(("Delete…", ""), (Page.Text("[role=menuitem]"), Page.Text(".page-head .button")));
+        Page.Type(Keys.Escape);
+
+        await Page.PressAsync("Running tasks");
+        await Page.SeesAsync("memory: 1 of 4 GiB", ":popover-open");
+        await Page.PressAsync("Cancel");
+        await Cluster.ChangedAsync("DELETE /v1/tasks/node-a-0a0b0c");
+        await Page.PressAsync("All tasks");
+        await Page.SeesAsync("the checksum differs", "tbody");
+        await Page.GoAsync("events");
+        await Page.SeesAsync("VM web-01 runs node-a root on node-a, web UI", "tbody");
+        await Page.SeesAsync("Solved: no quorum", "tbody");
+        await Page.SeesAsync("no quorum (solved)", "tbody");
     }
 
-    [SkippableFact]
-    public async Task A_network_in_use_is_not_deleted_and_addresses_of_deleted_guests_become_available()
+    private static async Task<HttpStatusCode> AskAsync(HttpMethod method, string url, string cookie, params (string Name, string Value)[] headers)
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("networks/private");
-        await browser.SeesAsync("11 of deleted guests");
-        Assert.Equal(11L, browser.Run("return document.querySelectorAll('.grid .released').length"));
-        Assert.Equal(240L, browser.Run("return document.querySelectorAll('.grid .free').length"));
-        browser.Press("Delete");
-        await browser.SeesAsync("vm-000-00 on host-000");
-        browser.Press("Close");
-        browser.Press("Make them available");
-        await ChangedAsync(cluster, "POST /v1/networks/private/reclaim");
-        Assert.Single(cluster.Changes);
+        using HttpClient client = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseCookies = false, UseProxy = false });
+        using HttpRequestMessage request = new(method, url);
+        request.Headers.Add("Cookie", cookie);
+        Array.ForEach(headers, header => request.Headers.Add(header.Name, header.Value));
+        using HttpResponseMessage response = await client.SendAsync(request);
+        return response.StatusCode;
     }
-
-    [SkippableFact]
-    public async Task Groups_change_their_members_and_rules_and_allow_refused_connections()
-    {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("groups/db");
-        await browser.SeesAsync("There is no firewall group web");
-        await browser.SeesAsync(MadeUpCluster.Hostile);
-        browser.Press("Allow 192.0.2.7:22");
-        await ChangedAsync(cluster, """POST /v1/groups?update=true {"name":"db","members":["vm-000-*"],"allow":["web:5432","front","192.0.2.7:22"]}""");
-
-        // The guest is in two groups, and the other one refused this connection.
-        browser.Press("Allow 192.0.2.8:53/udp in front");
-        await ChangedAsync(cluster, """POST /v1/groups?update=true {"name":"front","members":["vm-000-00"],"allow":["db:80","192.0.2.8:53/udp"]}""");
-        browser.Click("[id='disallow-web:5432']");
-        await ChangedAsync(cluster, """POST /v1/groups?update=true {"name":"db","members":["vm-000-*"],"allow":["front"]}""");
-        browser.Press("Add members");
-        browser.Fill("members", "backup-01 db-*");
-        browser.Submit();
-        await ChangedAsync(cluster, """POST /v1/groups?update=true {"name":"db","members":["vm-000-*","backup-01","db-*"],"allow":["web:5432","front"]}""");
-
-        browser.Go("groups");
-        await browser.CreateAsync();
-        browser.Fill("name", "closed");
-        browser.Fill("members", "vm-001-00");
-        browser.Fill("rules", "none");
-        browser.Submit();
-        await ChangedAsync(cluster, """POST /v1/groups {"name":"closed","members":["vm-001-00"],"allow":[]}""");
-        Assert.Equal(0L, browser.Run("return document.querySelectorAll('main script, main img').length"));
-    }
-
-    [SkippableFact]
-    public async Task The_console_copies_and_pastes_and_takes_the_characters_of_all_keyboards()
-    {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("console/vm-000-00");
-        await browser.FindsAsync(".xterm-screen");
-        await Until.SeenAsync(Browser.Patience, "the console answers", () =>
-        {
-            browser.Type("@");
-            return Task.FromResult(browser.Text().Contains('@', StringComparison.Ordinal) ? null : browser.Text());
-        });
-        browser.Type("\r\n|[{\\}]~€ word");
-        await browser.SeesAsync("|[{\\}]~€ word");
-
-        browser.AllowCopying();
-        browser.Run("XtermBlazor.getTerminalById('vm-000-00').select(9, 0, 4)");
-        browser.Type(Keys.Control + Keys.Shift + "c" + Keys.Null);
-
-        // The browser copies in the background.
-        await Until.SeenAsync(Browser.Patience, "the word is pasted", () =>
-        {
-            browser.Type(Keys.Control + "v" + Keys.Null);
-            return Task.FromResult(browser.Text() is var text && text.Contains("wordword", StringComparison.Ordinal) ? null : text);
-        });
-    }
-
-    /// <summary>Waits until the page has asked for a change.</summary>
-    internal static Task ChangedAsync(MadeUpCluster cluster, string change) =>
-        Until.SeenAsync(Browser.Patience, change, () => Task.FromResult(cluster.Changes.Contains(change) ? null : string.Join('\n', cluster.Changes)));
 
     private static int FreePort()
     {
         using TcpListener probe = new(IPAddress.Loopback, 0);
         probe.Start();
         return ((IPEndPoint)probe.LocalEndpoint).Port;
-    }
-
-    private static async Task CheckObstaclesAsync(bool isDark, int[] widths)
-    {
-        Browser.Require();
-        string axe = await AxeScriptAsync();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(4, 3);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory, isDark);
-        foreach (string page in Pages)
-        {
-            browser.Go(page);
-            await browser.FindsAsync(page.StartsWith("console", StringComparison.Ordinal) ? ".xterm-screen" : "main .card");
-            foreach (int width in widths)
-            {
-                await browser.FitsAsync(width, $"axe-{page.Replace('/', '-')}-{width}{(isDark ? "-dark" : "")}");
-                Assert.Equal((page, width, ""), (page, width, browser.Obstacles(axe)));
-            }
-        }
-
-        foreach (string page in (string[])["vms", "images", "backups", "networks", "groups"])
-        {
-            browser.Go(page);
-            await browser.CreateAsync();
-            await browser.FitsAsync(390, $"axe-{page}-create{(isDark ? "-dark" : "")}");
-            Assert.Equal((page, ""), (page, browser.Obstacles(axe)));
-            browser.Cancel();
-        }
-
-        foreach ((string page, string action) in ((string, string)[])[
-            ("vms/vm-000-00", "Attach a disk"), ("vms/vm-000-00", "ISO files"), ("vms/vm-000-00", "Clone"), ("disks", "Delete")])
-        {
-            browser.Go(page);
-            browser.Press(action);
-            await browser.FindsAsync("dialog[open]");
-            Assert.Equal((action, ""), (action, browser.Obstacles(axe)));
-            browser.Cancel();
-        }
-    }
-
-    /// <summary>axe-core finds parts of a page that some people cannot see or use.</summary>
-    private static Task<string> AxeScriptAsync()
-    {
-        string path = Path.Combine(Repository.Root, "tests/scripts/node_modules/axe-core/axe.min.js");
-        Skip.IfNot(File.Exists(path), "needs axe-core (./dev test installs it)");
-        return File.ReadAllTextAsync(path);
     }
 }

@@ -1,34 +1,55 @@
 using System.Text;
+using OpenQA.Selenium;
 
 namespace Kcore.SystemTests.Ui;
 
-/// <summary>
-/// Programs that use the whole screen, in the console of the page. <c>Screens/*.session</c> is what vim 9.0 and less 590 wrote to a terminal of 80 columns and 24 lines
-/// while a file was edited and searched, and <c>Screens/*.screen</c> is what tmux 3.3a made of it.
-/// </summary>
-public sealed class TerminalTests
+/// <summary>The serial console of the web UI.</summary>
+public sealed class TerminalTests : PageTest
 {
-    private const string Write = """
-        const terminal = XtermBlazor.getTerminalById('vm-000-00');
-        terminal.resize(80, 24);
-        return new Promise(done => terminal.write(Uint8Array.from(atob('SESSION'), c => c.charCodeAt(0)), () => {
-          const { active } = terminal.buffer;
-          done(Array.from({ length: 24 }, (_, y) => active.getLine(active.viewportY + y).translateToString(true)).join('\n'));
-        }));
-        """;
-
-    [SkippableTheory]
-    [InlineData("vim")]
-    [InlineData("less")]
-    public async Task The_screen_is_the_same_as_in_another_terminal(string program)
+    /// <summary>
+    /// <c>Screens/*.session</c> is what vim 9.0 and less 590 wrote to a terminal of 80 columns and 24 lines while a file was edited and searched.
+    /// <c>Screens/*.screen</c> is what tmux 3.3a made of it.
+    /// </summary>
+    [SkippableFact]
+    public async Task Programs_that_use_the_whole_screen_look_as_in_another_terminal()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("console/vm-000-00");
-        await browser.FindsAsync(".xterm-screen");
-        string screen = (string)browser.Run(Write.Replace("SESSION", Convert.ToBase64String(Read(program + ".session")), StringComparison.Ordinal))!;
-        Assert.Equal(Encoding.UTF8.GetString(Read(program + ".screen")).TrimEnd(), string.Join('\n', screen.Split('\n').Select(l => l.TrimEnd())).TrimEnd());
+        await OpenAsync("vms");
+        foreach (string program in (string[])["vim", "less"])
+        {
+            Cluster.ConsoleOutput = Read(program + ".session");
+            await Page.GoAsync($"console/{program}");
+            await Page.UntilAsync(
+                $"the console has the screen of {program}",
+                @"return all('.xterm-rows > div').map(row => row.textContent.replaceAll('\xa0', ' ').trimEnd()).join('\n').trimEnd() === arguments[0]",
+                Encoding.UTF8.GetString(Read(program + ".screen")).TrimEnd());
+        }
+    }
+
+    [SkippableFact]
+    public async Task The_console_copies_and_pastes_and_takes_the_characters_of_all_keyboards()
+    {
+        await OpenAsync("console/web-01");
+        await Page.SeesAsync("login:", ".xterm-rows");
+        Page.Type("@|[{\\}]~€");
+        await Page.SeesAsync("login: @|[{\\}]~€", ".xterm-rows");
+
+        // A browser with a window lets each page write to the clipboard. The headless one does not.
+        Page.Driver.ExecuteCdpCommand(
+            "Browser.grantPermissions", new Dictionary<string, object?> { ["permissions"] = (string[])["clipboardSanitizedWrite", "clipboardReadWrite"] });
+
+        // A double click selects the first word.
+        Page.Run("""
+            const screen = all('.xterm-screen')[0], { left, top } = screen.getBoundingClientRect();
+            for (const type of ['mousedown', 'mouseup']) screen.dispatchEvent(new MouseEvent(type, { bubbles: true, detail: 2, clientX: left + 9, clientY: top + 5 }));
+            """);
+        Page.Type(Keys.Control + Keys.Shift + "c" + Keys.Null);
+        await Page.UntilAsync("the word is copied", "return navigator.clipboard.readText().then(text => text.startsWith('login'))");
+        Page.Type(Keys.Control + "v" + Keys.Null);
+        await Page.SeesAsync("€login", ".xterm-rows");
+
+        await Page.PressAsync("Fill the window");
+        await Page.SeesAsync("stty cols", ".xterm-rows");
+        Page.AssertNoErrors();
     }
 
     private static byte[] Read(string name)

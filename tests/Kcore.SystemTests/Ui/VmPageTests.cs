@@ -1,61 +1,144 @@
-using static Kcore.SystemTests.Ui.PageTests;
+using System.Text.Json.Nodes;
+using Kcore.Contracts;
 
 namespace Kcore.SystemTests.Ui;
 
-/// <summary>Renaming, failovers and long charts in the page of <c>kctl ui</c>, with made-up data.</summary>
-public sealed class VmPageTests
+/// <summary>What the dialogs for VMs and their backups preselect, warn about and send, with made-up data.</summary>
+public sealed class VmPageTests : PageTest
 {
     [SkippableFact]
-    public async Task A_stopped_VM_is_renamed_and_a_failover_says_where_the_VM_starts_and_where_its_snapshots_are()
+    public async Task A_new_VM_gets_a_node_that_accepts_VMs_and_only_the_fields_of_its_kind_of_image()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(4, 1);
-        cluster.Replaced["/v1/vms"] = $$"""
-            [{"id":"vm-d8e484fe","name":"db","cpu":1,"memoryBytes":1,"diskBytes":1,"state":"Running","node":"host-000",
-              "startedAt":"{{DateTimeOffset.UtcNow.AddDays(-3.5):O}}"},
-             {"id":"vm-00000001","name":"off","cpu":1,"memoryBytes":1,"diskBytes":1,"state":"Stopped","node":"host-003"},
-             {"id":"vm-00000002","name":"lost","cpu":1,"memoryBytes":1,"diskBytes":1,"state":"Unknown","reason":"it starts on host-000","node":"host-002"}]
-            """;
-        cluster.Replaced["/v1/vms/db"] = """{"createdAt":"2026-01-02T03:04:05Z","nics":[],"disks":[],"snapshots":[],"copy":{"isComplete":false}}""";
-        cluster.Replaced["/v1/disks"] = """
-            {"disks":[{"name":"db-0a0b0c0d-other","node":"host-003"},{"name":"db-d8e484fe-pre-patch","node":"host-003"}],"missing":[]}
-            """;
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("vms");
-        await browser.SeesInAsync("[data-title=Uptime]", "3d");
-        browser.Click("[aria-label='Choose lost']");
-        await browser.SeesInAsync("main .card .head", "1 chosen: Delete");
-        browser.Go("vms/lost");
-        await browser.SeesInAsync("#facts", "Unknown: it starts on host-000");
-        await browser.SeesInAsync("main .head", "lost Last output Delete");
-        browser.Go("vms/db");
-        await browser.SeesInAsync("#snapshots", "cannot roll back to them: db-d8e484fe-pre-patch on node host-003");
+        await OpenAsync("vms", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Edit(Routes.Nodes, nodes => nodes[1]!["drained"] = true);
+        });
+        await Page.PressAsync("Create VM");
+        await Page.SeesAsync("To log in, add an SSH key or a password", "dialog");
+        Assert.Equal(",node-a", Page.Run("return all('[name=node] option').map(option => option.value).join()"));
+        await Page.FillAsync(("network", "default"));
+        await Page.SeesAsync("exists on one node only", "dialog");
+        await Page.FillAsync(
+            ("system", "debian-12"), ("name", " web "), ("network", "private"), ("memory", "192M"), ("protect", "on"), ("ip", "10.20.0.77"),
+            ("password", " two words"), ("labels", "env=prod"), ("start", "off"));
+        await Page.FinishAsync("Create VM");
+        await Cluster.ChangedAsync("POST /v1/vms", """
+            {"name":"web","cpu":2,"memoryBytes":201326592,"nics":[{"network":"private","ip":"10.20.0.77"}],"anyNode":true,"protect":true,
+             "disks":[{"image":"debian-12"}],"password":" two words","desiredState":"stopped","labels":{"env":"prod"}}
+            """);
 
-        browser.Press("Rename");
-        await browser.SeesInAsync("dialog", "Only a stopped VM can be renamed.");
-        browser.Go("vms/off");
-        await browser.SeesInAsync("#facts", "Stopped");
-        cluster.Reply = """{"verb":"renamed","vm":{"name":"www"},"warnings":["group web names the old name"]}""";
-        browser.Press("Rename");
-        browser.Fill("name", " www ");
-        browser.Submit();
-        await ChangedAsync(cluster, """POST /v1/vms/off/rename {"name":"www"}""");
-        await browser.SeesInAsync("dialog[open]", "group web names the old name");
-        Assert.EndsWith("#/vms/www", browser.Driver.Url, StringComparison.Ordinal);
+        // An image from the internet needs its checksum.
+        await Page.GoAsync("vms");
+        await Page.PressAsync("Create VM");
+        await Page.FillAsync(("name", "win"), ("network", "private"), ("password", "unused"), ("system", "own"), ("image", "https://example.org/disk.qcow2"));
+        await Page.PressAsync("Create VM");
+        await Page.FindsAsync("[name=checksum]:focus");
+        await Page.FillAsync(("image", "/srv/win.iso"), ("os", "windows"), ("drivers", "/srv/virtio.iso"), ("firmware", "uefi"), ("dataDisks", "2"));
+        await Page.SeesAsync("swtpm", "dialog");
+        await Page.FinishAsync("Create VM");
+        await Cluster.ChangedAsync("POST /v1/vms", """
+            {"name":"win","cpu":2,"memoryBytes":2147483648,"nics":[{"network":"private"}],"os":"windows","firmware":"uefi","targetNode":"node-a",
+             "isos":[{"image":"/srv/win.iso"},{"image":"/srv/virtio.iso"}],"disks":[{"sizeBytes":2147483648}]}
+            """);
+        await Page.SeesAsync("VNC console of win", "h1");
     }
 
     [SkippableFact]
-    public async Task The_chart_of_a_week_has_gaps_and_an_older_node_has_only_the_last_hour()
+    public async Task Changes_of_a_VM_send_only_what_the_user_has_changed()
     {
-        Browser.Require();
-        await using MadeUpCluster cluster = await MadeUpCluster.StartAsync(3, 1);
-        cluster.Replaced["/v1/usage/history?targetNode=host-000&range=week"] = """{"intervalSeconds":3600,"points":[{"cpu":2},{"cpu":4},{},{"cpu":6}]}""";
-        await using Browser browser = await Browser.OpenAsync(cluster.Socket, cluster.Directory);
-        browser.Go("nodes/host-000");
-        browser.Press("Week");
-        await browser.SeesInAsync("#load", "busy: 25 % average");
-        Assert.Equal("MLM", browser.Run("return document.querySelector('#load path').getAttribute('d').replace(/[^ML]/g, '')"));
-        browser.Press("Day");
-        await browser.SeesInAsync("#load", "keeps only the last hour");
+        await OpenAsync("vms/web-01/hardware", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Edit(Routes.Vms, vms => vms[0]!["untilRestart"] = new JsonObject { ["cpu"] = 2, ["memoryBytes"] = 192 << 20 });
+        });
+        await Page.SeesAsync("192 MiB (4 GiB after a restart)", "#hardware");
+        await ChangeAsync("web-01", "the hardware", """{"cpu":3}""", ("cpu", "3"));
+        await ChangeAsync(
+            "web-01", "description and labels", """{"description":"","labels":{"tier":"1","new":""},"removeLabels":["team"]}""",
+            ("labels", "tier=1, new"), ("description", ""));
+        await ChangeAsync("web-01", "keys or password", """{"sshKeys":["ssh-ed25519 A b"],"password":"secret"}""", ("keys", "ssh-ed25519 A b"), ("password", "secret"));
+
+        await Page.GoAsync("vms/windows/hardware");
+        await ChangeAsync("windows", "the ISO files", """{"boot":"iso"}""", ("bootsIso", "on"));
+        await ChangeAsync("windows", "the ISO files", """{"isos":[{"image":"windows-11.iso"},{"image":"virtio.iso"}]}""", ("second", "virtio.iso"));
+        await Page.PressAsync("Eject");
+        await Cluster.ChangedAsync("PATCH /v1/vms/windows", """{"isos":[]}""");
+
+        Cluster.Reply = new { Vm = new { Name = "www" }, Warnings = (string[])["group web names the old name"] };
+        await Page.PressAsync("More actions", "Rename…");
+        await Page.FillAsync(("name", "www"));
+        await Page.FinishAsync("Rename");
+        await Cluster.ChangedAsync("POST /v1/vms/windows/rename", """{"name":"www"}""");
+        await Page.SeesAsync("group web names the old name", ".notices");
+        await Page.SeesAsync("www", "h1");
+
+        async Task ChangeAsync(string vm, string what, string body, params (string, string)[] fields)
+        {
+            await Page.PressAsync($"Change {what}");
+            await Page.FillAsync(fields);
+            await Page.FinishAsync("Change");
+            await Cluster.ChangedAsync($"PATCH /v1/vms/{vm}", body);
+        }
+    }
+
+    [SkippableFact]
+    public async Task Each_loss_is_named_before_it_happens_and_all_failures_afterwards()
+    {
+        await OpenAsync("vms/web-01/snapshots", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Edit(Routes.Disks, report => report["disks"]![2]!["name"] = "web-01-00000000-pre-patch");
+        });
+        await Page.SeesAsync("cannot roll back to them: web-01-00000000-pre-patch on node-a", "#snapshots");
+        await Page.PressAsync("Roll back");
+        await Page.SeesAsync("The disk disk0 shrinks from 40 GiB to 20 GiB.", "dialog");
+        await Page.GoAsync("vms/web-01");
+        await Page.SeesAsync("In sync", "#high-availability");
+        await Page.PressAsync("High availability");
+        await Page.SeesAsync("The replica is deleted.", "dialog");
+
+        await Page.GoAsync("backups");
+        await Page.PressAsync("More actions for nightly", "Delete…");
+        await Page.SeesAsync("Its backups stay in /mnt/backup", "dialog");
+
+        await Page.GoAsync("vms");
+        await Page.PressAsync("Select all", "More actions", "Delete…");
+        await Page.SeesAsync("web-01: its disk of 40 GiB with everything on it, 1 snapshot, the address 10.20.0.11", "dialog");
+        await Page.SeesAsync("become detached disks, under Storage: data of web-01 (100 GiB)", "dialog");
+        Assert.Empty(Cluster.Changes);
+        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "the disk is busy", [], null);
+        await Page.PressAsync("Delete");
+        await Page.SeesAsync("10 attempts failed", "dialog");
+        await Page.SeesAsync("the disk is busy", "dialog");
+        Cluster.Refusal = null;
+        Cluster.Changes.Clear();
+        await Page.FinishAsync("Delete");
+        Assert.Equal(10, Cluster.Changes.Distinct().Count(change => change.StartsWith("DELETE /v1/vms/", StringComparison.Ordinal)));
+    }
+
+    [SkippableFact]
+    public async Task A_schedule_is_changed_and_each_way_to_restore_has_its_request()
+    {
+        await OpenAsync("backups");
+        await Page.PressAsync("More actions for nightly", "Change…");
+        await Page.FillAsync(("keepMonthly", "6"));
+        await Page.FinishAsync("Save");
+        await Cluster.ChangedAsync(
+            "POST /v1/backups?update=true", """{"name":"nightly","to":"/mnt/backup","at":"01:00","nodes":["node-a"],"keepDaily":7,"keepWeekly":4,"keepMonthly":6}""");
+
+        // The preselected way overwrites nothing.
+        await RestoreAsync("""{"vm":"web-01","backup":"backup-0","as":"web-01-restored"}""");
+        await RestoreAsync("""{"vm":"web-01","backup":"backup-3","replace":true,"force":true}""", ("backup", "backup-3"), ("how", "replace"));
+        await RestoreAsync("""{"vm":"web-01","backup":"backup-0","disk":"disk0","attachTo":"web-01"}""", ("how", "disk"));
+
+        async Task RestoreAsync(string body, params (string, string)[] fields)
+        {
+            await Page.GoAsync("backups");
+            await Page.PressAsync("Restore web-01");
+            await Page.FillAsync(fields);
+            await Page.FinishAsync("Restore");
+            await Cluster.ChangedAsync("POST /v1/backups/nightly/restore", body);
+        }
     }
 }

@@ -14,7 +14,7 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
     [SkippableFact]
     public async Task A_VM_boots_from_an_ISO_file_and_is_operated_through_the_page_of_another_node()
     {
-        Browser.Require();
+        Chromium.Require();
         await ReadyAsync();
         string iso = await GuestImages.MakeIsoAsync(Nodes.Image, Nodes.A.Directory);
         KctlResult refused = await Nodes.A.KctlAsync(TestVm.CreateWords("setup", VmNodes.Network, iso));
@@ -34,18 +34,12 @@ public sealed class IsoTests(VmNodes nodes, ITestOutputHelper output) : VmTest(n
             });
         }
 
-        await Browser.RequireScreenAsync(Nodes.B.Directory);
         await using (Browser page = await Browser.OpenAsync(Nodes.B.Socket, Nodes.B.Directory))
         {
-            page.Go("vms/setup");
-            page.Press("VNC console");
-            await page.FindsAsync(".screen canvas");
-            await Until.SeenAsync(Browser.Patience, "the page shows the screen", () => Task.FromResult(page.Run(
-                """
-                const canvas = document.querySelector('.screen canvas');
-                return canvas.width > 0 && canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data.some((value, i) => i % 4 < 3 && value > 0);
-                """) is true ? null : page.Text()));
-            Assert.Empty(page.Errors());
+            await page.GoAsync("vms/setup");
+            await page.PressAsync("VNC console");
+            await page.SeesScreenAsync();
+            page.AssertNoErrors();
 
             // A system that switches itself off stays off, also while its screen is shown.
             await Command.RunAsync(Binaries.Ctl, ["console", "vm", "setup"], new Dictionary<string, string>(StringComparer.Ordinal) { ["KCORE_SOCKET"] = Nodes.B.Socket }, "poweroff -f\n");

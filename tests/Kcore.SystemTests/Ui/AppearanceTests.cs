@@ -1,0 +1,122 @@
+using Kcore.Contracts;
+using OpenQA.Selenium;
+
+namespace Kcore.SystemTests.Ui;
+
+/// <summary>No view and no dialog has an obstacle that axe-core finds, scrolls sideways, or causes an error in the browser.</summary>
+public sealed class AppearanceTests : PageTest
+{
+    internal static readonly string[] Lists =
+    [
+        "overview", "vms", "networks", "groups", "ports", "nics", "images", "disks", "backups", "nodes", "nodes/node-a", "map", "doctor", "tasks", "events",
+        "users", "tokens", "alerts", "cluster",
+    ];
+
+    internal static readonly string[] Objects =
+    [
+        "vms/web-01", "vms/web-01/hardware", "vms/web-01/network", "vms/web-01/firewall", "vms/web-01/snapshots", "vms/web-01/backups", "vms/web-01/activity",
+        "networks/private", "groups/db",
+    ];
+
+    /// <summary>Each has a view, and the buttons that open a dialog there.</summary>
+    private static readonly string[][] _dialogs =
+    [
+        ["vms", "Create VM"], ["vms", "Import VM"], ["vms", "Search VMs, addresses, actions"], ["vms/web-01", "More actions", "Live migration…"],
+        ["vms/web-01", "More actions", "Delete…"], ["vms/web-01", "Forward a port"], ["vms/web-01/hardware", "Change the hardware"],
+        ["networks", "Create network"], ["groups", "Create firewall group"], ["nodes/node-b", "Maintenance mode…"], ["nodes", "Add node"],
+        ["backups", "Add schedule"], ["backups", "Restore web-01"], ["users", "Add user"], ["alerts", "Add alert"],
+    ];
+
+    private readonly List<string> _faults = [];
+
+    /// <summary>The tests of the layer <c>slow</c> have the other two combinations of screen and theme.</summary>
+    private Appearance[] _appearances = [Appearance.Desktop, Appearance.Phone with { IsDark = true }];
+
+    [SkippableTheory]
+    [InlineData("data")]
+    [InlineData("empty")]
+    [InlineData("error")]
+    public async Task On_a_light_desktop_and_on_a_dark_phone(string state)
+    {
+        await (state switch { "data" => WithDataAsync(), "empty" => EmptyAsync(), _ => WithErrorsAsync() });
+        Assert.True(_faults.Count == 0, string.Join('\n', _faults));
+        Page.AssertNoErrors();
+    }
+
+    [Trait("Category", "slow")]
+    [SkippableTheory]
+    [InlineData("data")]
+    [InlineData("empty")]
+    [InlineData("error")]
+    public Task On_a_dark_desktop_and_on_a_light_phone(string state)
+    {
+        _appearances = [Appearance.Phone, Appearance.Desktop with { IsDark = true }];
+        return On_a_light_desktop_and_on_a_dark_phone(state);
+    }
+
+    private async Task WithDataAsync()
+    {
+        await OpenAsync("overview");
+        Cluster.Reply = new JoinTokenReply("secret");
+        foreach (string view in (string[])[.. Lists, .. Objects, "console/web-01"])
+        {
+            await Page.GoAsync(view);
+            await CheckAsync($"data {view}");
+            Assert.Equal((view, ""), (view, Page.Text("main [role=alert]")));
+        }
+
+        foreach (string[] dialog in _dialogs)
+        {
+            await Page.GoAsync(dialog[0]);
+            await Page.PressAsync(dialog[1..]);
+            await Page.FindsAsync("dialog[open]:not(:has(.loading))");
+            await CheckAsync($"dialog {dialog[^1]}");
+            Page.Type(Keys.Escape);
+            await Page.FindsAsync("body:not(:has(dialog))");
+        }
+    }
+
+    private async Task EmptyAsync()
+    {
+        await OpenAsync("overview", MadeUpData.Empty);
+        await Page.SeesAsync("Welcome to Kcore");
+        foreach (string view in Lists)
+        {
+            await Page.GoAsync(view);
+            await CheckAsync($"empty {view}");
+        }
+    }
+
+    /// <summary>A node is dead, and the daemon refuses all but the lists that every view needs.</summary>
+    private async Task WithErrorsAsync()
+    {
+        Problem problem = new(ErrorCode.Unavailable, "the cluster has no quorum", ["node node-b does not answer"], "kctl get cluster");
+        await OpenAsync("overview", cluster =>
+        {
+            MadeUpData.Outage(cluster);
+            cluster.RefuseAllBut(problem, Routes.WhoAmI, Routes.Version, Routes.Status, Routes.Nodes, Routes.Vms, Routes.Networks);
+            cluster.Refusal = problem;
+        });
+        foreach (string view in (string[])[.. Lists, "vms/wiki", "vms/wiki/hardware", "nodes/node-b", "networks/private", "groups/db", "unknown"])
+        {
+            await Page.GoAsync(view);
+            await CheckAsync($"error {view}");
+        }
+
+        await Page.GoAsync("vms/web-01");
+        await Page.PressAsync("More actions", "Clone…", "Clone");
+        await Page.SeesAsync("no quorum", "dialog [role=alert]");
+        await CheckAsync("error dialog");
+    }
+
+    private async Task CheckAsync(string name)
+    {
+        foreach (Appearance appearance in _appearances)
+        {
+            _faults.AddRange(await appearance.FaultsAsync(Page, name));
+        }
+
+        // The next view begins with the present appearance, which saves a change.
+        Array.Reverse(_appearances);
+    }
+}

@@ -1,0 +1,38 @@
+using Kcore.TestKit.Processes;
+using OpenQA.Selenium.Chrome;
+
+namespace Kcore.SystemTests.Ui;
+
+/// <summary>Starts Debian's Chromium.</summary>
+internal static class Chromium
+{
+    private const string Program = "/usr/lib/chromium/chromium-headless-shell", DriverProgram = "/usr/bin/chromedriver";
+
+    public static void Require() =>
+        Skip.IfNot(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium-headless-shell and chromium-driver (./dev setup installs them)");
+
+    /// <summary>Writes a script that runs Chromium in a network namespace, and returns its path.</summary>
+    public static async Task<string> InNamespaceAsync(string netns, string directory)
+    {
+        string script = Path.Combine(directory, Path.GetFileName(Program));
+        await File.WriteAllTextAsync(script + ".sh", $"#!/bin/sh\nexec ip netns exec {netns} {Program} \"$@\"\n");
+
+        // A child of another test could inherit the open file, which then cannot be executed. So another process writes the script.
+        await Command.OutputAsync("install", script + ".sh", script);
+        return script;
+    }
+
+    /// <summary>The driver uses a pipe, because it could not reach a port in another namespace. The browser accepts all certificates.</summary>
+    public static ChromeDriver Start(TimeSpan patience, string program = Program)
+    {
+        ChromeOptions options = new() { BinaryLocation = program, AcceptInsecureCertificates = true };
+        options.AddArguments(
+            "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--window-size=1280,900", "--lang=en", "--no-proxy-server",
+            "--remote-debugging-pipe");
+        var service = ChromeDriverService.CreateDefaultService(Path.GetDirectoryName(DriverProgram), Path.GetFileName(DriverProgram));
+        service.SuppressInitialDiagnosticInformation = true;
+        ChromeDriver driver = new(service, options, 2 * patience);
+        driver.Manage().Timeouts().AsynchronousJavaScript = patience;
+        return driver;
+    }
+}

@@ -1,0 +1,84 @@
+using Kcore.Contracts;
+
+namespace Kcore.SystemTests.Ui;
+
+/// <summary>What the views of networks, firewall groups and nodes warn about and send, with made-up data.</summary>
+public sealed class NetworkPageTests : PageTest
+{
+    [SkippableFact]
+    public async Task A_network_in_use_is_not_deleted_and_its_ports_and_addresses_are_changed()
+    {
+        await OpenAsync("networks/private");
+        await Page.SeesAsync("11 of deleted guests", "#addresses");
+        Assert.Equal("11,240", Page.Run("return ['released', 'free'].map(kind => all(`.addresses .${kind}`).length).join()"));
+        await Page.SeesAsync("gone, port 80 Matches no guest", "#ports");
+        await Page.PressAsync("Forward a port");
+        await Page.FillAsync(("guest", "web-0"));
+        await Page.SeesAsync("No guest of private matches web-0.", "dialog");
+        await Page.PressAsync("Cancel", "More actions", "Delete…");
+        await Page.SeesAsync("Delete or detach them first: web-01 on node-a", "dialog");
+        await Page.PressAsync("Close");
+        Assert.Empty(Cluster.Changes);
+
+        await Page.PressAsync("Stop forwarding port 8081");
+        await Cluster.ChangedAsync("POST /v1/networks/private", """{"unpublish":["8081:gone:80"]}""");
+        await Page.PressAsync("Reclaim…");
+        await Page.FinishAsync("Reclaim");
+        await Cluster.ChangedAsync("POST /v1/networks/private/reclaim");
+        await Page.PressAsync("Reserve an address");
+        await Page.FillAsync(("name", "next"), ("ip", "10.20.0.77"));
+        await Page.FinishAsync("Reserve");
+        await Cluster.ChangedAsync("POST /v1/reservations", """{"network":"private","name":"next","ip":"10.20.0.77"}""");
+        await Page.PressAsync("Release");
+        await Cluster.ChangedAsync("DELETE /v1/reservations/private/later");
+    }
+
+    [SkippableFact]
+    public async Task Groups_allow_refused_connections_and_a_guest_loses_its_last_group_only_after_a_question()
+    {
+        const string Update = "POST /v1/groups?update=true";
+        await OpenAsync("groups/db");
+        await Page.SeesAsync("There is no firewall group admins", "#rules");
+        await Page.PressAsync("Remove db-01");
+        await Page.SeesAsync("because no other group limits that: db-01", "dialog");
+        Assert.Empty(Cluster.Changes);
+        await Page.FinishAsync("Remove");
+        await Cluster.ChangedAsync(Update, """{"name":"db","members":[],"allow":["web:5432","admins"]}""");
+
+        await Page.PressAsync("Allow 10.20.0.18:22");
+        await Cluster.ChangedAsync(Update, """{"name":"db","members":["db-01"],"allow":["web:5432","admins","10.20.0.18:22"]}""");
+        await Page.PressAsync("Remove admins");
+        await Cluster.ChangedAsync(Update, """{"name":"db","members":["db-01"],"allow":["web:5432"]}""");
+        await Page.PressAsync("Add members");
+        await Page.FillAsync(("members", "web-* mial"));
+        await Page.SeesAsync("No guest matches mial.", "dialog");
+        await Page.FinishAsync("Add");
+        await Cluster.ChangedAsync(Update, """{"name":"db","members":["db-01","web-*","mial"],"allow":["web:5432","admins"]}""");
+
+        await Page.GoAsync("groups");
+        await Page.PressAsync("Create firewall group");
+        await Page.FillAsync(("name", "closed"), ("members", "wiki"), ("rules", "none"));
+        await Page.FinishAsync("Create");
+        await Cluster.ChangedAsync("POST /v1/groups", """{"name":"closed","members":["wiki"],"allow":[]}""");
+    }
+
+    [SkippableFact]
+    public async Task A_dead_node_is_removed_after_a_question_unless_it_has_returned()
+    {
+        // This is the address in the bookmarks of released versions.
+        await OpenAsync("hosts/node-b", MadeUpData.Outage);
+        await Page.PressAsync("More actions", "Remove…");
+        await Page.SeesAsync("wiki and ci-runner, with their addresses", "dialog");
+        await Page.FillAsync(("confirmed", "on"));
+
+        // The answer to the dialog's own question differs from the list that the page shows, as directly after the return of the node.
+        Page.Run("Object.defineProperty(document, 'hidden', { value: true })");
+        Cluster.Edit(Routes.Nodes, nodes => nodes[1]!["status"] = "alive");
+        await Page.PressAsync("Remove");
+        await Page.SeesAsync("is online again", "dialog");
+        Assert.Empty(Cluster.Changes);
+        Cluster.Edit(Routes.Nodes, nodes => nodes[1]!["status"] = "dead");
+        await Page.FinishAsync("Remove");
+        await Cluster.ChangedAsync("DELETE /v1/nodes/node-b?force=true");
+    }
+}
