@@ -68,7 +68,7 @@ public sealed partial class KcoreClient(ApiEndpoint endpoint, CancellationToken 
         Connection.Lines(HttpMethod.Post, path, body, SilenceMax, line =>
         {
             Reply<VmProgress> step = ProgressOf(line);
-            if (step.Value is { Vm: null, Image: null, Snapshot: null, Disk: null })
+            if (step.Value is { Vm: null, Image: null, Snapshot: null, Disk: null, Upload: null })
             {
                 onProgress?.Invoke(step.Value);
             }

@@ -5,7 +5,8 @@ namespace Kcore.Contracts;
 /// <summary>One row of <c>kctl get tasks</c>: long work of a daemon, which goes on when its client is gone.</summary>
 /// <param name="Id">The name of the node, a hyphen, and 6 hexadecimal digits.</param>
 /// <param name="Kind">
-/// <c>drain</c>, <c>move</c>, <c>copy</c> (a clone), <c>snapshot</c>, <c>rollback</c>, <c>pull</c>, <c>backup</c>, <c>offsite</c> or <c>restore</c>.
+/// <c>drain</c>, <c>move</c>, <c>copy</c> (a clone), <c>snapshot</c>, <c>rollback</c>, <c>pull</c>, <c>upload</c>, <c>import</c>, <c>backup</c>,
+/// <c>offsite</c> or <c>restore</c>.
 /// </param>
 /// <param name="Subject">The name of the node, VM, image or schedule.</param>
 /// <param name="Text">What the task does, such as <c>move VM web-01 to node node-b</c>.</param>

@@ -42,6 +42,15 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         await ForwardAsync(context, target, subject, body.Length == 0 ? null : ContentOf(body, context.Request.ContentType));
     }
 
+    /// <summary>Forwards a large body as it arrives. The handler must cope with a body that is cut off.</summary>
+    /// <inheritdoc cref="ForwardAsync(HttpContext, NodeId, string)"/>
+    public async Task StreamAsync(HttpContext context, NodeId target, string subject)
+    {
+        using var body = new StreamContent(context.Request.Body);
+        body.Headers.ContentLength = context.Request.ContentLength;
+        await ForwardAsync(context, target, subject, body);
+    }
+
     /// <summary>Forwards a request whose body had to be read to find the target node.</summary>
     /// <inheritdoc cref="ForwardAsync(HttpContext, NodeId, string)"/>
     public Task ForwardAsync<T>(HttpContext context, NodeId target, string subject, T body, JsonTypeInfo<T> type) =>

@@ -17,6 +17,9 @@ internal static class Declaration
     public static RouteDraft<TRequest, TAnswer> Patch<TRequest, TAnswer>(Audience audience, string target, string id, string text)
         where TRequest : class => new(serve => new ApiRoute("PATCH", audience, target, id, text, typeof(TRequest), typeof(TAnswer), serve));
 
+    public static RouteDraft<TRequest, TAnswer> Put<TRequest, TAnswer>(Audience audience, string target, string id, string text)
+        where TRequest : class => new(serve => new ApiRoute("PUT", audience, target, id, text, typeof(TRequest), typeof(TAnswer), serve));
+
     public static RouteDraft<TAnswer> Delete<TAnswer>(Audience audience, string target, string id, string text) =>
         new(serve => new ApiRoute("DELETE", audience, target, id, text, null, typeof(TAnswer), serve));
 

@@ -1,3 +1,107 @@
-// PLACEHOLDER: its owner replaces this file, and keeps its exports.
+import { HardDrive } from "lucide-preact";
+import { call } from "../../api/client";
+import { addressOf } from "../../api/cluster";
+import { useQuery } from "../../api/query";
 import type { Schema, Vm } from "../../api/types";
-export const DataDisks = (_: { vm: Vm }) => <h1>DataDisks</h1>;
+import { State } from "../../kit/Badge";
+import { Button } from "../../kit/Button";
+import { Dialog, openDialog } from "../../kit/Dialog";
+import { Row, Select, SizeField, TextField, useForm, type Bound } from "../../kit/Form";
+import { parseSize, size, sizeOf, sizeText } from "../../kit/format";
+import { Card, Empty, Incomplete, Loaded } from "../../kit/Layout";
+import { notify } from "../../kit/notices";
+import { Table } from "../../kit/Table";
+
+export type Disk = Schema<"DiskInfo">;
+
+const REMARKS: Record<string, string> = {
+  Waiting: "The VM gets it at its next start",
+  Detaching: "The guest has not released it yet. At the latest, the VM loses it when it stops",
+};
+
+export const usageOf = (disk: Disk) => `${sizeOf(disk.usedBytes, disk.sizeBytes)} used${disk.storageName ? `, storage ${disk.storageName}` : ""}`;
+
+export const DiskName = (field: Bound<string>) => (
+  <TextField label="Name in the guest" placeholder="disk1, disk2 …" error={field.value.trim().length > 20 && "Use at most 20 characters."} {...field} />
+);
+
+function AttachDisk({ vm }: { vm: Vm }) {
+  const detached = useQuery("listDisks", {}).value?.disks.filter(disk => !disk.vm && disk.node === vm.node) ?? [];
+  const { values, field } = useForm({ from: "", name: "", size: "", storage: "" });
+
+  async function attach() {
+    const source = values.from ? { from: values.from } : { sizeBytes: parseSize(values.size), storageName: values.storage || undefined };
+    await call("attachDisk", { name: addressOf(vm) }, { name: values.name || undefined, ...source });
+  }
+
+  const options = [{ value: "", label: "A new one" }, ...detached.map(d => ({ value: d.name, label: `${d.name}, ${size(d.sizeBytes)}, with its data` }))];
+  return (
+    <Dialog title={`Attach a disk to ${vm.name}`} submit="Attach" onSubmit={attach}>
+      <Row><Select label="Disk" options={options} {...field("from")} /><DiskName {...field("name")} /></Row>
+      {!values.from && (
+        <Row>
+          <SizeField label="Size" required autofocus {...field("size")} />
+          <TextField label="Storage" placeholder="The usual one" {...field("storage")} />
+        </Row>
+      )}
+    </Dialog>
+  );
+}
+
+function ResizeDisk({ vm, disk }: { vm: Vm; disk: Disk }) {
+  const { values, field } = useForm({ size: sizeText(disk.sizeBytes) });
+
+  async function resize() {
+    const { reason } = await call("setDisk", { name: addressOf(vm), disk: disk.name }, { sizeBytes: parseSize(values.size) ?? disk.sizeBytes });
+    notify(`${disk.name} was resized`, reason ? [reason] : []);
+  }
+
+  return (
+    <Dialog title={`Resize ${disk.name}`} submit="Resize" onSubmit={resize}>
+      <SizeField label="Size" required hint="A disk can only grow. Then resize the file system in the guest." {...field("size")} />
+    </Dialog>
+  );
+}
+
+function DetachDisk({ vm, disk }: { vm: Vm; disk: Disk }) {
+  async function detach() {
+    const left = await call("detachDisk", { name: addressOf(vm), disk: disk.name });
+    if (left.state === "Lost") notify(`${disk.name} was detached`, [`its file is missing on ${disk.node}`]);
+  }
+
+  return (
+    <Dialog title={`Detach ${disk.name} from ${vm.name}?`} submit="Detach" onSubmit={detach}>
+      <p>First unmount it in the guest.</p>
+      <p>The disk is kept on {disk.node} with its data. Under Storage, you can attach it again or delete it.</p>
+    </Dialog>
+  );
+}
+
+/** The disks of a VM besides the one from which it boots. */
+export function DataDisks({ vm }: { vm: Vm }) {
+  const answer = useQuery("listDisks", { vm: addressOf(vm) });
+  return (
+    <Card id="disks" title="Data disks" icon={HardDrive}
+      actions={<Button needs="attachDisk" onClick={() => openDialog(<AttachDisk vm={vm} />)}>Attach a disk</Button>}>
+      <Loaded answer={answer}>
+        {({ disks, missing }) => <>
+          <Incomplete missing={missing} />
+          <Table label="Data disks" rows={disks.filter(disk => disk.name !== "disk0")} keyOf={disk => disk.name}
+            columns={[
+              { title: "Disk", cell: disk => <>{disk.name}{!REMARKS[disk.state] && <div><small>/dev/disk/by-id/virtio-{disk.name}</small></div>}</> },
+              { title: "Size", cell: usageOf },
+              {
+                title: "State", kind: "text",
+                cell: ({ state, reason }) => <><State of={state} />{REMARKS[state] && <div><small>{REMARKS[state]}{reason && `: ${reason}`}</small></div>}</>,
+              },
+            ]}
+            actions={disk => disk.state !== "Detaching" && <>
+              <Button needs="setDisk" label={`Resize ${disk.name}`} onClick={() => openDialog(<ResizeDisk vm={vm} disk={disk} />)}>Resize</Button>
+              <Button needs="detachDisk" label={`Detach ${disk.name}`} onClick={() => openDialog(<DetachDisk vm={vm} disk={disk} />)}>Detach</Button>
+            </>}
+            empty={missing.length === 0 && <Empty title="No data disks">A data disk keeps its data when you detach it, and fits into another VM.</Empty>} />
+        </>}
+      </Loaded>
+    </Card>
+  );
+}

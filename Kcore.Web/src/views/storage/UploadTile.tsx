@@ -1,2 +1,18 @@
-// PLACEHOLDER: its owner replaces this file, and keeps its exports.
-export const UploadTile = (_: { onDone: (image: { name: string; kind?: string }) => void }) => <div class="tile" />;
+import { useClose } from "../../kit/Dialog";
+import { FileTile } from "./FileTile";
+import { importFrom } from "./ImportVm";
+import type { Uploaded } from "./uploads";
+
+/** Uploads an image. If the file contains a whole VM, the import replaces the dialog of the tile. */
+export function UploadTile({ onDone }: { onDone: (image: { name: string; kind?: string }) => void }) {
+  const close = useClose();
+
+  function finish({ image, upload }: Uploaded) {
+    if (image) onDone(image);
+    if (!upload) return;
+    close();
+    importFrom(upload);
+  }
+
+  return <FileTile title="Upload an ISO file" hint="Or drop it here. Disk images work too." onDone={finish} />;
+}
