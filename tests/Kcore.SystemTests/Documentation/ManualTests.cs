@@ -68,8 +68,8 @@ public sealed partial class ManualTests
         from link in page.Links
         let parts = link.Split('#')
         let path = Path.GetFullPath(parts[0] is "" ? Path.GetFileName(page.Path) : parts[0], Path.GetDirectoryName(Path.Combine(Repository.Root, page.Path))!)
-        where !Path.Exists(path)
-            || (parts is [_, var anchor] && !MarkdownPage.At(Path.GetRelativePath(Repository.Root, path)).Anchors.Contains(anchor, StringComparer.OrdinalIgnoreCase))
+        let target = Path.GetRelativePath(Repository.Root, path)
+        where !Path.Exists(path) || (parts is [_, var anchor] && !MarkdownPage.At(target).Anchors.Contains(anchor, StringComparer.OrdinalIgnoreCase))
         select $"{page.Path}: {link}";
 
     /// <summary>A short or full hash with digits and letters, or the released commit that has only digits.</summary>
