@@ -394,7 +394,7 @@ public sealed record VmCopyInfo(string? Node, bool IsComplete, string? Reason)
     public TransferProgress? Progress { get; init; }
 }
 
-/// <param name="Assignment">How the guest gets its address: <c>static</c> (set by cloud-init) or <c>dhcp</c>.</param>
+/// <param name="Assignment">How the guest gets its address: <c>dhcp</c>, or from cloud-init: <c>static</c> on an overlay, <c>fixed</c> in a LAN.</param>
 public sealed record VmNicInfo(string Network, string Mac, string? Address, string Device, string Assignment, string State, string? Reason)
 {
     /// <summary>True if the guest may send with other addresses. Otherwise null.</summary>

@@ -25,7 +25,7 @@ internal static class SshCommand
             }
 
             string address = detail.Nics.OrEmpty().Select(n => n.Address).FirstOrDefault(a => a is not null)?.Split('/')[0]
-                ?? throw CommandFailure.Invalid($"VM '{vm}' has no address yet", $"kctl describe vm {vm}");
+                ?? throw CommandFailure.Invalid($"Kcore knows no address of VM '{vm}'; in a LAN, the DHCP server has it", $"kctl describe vm {vm}");
             string? login = parsed.GetValue(user) ?? UserOf(detail.Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
             return session.Surroundings.Run(new ProgramCall(
                 "ssh",

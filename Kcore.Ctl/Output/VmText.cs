@@ -73,7 +73,7 @@ internal static class VmText
             .Add("Node", vm.Node)
             .Add("CPU", vm.Cpu == 1 ? "1 core" : $"{vm.Cpu} cores")
             .Add("Mem", ByteSize.Text(vm.MemoryBytes))
-            .Add("Address", vm.Address is null ? $"not known yet ({network})" : $"{vm.Address} ({network})");
+            .Add("Address", vm.Address is null ? $"not known ({network})" : $"{vm.Address} ({network})");
         (hasScreen ? labels.Add("VNC", $"kctl console vm {vm.Name} --graphical") : labels).Write(output);
     }
 
@@ -152,7 +152,12 @@ internal static class VmText
         ImmutableArray<VmNicInfo> nics = [.. vm.Nics.OrEmpty().Where(n => n is not null)];
         if (nics is [var first, ..])
         {
-            labels.Add("IP", first.Address is null ? "not known yet" : $"{first.Address.Split('/')[0]} ({AssignmentOf(first)})");
+            labels.Add("IP", first switch
+            {
+                { Address: { } address } => $"{address.Split('/')[0]} ({AssignmentOf(first)})",
+                { Assignment: "dhcp", State: "Ready" } => $"from the DHCP server of the LAN, for MAC {first.Mac}",
+                _ => "not known yet",
+            });
         }
 
         if (summary.Ipv6Address is { } second)

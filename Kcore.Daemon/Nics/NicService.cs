@@ -41,6 +41,9 @@ internal sealed partial class NicService(
     private static readonly TimeSpan QuorumLook = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan DevicePatience = TimeSpan.FromSeconds(10);
+
+    /// <summary>A new network in the LAN is pending until the host has moved its address to the bridge, and has checked its connections.</summary>
+    private static readonly TimeSpan LanPatience = TimeSpan.FromSeconds(45);
     private static readonly TimeSpan ResolverPatience = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan ReleasePatience = TimeSpan.FromSeconds(3);
 
@@ -323,14 +326,14 @@ internal sealed partial class NicService(
             async limited =>
             {
                 state = await kernel.Status.WhenAsync(
-                    s => s.Networks.TryGetValue(network.Name, out NetworkHealth? health) && (!health.IsReady || s.Of(record) is not null), limited);
+                    s => s.Networks.GetValueOrDefault(network.Name) is { IsPending: false } health && (!health.IsReady || s.Of(record) is not null), limited);
                 if (network.Spec.HasDhcpServer && record.Rest is null)
                 {
                     // Wait until the DHCP server has the reservation, because the guest may request its address immediately. Containers do not request it.
                     await services.WhenAsync(s => s.HasAnswerFor(network.Name, record.Key), limited);
                 }
             },
-            DevicePatience,
+            network.Spec.Type == NetworkType.Bridge ? LanPatience : DevicePatience,
             time,
             token);
         if (record is { Netns: not null } or { Port: not null } && network.Spec is { Type: not NetworkType.Bridge, IsRouted: false } && state.Of(record) is { Failure: null })

@@ -103,7 +103,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             [
                 .. vm.Nics.Zip(NicsOf(vm), (nic, info) => info is null
                     ? new VmNicInfo(nic.Network, "", null, "", "", nameof(ObjectState.Pending), "not attached yet")
-                    : new VmNicInfo(nic.Network, info.Mac, info.Address, info.Device, nics.IsStatic(info) ? "static" : "dhcp", info.State, info.Reason)
+                    : new VmNicInfo(nic.Network, info.Mac, info.Address, info.Device, nics.AssignmentOf(info), info.State, info.Reason)
                     {
                         Ipv6Address = info.Ipv6Address,
                         AllowSpoofing = nic.AllowSpoofing ? true : null,

@@ -158,7 +158,8 @@ internal sealed class PathReader(TimeProvider time)
             $"the user with id {caller.UserId} may not read {path}",
             ["the user needs permission to read the file and to enter its directories", "root may read it with sudo"],
             $"ls -l {KctlCommand.Quoted(path)}"),
-        _ when end.Error.Contains("No such file", StringComparison.Ordinal) => new RefusedException(ErrorCode.NotFound, $"{path} does not exist on this node", next: "kctl get images"),
+        _ when end.Error.Contains("No such file", StringComparison.Ordinal) =>
+            new RefusedException(ErrorCode.NotFound, $"{path} does not exist on the node that needs it", next: "kctl get images"),
         _ => new RefusedException(ErrorCode.FailedPrecondition, $"{path} cannot be read: {end.Cause}", next: "kctl get images"),
     };
 }

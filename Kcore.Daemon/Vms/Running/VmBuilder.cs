@@ -6,6 +6,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Dataplane.Hosts;
+using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
@@ -332,18 +333,26 @@ internal sealed class VmBuilder(
         NewDisks.Commit(boot);
     }
 
-    private SeedNic NicOf(NicInfo nic) => new(
-        PhysicalAddress.Parse(nic.Mac),
-        nic.Mtu,
-        nics.IsStatic(nic) && nic.Address?.Split('/') is [var address, var prefix]
-            ? new SeedAddress(IPAddress.Parse(address), int.Parse(prefix, CultureInfo.InvariantCulture), IPAddress.Parse(nic.Gateway))
-            {
-                Ipv6 = nic is { Ipv6Address: { } own, Ipv6Gateway: { } router } ? new SeedAddress(IPAddress.Parse(own.Split('/')[0]), Ipv6.PrefixLength, IPAddress.Parse(router)) : null,
-            }
-            : null)
+    private SeedNic NicOf(NicInfo nic) => new(PhysicalAddress.Parse(nic.Mac), nic.Mtu, AddressOf(nic))
     {
         Domain = nics.DomainOf(nic),
-        Search = ResolvConf.Read().GuestSearch,
+        Search = nics.IsFixedInLan(nic) ? ResolvConf.Read().Search : ResolvConf.Read().GuestSearch,
         HasIpv6 = nic.Ipv6Address is not null,
     };
+
+    private SeedAddress? AddressOf(NicInfo nic)
+    {
+        if (!(nics.IsStatic(nic) || nics.IsFixedInLan(nic)) || nic.Address?.Split('/') is not [var local, var prefix])
+        {
+            return null;
+        }
+
+        var address = new SeedAddress(IPAddress.Parse(local), int.Parse(prefix, CultureInfo.InvariantCulture), IPAddress.Parse(nic.Gateway))
+        {
+            Ipv6 = nic is { Ipv6Address: { } own, Ipv6Gateway: { } router }
+                ? new SeedAddress(IPAddress.Parse(own.Split('/')[0]), Ipv6.PrefixLength, IPAddress.Parse(router))
+                : null,
+        };
+        return nics.IsFixedInLan(nic) ? address.InLan(HostReach.NameServersOf(ResolvConf.Read(), ResolvConf.Read(ResolvConf.BehindStubPath))) : address;
+    }
 }

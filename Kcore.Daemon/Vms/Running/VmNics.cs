@@ -123,8 +123,14 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
     public ImmutableArray<AttachmentId> AttachmentsOf(VmRecord vm) =>
         [.. Of(vm).OfType<NicInfo>().Select(n => new AttachmentId(UInt128.Parse(n.AttachmentId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)))];
 
-    /// <summary>Whether cloud-init configures a static address. This is the case on overlays. On other networks the guest uses DHCP.</summary>
+    /// <summary>Whether cloud-init configures a static address. This is the case on overlays.</summary>
     public bool IsStatic(NicInfo nic) => NetworkOf(nic) is { Spec.Type: NetworkType.Vxlan };
+
+    /// <summary>Whether the user has chosen an address in a LAN. Its DHCP server does not know this address, so cloud-init configures it.</summary>
+    public bool IsFixedInLan(NicInfo nic) => nic.Address is not null && NetworkOf(nic) is { Spec: { Type: NetworkType.Bridge, HasGateway: true } };
+
+    /// <inheritdoc cref="VmNicInfo.Assignment"/>
+    public string AssignmentOf(NicInfo nic) => IsStatic(nic) ? "static" : IsFixedInLan(nic) ? "fixed" : "dhcp";
 
     /// <summary>Returns the DNS domain of the guests, or null if Kcore does not provide the DNS server.</summary>
     public string? DomainOf(NicInfo nic) => NetworkOf(nic) is { Spec.Type: not NetworkType.Bridge } network ? DerivedNames.Domain(network.Name) : null;

@@ -86,15 +86,17 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     private static IEnumerable<string> Names(ImmutableArray<SeedNic> nics)
     {
         // Every gateway of Kcore knows the names of all guests.
-        IPAddress? server = nics.Select(n => n.Address?.Gateway).FirstOrDefault(g => g is not null);
+        IPAddress[] servers = nics[0].Address is { LanServers.IsEmpty: false } lan
+            ? [.. lan.LanServers]
+            : [.. nics.Select(n => n.Address).OfType<SeedAddress>().Where(a => a.LanServers.IsEmpty).Select(a => a.Gateway).Take(1)];
         IEnumerable<string> search = nics.Select(n => n.Domain).OfType<string>().Concat(nics.SelectMany(n => n.Search));
         string domains = string.Join(", ", search.Distinct(StringComparer.Ordinal).Select(YamlScalar.Write));
-        return server is null || (nics[0].Address is null && nics[0].Domain is null)
+        return servers.Length == 0 || (nics[0].Address is null && nics[0].Domain is null)
             ? []
             : [
                 "    nameservers:",
                 .. domains.Length > 0 ? (string[])[$"      search: [{domains}]"] : [],
-                $"      addresses: [{server}]",
+                $"      addresses: [{string.Join(", ", servers.AsEnumerable())}]",
             ];
     }
 
@@ -125,9 +127,16 @@ internal sealed record SeedNic(PhysicalAddress Mac, int Mtu, SeedAddress? Addres
 }
 
 /// <summary>A static address.</summary>
-/// <param name="Gateway">Router of the network, which is also its DNS server.</param>
+/// <param name="Gateway">Router of the network. Outside a LAN, it is also the DNS server.</param>
 internal sealed record SeedAddress(IPAddress Local, int PrefixLength, IPAddress Gateway)
 {
     /// <summary>The IPv6 address of the same NIC. Null if it has none.</summary>
     public SeedAddress? Ipv6 { get; init; }
+
+    /// <summary>The DNS servers of a LAN. Empty if the gateway belongs to Kcore.</summary>
+    public ImmutableArray<IPAddress> LanServers { get; private init; } = [];
+
+    /// <summary>No DHCP server tells the guest its DNS servers, so it asks those of the host, and then its router. The C library uses at most three.</summary>
+    public SeedAddress InLan(IEnumerable<IPAddress> hostServers) =>
+        this with { LanServers = [.. hostServers.Distinct().Take(2).Append(Gateway).Distinct()] };
 }

@@ -28,9 +28,9 @@ public sealed class LanHostTests
         Dictionary<SystemdHost, string> before = await ConfigurationsAsync(lan);
         (SystemdHost first, SystemdHost second, SystemdHost cut) = (lan.Hosts[0], lan.Hosts[1], lan.Hosts[2]);
 
-        // The host that is cut off goes back, and does not block the others.
+        // The host that is cut off goes back, and does not block the others. A new NIC waits for the bridge.
         await ShellAsync(cut, Cut);
-        await ShellAsync(first, Create);
+        await ShellAsync(first, $"ip netns add guest && {Create} && kctl attach nic guest --network lan --netns guest");
         await StatusAsync(cut, $"moved back from {Bridge} to {Card}, because the gateway {SystemdLan.Router} did not answer");
         await StatusAsync(cut, "kctl node retry-bridge");
         await HasAsync(before, Card, cut);
@@ -39,7 +39,7 @@ public sealed class LanHostTests
         await HasAsync(before, Bridge, cut);
 
         // A guest gets its lease from the LAN, and keeps its port while kcored is stopped. The hosts renew their leases meanwhile.
-        await ShellAsync(first, "kctl wait network lan && ip netns add guest && kctl attach nic guest --network lan --netns guest");
+        await ShellAsync(first, "kctl wait network lan");
         await File.WriteAllTextAsync(first.PathOf("/root/guest.sh"), GuestScript);
         await ShellAsync(first, "chmod +x /root/guest.sh; ip netns exec guest dhclient -1 -sf /root/guest.sh -pf /run/guest.pid -lf /run/guest.leases eth0");
         await KeptAsync(lan);

@@ -105,6 +105,20 @@ public sealed class SeedTextTests
     }
 
     [Fact]
+    public void A_fixed_address_in_a_LAN_comes_with_the_name_servers_of_the_host_and_the_router()
+    {
+        var address = new SeedAddress(IPAddress.Parse("192.168.41.20"), 24, IPAddress.Parse("192.168.41.1"));
+        SeedNic office = Lan with { Address = address.InLan([IPAddress.Parse("192.168.41.2")]) }, nat = Lan with { Domain = "default.kcore.internal" };
+
+        Assert.EndsWith(
+            "      - 192.168.41.20/24\n    routes:\n      - to: 0.0.0.0/0\n        via: 192.168.41.1\n"
+            + "    nameservers:\n      addresses: [192.168.41.2, 192.168.41.1]\n",
+            SeedText.For("a", "b", [office], [], null).NetworkConfig,
+            StringComparison.Ordinal);
+        Assert.Contains("addresses: [10.250.0.1]", SeedText.For("a", "b", [nat, office, Overlay], [], null).NetworkConfig, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void User_data_replaces_the_keys_and_no_NIC_is_no_fault()
     {
         SeedText seed = SeedText.For("a", "b", [], ["key"], "#!/bin/sh\n");
