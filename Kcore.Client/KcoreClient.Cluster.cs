@@ -46,6 +46,8 @@ public sealed partial class KcoreClient
 
     public Reply<LoginReply> LogIn(LoginRequest request) => Post(Routes.Login, Body(request, Json.LoginRequest), Json.LoginReply);
 
+    public Reply<ChangeReceipt> SetPassword(SetPasswordRequest request) => Post(Routes.Password, Body(request, Json.SetPasswordRequest));
+
     public Reply<ChangeReceipt> LogOut() => Post(Routes.Logout, []);
 
     public Reply<AccountInfo> WhoAmI() => Get(Routes.WhoAmI, Json.AccountInfo);

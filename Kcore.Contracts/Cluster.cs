@@ -108,7 +108,20 @@ public sealed record ClusterMember(
 /// <param name="Certificate"><c>cluster</c>, or the path of the user's file. Null if the node does not serve.</param>
 /// <param name="Pin">See <see cref="CertificatePin"/>.</param>
 /// <param name="Problem">Why the node does not serve, or still uses a former certificate.</param>
-public sealed record HttpsInfo(string Address, string? Certificate, string? Pin, string? Problem);
+public sealed record HttpsInfo(string Address, string? Certificate, string? Pin, string? Problem)
+{
+    /// <summary>The SHA-256 hash of the certificate, as browsers show it.</summary>
+    public string? Fingerprint { get; init; }
+
+    /// <summary>True if this is the certificate that the cluster has stored for all nodes.</summary>
+    public bool? IsShared { get; init; }
+
+    /// <summary>The port on which all nodes listen.</summary>
+    public int? Port { get; init; }
+
+    /// <summary>The URL that an admin has set, such as that of a reverse proxy.</summary>
+    public string? Url { get; init; }
+}
 
 /// <summary>The address of the cluster in the LAN of its hosts.</summary>
 /// <param name="Node">The node that has it now. Null if none has.</param>

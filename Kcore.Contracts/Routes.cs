@@ -108,6 +108,12 @@ public static class Routes
     /// <summary>Schedules for backups.</summary>
     public const string Backups = "/v1/backups";
 
+    /// <summary>The directory of a backup schedule that need not exist yet.</summary>
+    public const string BackupDirectory = "/v1/backup-directory";
+
+    /// <summary>Suffix of <see cref="BackupDirectory"/>, and of an alert's path.</summary>
+    public const string Test = "/test";
+
     /// <summary>Suffix of a backup schedule's path.</summary>
     public const string Run = "/run";
 
@@ -130,6 +136,10 @@ public static class Routes
     public const string Tasks = "/v1/tasks";
 
     public const string Images = "/v1/images";
+
+    public const string FileUploads = "/v1/uploads";
+
+    public const string Imports = "/v1/imports";
     public const string Ips = "/v1/ips";
     public const string Plan = "/v1/plan";
     public const string Doctor = "/v1/doctor";
@@ -146,6 +156,7 @@ public static class Routes
     public const string Users = "/v1/users";
     public const string Tokens = "/v1/tokens";
     public const string Login = "/v1/login";
+    public const string Password = "/v1/password";
     public const string Logout = "/v1/logout";
     public const string WhoAmI = "/v1/whoami";
 

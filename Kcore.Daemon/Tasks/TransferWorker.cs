@@ -79,8 +79,10 @@ internal sealed class TransferWorker(TextWriter output, TimeProvider time) : IRe
         { Copy: { } job } => new WorkerLine { Copies = job.Run(context) },
         { List: { } job } => new WorkerLine { List = job.Run(context) },
         { Survey: { } job } => new WorkerLine { Survey = job.Run(context) },
+        { DirectoryTest: { } job } => new WorkerLine { DirectoryTest = job.Run(context) },
         { Restore: { } job } => new WorkerLine { Vm = Restore(job, context) },
         { DiskRestore: { } job } => new WorkerLine { Disk = job.Run(context).Value },
+        { Import: { } job } => new WorkerLine { Import = job.Run(context) },
         { Cloning: { } job } => new WorkerLine { Vm = job.Run(context).Value },
         _ => throw new ArgumentException("the order has no job", nameof(order)),
     };

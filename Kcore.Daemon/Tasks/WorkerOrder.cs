@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using Kcore.Contracts;
 using Kcore.Transfers.Backups;
 using Kcore.Transfers.Clones;
+using Kcore.Transfers.Imports;
 using Kcore.Transfers.Offsite;
 using Kcore.Transfers.Restores;
 
@@ -26,12 +27,16 @@ internal sealed record WorkerOrder
 
     public SurveyJob? Survey { get; init; }
 
+    public DirectoryTestJob? DirectoryTest { get; init; }
+
     /// <summary>Has one VM.</summary>
     public RestoreJob? Restore { get; init; }
 
     public DiskRestoreJob? DiskRestore { get; init; }
 
     public CloneJob? Cloning { get; init; }
+
+    public UploadImportJob? Import { get; init; }
 }
 
 /// <summary>A line that a <see cref="TransferWorker"/> writes. The last one has no <see cref="Report"/>, and has the result or the problem.</summary>
@@ -49,9 +54,13 @@ internal sealed record WorkerLine
 
     public ImmutableArray<SurveyedVm>? Survey { get; init; }
 
+    public BackupDirectoryTest? DirectoryTest { get; init; }
+
     public VmReceipt? Vm { get; init; }
 
     public DiskInfo? Disk { get; init; }
+
+    public UploadImport? Import { get; init; }
 }
 
 [JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, GenerationMode = JsonSourceGenerationMode.Metadata)]

@@ -74,7 +74,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
                 ("kctl create network lan", "moves the addresses of the hosts: LanHostTests"),
                 ("kctl create alert", "needs a web server: AlertTests"),
             ],
-            After = "kctl delete user anna; kctl set cluster --address off --https off; kctl delete schedule nightly",
+            After = "kctl delete user admin; kctl set cluster --address off --https off; kctl delete schedule nightly",
         },
         new("docs/guide/import.md")
         {
@@ -149,7 +149,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         new("docs/guide/access.md")
         {
             Skipped = [("kctl ui", "UiTests runs it")],
-            After = "kctl delete user anna; kctl delete token ci; kctl set cluster --address off --https off",
+            After = "kctl delete user admin; kctl delete user anna; kctl delete token ci; kctl set cluster --address off --https off",
         },
         new("docs/guide/monitoring.md", Lead, Sendmail)
         {
