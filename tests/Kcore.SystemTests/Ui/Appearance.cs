@@ -9,7 +9,7 @@ internal sealed record Appearance(int Width, bool IsDark)
 
     public static Appearance Desktop { get; } = new(1280, IsDark: false);
 
-    public static Appearance Phone { get; } = new(390, IsDark: false);
+    public static Appearance DarkPhone { get; } = new(390, IsDark: true);
 
     /// <summary>Set <c>KCORE_TEST_PICTURES</c> to a directory to keep pictures.</summary>
     private static string? Pictures => Environment.GetEnvironmentVariable("KCORE_TEST_PICTURES") is { Length: > 0 } directory ? directory : null;

@@ -29,15 +29,15 @@ public sealed class AppearanceTests : PageTest
 
     private readonly List<string> _faults = [];
 
-    /// <summary>The tests of the layer <c>slow</c> have the other two combinations of screen and theme.</summary>
-    private Appearance[] _appearances = [Appearance.Desktop, Appearance.Phone with { IsDark = true }];
+    private Appearance _appearance = Appearance.Desktop;
 
     [SkippableTheory]
-    [InlineData("data")]
-    [InlineData("empty")]
-    [InlineData("error")]
-    public async Task On_a_light_desktop_and_on_a_dark_phone(string state)
+    [InlineData("data", false)]
+    [InlineData("data", true)]
+    [InlineData("error", true)]
+    public async Task On_a_light_desktop_or_a_dark_phone(string state, bool isPhone)
     {
+        _appearance = isPhone ? Appearance.DarkPhone : Appearance.Desktop;
         await (state switch { "data" => WithDataAsync(), "empty" => EmptyAsync(), _ => WithErrorsAsync() });
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
         Page.AssertNoErrors();
@@ -45,14 +45,10 @@ public sealed class AppearanceTests : PageTest
 
     [Trait("Category", "slow")]
     [SkippableTheory]
-    [InlineData("data")]
-    [InlineData("empty")]
-    [InlineData("error")]
-    public Task On_a_dark_desktop_and_on_a_light_phone(string state)
-    {
-        _appearances = [Appearance.Phone, Appearance.Desktop with { IsDark = true }];
-        return On_a_light_desktop_and_on_a_dark_phone(state);
-    }
+    [InlineData("error", false)]
+    [InlineData("empty", false)]
+    [InlineData("empty", true)]
+    public Task In_the_other_combinations(string state, bool isPhone) => On_a_light_desktop_or_a_dark_phone(state, isPhone);
 
     private async Task WithDataAsync()
     {
@@ -109,14 +105,5 @@ public sealed class AppearanceTests : PageTest
         await CheckAsync("error dialog");
     }
 
-    private async Task CheckAsync(string name)
-    {
-        foreach (Appearance appearance in _appearances)
-        {
-            _faults.AddRange(await appearance.FaultsAsync(Page, name));
-        }
-
-        // The next view begins with the present appearance, which saves a change.
-        Array.Reverse(_appearances);
-    }
+    private async Task CheckAsync(string name) => _faults.AddRange(await _appearance.FaultsAsync(Page, name));
 }

@@ -60,7 +60,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
         await page.SeesAsync("Log in", "h1");
         await page.VisitAsync(link);
         await page.SeesAsync("The link did not work");
-        Assert.Empty(await (Appearance.Phone with { IsDark = true }).FaultsAsync(page, "login"));
+        Assert.Empty(await Appearance.DarkPhone.FaultsAsync(page, "login"));
         Assert.Empty(await Appearance.Desktop.FaultsAsync(page, "login"));
 
         // Browsers let every site open a WebSocket, so the server must refuse it.

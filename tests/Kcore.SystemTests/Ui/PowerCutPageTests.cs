@@ -35,10 +35,10 @@ public sealed class PowerCutPageTests(ITestOutputHelper output)
         await page.PressAsync($"Continue on {b.Name}");
         await page.SeesAsync($"admin via {b.Name}", ".sidebar");
         await ProtectedCluster.IsAsync(b, "db", "Running");
-        await page.SeesAsync("1 VM failed over. 1 VM is still down. wiki Down", ".incident");
+        await page.SeesAsync("1 VM failed over. 1 VM is still down.", ".incident.bad");
         await page.FindsAsync(".incident li .primary");
-        output.WriteLine(page.Text(".incident"));
-        Assert.Single(page.Text(".incident").Split('\n'), card => card.Contains("wiki", StringComparison.Ordinal));
+        string card = Assert.Single(page.Text(".incident.bad").Split('\n'), text => text.Contains("wiki", StringComparison.Ordinal));
+        Assert.Contains("db Running", card, StringComparison.Ordinal);
         Assert.Empty(await Appearance.Desktop.FaultsAsync(page, "drill card"));
 
         await page.PressAsync("Restore");

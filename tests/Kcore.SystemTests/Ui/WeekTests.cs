@@ -2,11 +2,13 @@ using Kcore.Contracts;
 using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Seeing;
 using Kcore.SystemTests.Vms;
+using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Imports;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
+using OpenQA.Selenium.Interactions;
 using Xunit.Abstractions;
 
 namespace Kcore.SystemTests.Ui;
@@ -57,12 +59,9 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.PressAsync("Connect");
         await _page.FinishAsync("Connect");
         await _page.SeesAsync("ready on 3 of 3 nodes", ".page-head");
-
-        // The addresses of the hosts have moved to a bridge, which may have cost a request.
-        output.WriteLine($"Errors while the LAN was connected: {string.Join('\n', _page.Errors())}");
     }
 
-    /// <summary>The first node receives the file, and the second one runs the VM. Its system switches itself off at the first key.</summary>
+    /// <summary>The first node receives the file, and the second one runs the VM.</summary>
     private async Task InstallFromIsoAsync()
     {
         string content = Directory.CreateDirectory(Path.Combine(_lan.Directory, "iso")).FullName, iso = Path.Combine(_lan.Directory, "installer.iso");
@@ -71,11 +70,7 @@ public sealed class WeekTests(ITestOutputHelper output)
         await BeginVmAsync("setup", iso, ("network", "lan"), ("node", _lan.Nodes[1].Name));
         await _page.FinishAsync("Create VM");
         await _page.SeesScreenAsync();
-        await _page.GoAsync("console/setup");
-        await _page.SeesAsync(TestVm.ReadyLine, ".xterm-rows");
-        _page.Type("x");
-        await _page.GoAsync("vms/setup");
-        await _page.SeesAsync("setup Stopped", ".page-head");
+        await SwitchOffByKeyAsync("setup");
         await _page.SeesAsync($"{_lan.Nodes[1].Name} Runs the VM", "#high-availability");
     }
 
@@ -126,6 +121,9 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.PressAsync("Restore shop");
         await _page.FinishAsync("Restore");
         await _page.SeesAsync("shop-restored Running", ".page-head");
+        await _page.PressAsync("Console");
+        await _page.SeesAsync(TestVm.ReadyLine, ".xterm-rows");
+        await SwitchOffByKeyAsync("shop-restored");
     }
 
     private async Task ImportAsync()
@@ -171,6 +169,19 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.MissesAsync("Create VM");
     }
 
+    /// <summary>Types into the open console. The guest switches itself off at the first key after its boot.</summary>
+    private async Task SwitchOffByKeyAsync(string vm)
+    {
+        await Until.SeenAsync(Browser.Patience, $"{vm} receives a key", async () =>
+        {
+            new Actions(_page.Driver).SendKeys("x").Perform();
+            return (await _lan.Nodes[0].VmAsync(vm)).Summary is { State: not "Stopped" } running ? running.ToString() : null;
+        });
+        await _page.PressAsync("Close");
+        await _page.SeesAsync($"{vm} Stopped", ".page-head");
+        await _page.SeesAsync(TestVm.ReadyLine, "#output");
+    }
+
     /// <summary>Opens the dialog for a new VM, uploads a file in it, and fills its fields.</summary>
     private async Task BeginVmAsync(string name, string file, params (string, string)[] fields)
     {
@@ -178,6 +189,6 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.PressAsync("Create VM");
         await _page.ChooseFileAsync(file);
         await _page.UntilAsync("the dialog has the uploaded file", "return all('[name=image]')[0]?.value === arguments[0]", Path.GetFileName(file));
-        await _page.FillAsync([("name", name), ("cpu", "1"), ("memory", "128M"), ("disk", "64M"), ("firmware", "bios"), .. fields]);
+        await _page.FillAsync([("name", name), ("cpu", "1"), ("memory", "192M"), ("disk", "64M"), ("firmware", "bios"), .. fields]);
     }
 }
