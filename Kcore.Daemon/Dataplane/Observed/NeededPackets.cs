@@ -139,7 +139,8 @@ internal static class NeededPackets
                     ProbePacket call = new(device, to, port.ProtocolName, port.TargetPort, "new") { V6 = port.IsIpv6, To = Ranges([port.Target]), IsPublished = true };
                     yield return new($"port {port.Port}/{port.ProtocolName} of {port.External}, forwarded to a guest of {bridge}", ["forward"], call)
                     {
-                        Bridge = bridge, Group = "published",
+                        Bridge = bridge,
+                        Group = "published",
                     };
                 }
             }

@@ -41,10 +41,10 @@ function Summary({ fates }: { fates: Affected[] }) {
 }
 
 function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined }) {
-  const [isOpen, setOpen] = useState(false), backups = latestBackups(useQuery("listSchedules", {}).value);
+  const [isOpen, setOpen] = useState(false), schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules);
   const backupOf = (name: string) => {
     const latest = backups.get(name)?.latest;
-    return latest ? `Last backup: ${moment(latest)}. It lacks all later changes.` : "No backup schedule has a backup of it.";
+    return latest ? `Last backup: ${moment(latest)}. It lacks all later changes.` : schedules && "No backup schedule has a backup of it.";
   };
   return (
     <ul>

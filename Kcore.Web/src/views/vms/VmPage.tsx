@@ -1,4 +1,5 @@
 import { Box, Monitor, SquareTerminal } from "lucide-preact";
+import { useEffect, useState } from "preact/hooks";
 import { addressOf, status, vms } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Schema, Vm } from "../../api/types";
@@ -26,15 +27,21 @@ const PARENT = { title: "Virtual machines", href: "#/vms" };
 
 const TABS = ["Summary", "Hardware", "Network", "Firewall", "Snapshots", "Backups", "Activity"];
 
+function Age({ of }: { of: string }) {
+  const [, setTicks] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setTicks(ticks => ticks + 1), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  return <>{age(of)}</>;
+}
+
 function Head({ vm, detail }: { vm: Vm; detail: Schema<"VmDetail"> | undefined }) {
   const system = systemOf(detail?.disks[0]?.image), name = addressOf(vm), hasScreen = Boolean(detail?.spec?.os);
-  const facts = [
-    vm.description, system && `${system.title} ${system.version}`, `${sizeLine(capacityOf(vm))} memory`, `${size(vm.diskBytes)} disk`,
-    vm.startedAt && isOn(vm) && `up ${age(vm.startedAt)}`,
-  ];
+  const facts = [vm.description, system && `${system.title} ${system.version}`, `${sizeLine(capacityOf(vm))} memory`, `${size(vm.diskBytes)} disk`];
   return (
-    <PageHead title={vm.name} parent={PARENT} symbol={system?.title.charAt(0) ?? <Box />} badge={<State of={vm.state} />}
-      subtitle={<>{facts.filter(Boolean).join(" · ")} <Labels of={vm} /></>}>
+    <PageHead title={vm.name} parent={PARENT} symbol={system?.title.charAt(0) ?? <Box />} badge={<><State of={vm.state} /><Labels of={vm} /></>}
+      subtitle={<>{facts.filter(Boolean).join(" · ")}{vm.startedAt && isOn(vm) && <> · up <Age of={vm.startedAt} /></>}</>}>
       {isOn(vm) && hasScreen && <Button needs="openScreen" kind="primary" icon={Monitor} href={href("screen", name)}>VNC console</Button>}
       {isOn(vm) && <Button needs="openConsole" kind={hasScreen ? undefined : "primary"} icon={SquareTerminal} href={href("console", name)}>Console</Button>}
       {allowed(powerActions([vm])).map(({ label, icon, needs, run }) =>
