@@ -27,12 +27,14 @@ internal sealed record Appearance(int Width, bool IsDark)
 
         // Charts follow the width one frame later. A transition would show colours that are neither theme's.
         page.Run("""
-            const frame = () => new Promise(requestAnimationFrame), ending = () => document.getAnimations().filter(a => a.effect.getTiming().iterations < Infinity);
+            const frame = () => new Promise(requestAnimationFrame);
+            const ending = () => document.getAnimations().filter(a => a.effect.getTiming().iterations < Infinity);
             return frame().then(frame).then(() => ending().forEach(animation => animation.finish()));
             """);
         if (Pictures is { } directory)
         {
-            page.Driver.GetScreenshot().SaveAsFile(Path.Combine(directory, $"{name.Replace('/', '-').Replace(' ', '-')}-{Width}{(IsDark ? "-dark" : "")}.png"));
+            string file = $"{name.Replace('/', '-').Replace(' ', '-')}-{Width}{(IsDark ? "-dark" : "")}.png";
+            page.Driver.GetScreenshot().SaveAsFile(Path.Combine(directory, file));
         }
     }
 

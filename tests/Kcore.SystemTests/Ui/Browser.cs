@@ -141,8 +141,9 @@ internal sealed class Browser : IAsyncDisposable
                 field.closest('details')?.setAttribute('open', '');
                 field.focus();
                 if (field.type === 'radio') field.click();
-                else if (field.type === 'checkbox' || field.role === 'switch') (field.checked ?? field.ariaChecked === 'true') === (value === 'on') || field.click();
-                else if (field.options) {
+                else if (field.type === 'checkbox' || field.role === 'switch') {
+                  if ((field.checked ?? field.ariaChecked === 'true') !== (value === 'on')) field.click();
+                } else if (field.options) {
                   if (![...field.options].some(option => option.value === value)) return false;
                   field.value = value;
                   field.dispatchEvent(new Event('change', { bubbles: true }));
@@ -193,7 +194,7 @@ internal sealed class Browser : IAsyncDisposable
     {
         try
         {
-            return Task.FromResult(Run(script, arguments) is true ? null : $"{_driver.Url}: {Run("return textOf(front()) + ' | ' + textOf(all('.notices')[0])")}");
+            return Task.FromResult(Run(script, arguments) is true ? null : $"{_driver.Url}: {Run("return textOf(front())")} {Text(".notices")}");
         }
         catch (WebDriverException e) when (e is JavaScriptException or WebDriverTimeoutException || e.Message.Contains("navigat", StringComparison.Ordinal))
         {
@@ -209,10 +210,15 @@ internal sealed class Browser : IAsyncDisposable
     public ImmutableArray<string> Errors() =>
     [
         .. _driver.Manage().Logs.GetLog(LogType.Browser).Where(entry => entry.Level == LogLevel.Severe).Select(entry => entry.Message)
-            .Where(text => !_refusals.Any(status => text.Contains($"status of {status}", StringComparison.Ordinal)) || !text.Contains("/v1/", StringComparison.Ordinal)),
+            .Where(text => !_refusals.Any(status => text.Contains($"status of {status}", StringComparison.Ordinal))
+                || !text.Contains("/v1/", StringComparison.Ordinal)),
     ];
 
-    public void AssertNoErrors() => Assert.Equal("", string.Join('\n', Errors()));
+    public void AssertNoErrors()
+    {
+        string errors = string.Join('\n', Errors());
+        Assert.True(errors.Length == 0, errors);
+    }
 
     public async ValueTask DisposeAsync()
     {

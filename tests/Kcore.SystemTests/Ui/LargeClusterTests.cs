@@ -28,7 +28,8 @@ public sealed class LargeClusterTests(ITestOutputHelper output) : PageTest
         await Page.SeesAsync("499 of 500", "#counts");
         await Page.UntilAsync("the first view is marked", "return performance.getEntriesByName('first-view').length > 0");
         long bytes = (long)Page.Run(LoadedBytes)!;
-        output.WriteLine($"first view after {Page.Run("return Math.round(performance.getEntriesByName('first-view')[0].startTime)")} ms, with {bytes >> 10} KiB");
+        object? milliseconds = Page.Run("return Math.round(performance.getEntriesByName('first-view')[0].startTime)");
+        output.WriteLine($"first view after {milliseconds} ms, with {bytes >> 10} KiB");
         Assert.InRange(bytes, 10 << 10, 250 << 10);
         Assert.Equal(true, Page.Run("return performance.getEntriesByType('resource').every(file => new URL(file.name).origin === location.origin)"));
         output.WriteLine($"longest pause during updates: {Page.Run(LongestPause)} ms");

@@ -135,7 +135,8 @@ internal static class MadeUpData
             {
                 Node = node.Name, Processors = node.Witness ? 2 : 16, Cpu = node.Witness ? 0.1 : 3.7 + (i % 9), MemoryBytes = 64 * GiB,
                 UsedMemoryBytes = (2 + running[node.Name].Sum(vm => vm.Memory)) * GiB, DiskBytes = 2048 * GiB, UsedDiskBytes = (840 - (i % 5 * 90)) * GiB,
-                Guests = running[node.Name].Select(vm => new { vm.Name, Cpu = vm.Name.Length * 0.07, MemoryBytes = GiB, Received = 1e6, Sent = 1e5, Dropped = 0 }),
+                Guests = running[node.Name].Select(vm =>
+                    new { vm.Name, Cpu = vm.Name.Length * 0.07, MemoryBytes = GiB, Received = 1e6, Sent = 1e5, Dropped = 0 }),
                 Paths = _none,
             }),
         });
@@ -183,7 +184,8 @@ internal static class MadeUpData
         Node = "node-a", Guest = guest, IntervalSeconds = 15,
         Points = Enumerable.Range(0, 240).Select(i => (I: i, Wave: 1 + (Math.Sin(i / 17.0) / 3) + (Math.Sin(i / 2.3) / 9))).Select(at => new
         {
-            Cpu = cpus * at.Wave / 4, MemoryBytes = (long)(memory * GiB * (0.5 + (at.I / 4000.0))), Sent = 2e6 * at.Wave, Received = 7e5 / at.Wave, Dropped = 0,
+            Cpu = cpus * at.Wave / 4, MemoryBytes = (long)(memory * GiB * (0.5 + (at.I / 4000.0))), Sent = 2e6 * at.Wave,
+            Received = 7e5 / at.Wave, Dropped = 0,
         }),
     };
 
@@ -193,7 +195,8 @@ internal static class MadeUpData
             [{"name":"private","type":"vxlan","gatewayIp":"10.20.0.1","internalNetmask":"255.255.255.0","vlan":0,"overlay":true,"nodes":3,"dhcp":true,
               "spec":{"name":"private","publish":["8443:web-01:443","8081:gone:80"]}},
              {"name":"lan","type":"bridge","gatewayIp":"","internalNetmask":"","vlan":0,"overlay":false,"nodes":2,"allNodes":true,"spec":{"name":"lan"}},
-             {"name":"default","type":"nat","gatewayIp":"10.88.0.1","internalNetmask":"255.255.255.0","vlan":0,"overlay":false,"nodes":1,"spec":{"name":"default"}}]
+             {"name":"default","type":"nat","gatewayIp":"10.88.0.1","internalNetmask":"255.255.255.0","vlan":0,"overlay":false,"nodes":1,
+              "spec":{"name":"default"}}]
             """);
         cluster.Answer(Routes.Networks + "/*", """
             {"name":"private","type":"vxlan","overlay":true,"bridge":"kbr-private","gatewayIp":"10.20.0.1","internalNetmask":"255.255.255.0","vlan":0,
@@ -203,9 +206,11 @@ internal static class MadeUpData
              "nodes":[{"node":"node-a","nodeId":"a","state":"Ready","health":"alive"},{"node":"node-b","nodeId":"b","state":"Ready","health":"alive"}]}
             """);
         cluster.Answer(Routes.Ips, """
-            {"network":"private","type":"vxlan","subnet":"10.20.0.0/24","size":253,"used":2,"free":240,"resting":0,"released":11,"orphaned":0,"next":"10.20.0.15",
+            {"network":"private","type":"vxlan","subnet":"10.20.0.0/24","size":253,"used":2,"free":240,"resting":0,"released":11,"orphaned":0,
+             "next":"10.20.0.15",
              "parked":[],"reserved":[{"first":"10.20.0.1","last":"10.20.0.1","reason":"gateway"}],
-             "leases":[{"address":"10.20.0.11","nic":"web-01","node":"node-a","state":"held"},{"address":"10.20.0.3","nic":"later","node":"","state":"reserved"}]}
+             "leases":[{"address":"10.20.0.11","nic":"web-01","node":"node-a","state":"held"},
+                       {"address":"10.20.0.3","nic":"later","node":"","state":"reserved"}]}
             """);
         var web = new { Name = "web", Members = (string[])["web-*"], Allow = (string[])["any:443"] };
         var db = new { Name = "db", Members = (string[])["db-01"], Allow = (string[])["web:5432", "admins"] };
@@ -216,7 +221,9 @@ internal static class MadeUpData
             {
                 group.Name, Spec = group, Unanswered = _none, Rules = group.Allow.Select(rule => new GroupRuleCount(rule, 12)),
                 Members = (GroupMember[])[new($"{group.Name}-01", "private", "10.20.0.13", "node-a")],
-                Refused = (RefusedConnection[])[new(group.Name, "wiki", $"{group.Name}-01", "tcp 22", 14, Ago(0.1), $"kctl set group {group.Name} --allow 10.20.0.18:22")],
+                Refused = (RefusedConnection[])[
+                    new(group.Name, "wiki", $"{group.Name}-01", "tcp 22", 14, Ago(0.1), $"kctl set group {group.Name} --allow 10.20.0.18:22"),
+                ],
             });
         }
     }
@@ -224,14 +231,15 @@ internal static class MadeUpData
     private static void Storage(MadeUpCluster cluster)
     {
         cluster.Answer(Routes.Images, (object[])[
-            new { Name = "debian-12", State = "Ready", SizeBytes = 3 * GiB, Source = "https://example.org/debian.qcow2", Node = "node-a", PulledAt = Ago(48), Sha256 = Id(1) },
-            new { Name = "windows-11.iso", State = "Ready", SizeBytes = 5 * GiB, Source = "upload", Node = "node-a", PulledAt = Ago(9), Sha256 = Id(2), Kind = "iso" },
+            new { Name = "debian-12", State = "Ready", SizeBytes = 3 * GiB, Source = "https://example.org/d.qcow2", Node = "node-a", PulledAt = Ago(48) },
+            new { Name = "windows-11.iso", State = "Ready", SizeBytes = 5 * GiB, Source = "upload", Node = "node-a", PulledAt = Ago(9), Kind = "iso" },
             .. ((string[])["ubuntu-24.04", "fedora-41", "rocky-9", "alpine-3.21"]).Select(name =>
-                new { Name = name, State = "Available", SizeBytes = 0, Source = $"https://example.org/{name}.qcow2", Node = "node-a", Sha256 = "" }),
+                new { Name = name, State = "Available", SizeBytes = 0, Source = $"https://example.org/{name}.qcow2", Node = "node-a" }),
         ]);
         DiskInfo[] own =
         [
-            new("disk0", "web-01", "node-a", "Attached", 40 * GiB, 9 * GiB, "/web-01/disk0"), new("data", "web-01", "node-a", "Attached", 100 * GiB, GiB, "/web-01/data"),
+            new("disk0", "web-01", "node-a", "Attached", 40 * GiB, 9 * GiB, "/web-01/disk0"),
+            new("data", "web-01", "node-a", "Attached", 100 * GiB, GiB, "/web-01/data"),
         ];
         cluster.Answer(Routes.Disks, new DiskReport([.. own, new("old-data", null, "node-a", "Kept", 100 * GiB, 3 * GiB, "/kept/old-data")], []));
         cluster.Answer(Routes.Disks + "?vm=web-01", new DiskReport([.. own], []));
@@ -244,7 +252,8 @@ internal static class MadeUpData
         {
             Name = "nightly", State = "Ready", Next = Ago(-15), LastSuccess = Ago(9),
             Spec = new { Name = "nightly", To = "/mnt/backup", At = "01:00", Nodes = (string[])["node-a"], KeepDaily = 7, KeepWeekly = 4 },
-            Vms = vms.Select(vm => new { Vm = vm.Name, State = "Ready", Latest = Ago(9), Node = "node-a", Backups = 11, Bytes = GiB / 4, TotalBytes = 12 * GiB }),
+            Vms = vms.Select(vm =>
+                new { Vm = vm.Name, State = "Ready", Latest = Ago(9), Node = "node-a", Backups = 11, Bytes = GiB / 4, TotalBytes = 12 * GiB }),
         }]);
         cluster.Answer(Routes.Backups + "/nightly/vms/*", Enumerable.Range(0, 11).Reverse().Select(day =>
             new { Name = $"backup-{day}", Time = Ago(9 + (24 * day)), Bytes = GiB / 4, Disks = (string[])["disk0"] }));
@@ -264,8 +273,8 @@ internal static class MadeUpData
                 },
                 new
                 {
-                    Id = "node-a-0d0e0f", Kind = "pull", Text = "pull image rocky-9", Node = "node-a", State = "failed", StartedAt = Ago(3), EndedAt = Ago(2.9),
-                    Problem = new Problem(ErrorCode.FailedPrecondition, "the checksum differs", [], "kctl get images"),
+                    Id = "node-a-0d0e0f", Kind = "pull", Text = "pull image rocky-9", Node = "node-a", State = "failed", StartedAt = Ago(3),
+                    EndedAt = Ago(2.9), Problem = new Problem(ErrorCode.FailedPrecondition, "the checksum differs", [], "kctl get images"),
                 },
             ],
         });

@@ -68,7 +68,8 @@ public sealed class PageTests : PageTest
         await Page.SeesAsync($"node node-b{MadeUpCluster.Hostile} is dead");
         foreach (string view in AppearanceTests.Lists.Concat(AppearanceTests.Objects))
         {
-            await Page.GoAsync(string.Join('/', view.Split('/').Select(part => names.Contains(part) ? Uri.EscapeDataString(part + MadeUpCluster.Hostile) : part)));
+            IEnumerable<string> parts = view.Split('/').Select(part => names.Contains(part) ? part + MadeUpCluster.Hostile : part);
+            await Page.GoAsync(string.Join('/', parts.Select(Uri.EscapeDataString)));
             Assert.Equal((view, 0L), (view, (long)Page.Run("return all('img[onerror]').length")!));
         }
 

@@ -25,7 +25,7 @@ public sealed class PowerCutPageTests(ITestOutputHelper output)
         // Another node must know the login before its node dies.
         string token = (string)page.Run("return localStorage.getItem('kcore-token')")!;
         await Until.SeenAsync("the second node knows the login", async () =>
-            await Netns.ExecAsync(b.Namespace, "curl", "-fsSk", "--noproxy", "*", "-H", $"Authorization: Bearer {token}", $"{WebCluster.AddressOf(b)}v1/whoami")
+            await Netns.ExecAsync(b.Namespace, "curl", "-fsSk", "--noproxy", "*", "--oauth2-bearer", token, $"{WebCluster.AddressOf(b)}v1/whoami")
                 is { ExitCode: not 0 } refused ? refused.Stderr : null);
         await ProtectedCluster.ProtectedAsync(a, "db");
         await cluster.PowerOffAsync(a, "db", "wiki");

@@ -40,7 +40,8 @@ public sealed class TerminalTests : PageTest
         // A double click selects the first word.
         Page.Run("""
             const screen = all('.xterm-screen')[0], { left, top } = screen.getBoundingClientRect();
-            for (const type of ['mousedown', 'mouseup']) screen.dispatchEvent(new MouseEvent(type, { bubbles: true, detail: 2, clientX: left + 9, clientY: top + 5 }));
+            const click = { bubbles: true, detail: 2, clientX: left + 9, clientY: top + 5 };
+            for (const type of ['mousedown', 'mouseup']) screen.dispatchEvent(new MouseEvent(type, click));
             """);
         Page.Type(Keys.Control + Keys.Shift + "c" + Keys.Null);
         await Page.UntilAsync("the word is copied", "return navigator.clipboard.readText().then(text => text.startsWith('login'))");

@@ -57,7 +57,8 @@ public sealed class VmPageTests : PageTest
         await ChangeAsync(
             "web-01", "description and labels", """{"description":"","labels":{"tier":"1","new":""},"removeLabels":["team"]}""",
             ("labels", "tier=1, new"), ("description", ""));
-        await ChangeAsync("web-01", "keys or password", """{"sshKeys":["ssh-ed25519 A b"],"password":"secret"}""", ("keys", "ssh-ed25519 A b"), ("password", "secret"));
+        await ChangeAsync(
+            "web-01", "keys or password", """{"sshKeys":["ssh-ed25519 A b"],"password":"secret"}""", ("keys", "ssh-ed25519 A b"), ("password", "secret"));
 
         await Page.GoAsync("vms/windows/hardware");
         await ChangeAsync("windows", "the ISO files", """{"boot":"iso"}""", ("bootsIso", "on"));
@@ -125,7 +126,8 @@ public sealed class VmPageTests : PageTest
         await Page.FillAsync(("keepMonthly", "6"));
         await Page.FinishAsync("Save");
         await Cluster.ChangedAsync(
-            "POST /v1/backups?update=true", """{"name":"nightly","to":"/mnt/backup","at":"01:00","nodes":["node-a"],"keepDaily":7,"keepWeekly":4,"keepMonthly":6}""");
+            "POST /v1/backups?update=true",
+            """{"name":"nightly","to":"/mnt/backup","at":"01:00","nodes":["node-a"],"keepDaily":7,"keepWeekly":4,"keepMonthly":6}""");
 
         // The preselected way overwrites nothing.
         await RestoreAsync("""{"vm":"web-01","backup":"backup-0","as":"web-01-restored"}""");

@@ -172,6 +172,7 @@ public sealed class WeekTests(ITestOutputHelper output)
     /// <summary>Types into the open console. The guest switches itself off at the first key after its boot.</summary>
     private async Task SwitchOffByKeyAsync(string vm)
     {
+        _page.AssertNoErrors();
         await Until.SeenAsync(Browser.Patience, $"{vm} receives a key", async () =>
         {
             new Actions(_page.Driver).SendKeys("x").Perform();
@@ -180,6 +181,9 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.PressAsync("Close");
         await _page.SeesAsync($"{vm} Stopped", ".page-head");
         await _page.SeesAsync(TestVm.ReadyLine, "#output");
+
+        // noVNC reports each attempt to connect to a VM that is off.
+        output.WriteLine($"Errors after {vm} was switched off: {string.Join('\n', _page.Errors())}");
     }
 
     /// <summary>Opens the dialog for a new VM, uploads a file in it, and fills its fields.</summary>
