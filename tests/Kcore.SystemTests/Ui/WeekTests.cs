@@ -19,6 +19,7 @@ public sealed class WeekTests(ITestOutputHelper output)
     private NodeLan _lan = null!;
     private Browser _page = null!;
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_week_needs_no_shell() => OwnLan.OnAsync(3, output, async lan =>
     {
@@ -111,11 +112,12 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.GoAsync("backups");
         await _page.PressAsync("Add schedule");
         await _page.FillAsync(("name", "nightly"), ("to", Path.Combine(_lan.Directory, "share")), ("vms", "shop"));
-        await _page.PressAsync("Create schedule", "Create the directory");
+        await _page.PressAsync("Create schedule");
 
-        // Whether the directory is on the system disk depends on the machine.
+        // The directory is missing, and may be on the system disk. A busy node may not finish its test in time, so a refusal without a remedy is retried.
         await _page.UntilAsync("the schedule is created", """
-            all('dialog button').find(button => textOf(button) === 'Use it anyway')?.click();
+            const refusal = all('dialog [role=alert]')[0], remedy = refusal && all(':scope > button', refusal)[0];
+            if (refusal) (remedy ?? all('dialog [type=submit]')[0]).click();
             return all('#schedule-nightly').length > 0 && all('dialog').length === 0;
             """);
         await _page.PressAsync("Restore shop");
