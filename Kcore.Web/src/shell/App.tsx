@@ -8,7 +8,7 @@ import { Empty, PageHead } from "../kit/Layout";
 import { handleRemedies } from "../kit/remedy";
 import { route } from "../kit/route";
 import { LostConnection } from "../views/login/LostConnection";
-import { isIn } from "../views/sections";
+import { isForbidden, isIn } from "../views/sections";
 import { Finder } from "./Finder";
 import { Help } from "./Help";
 import { BottomBar, Brand, Sidebar } from "./Navigation";
@@ -31,6 +31,7 @@ function View() {
   const [error] = useErrorBoundary(thrown => console.error(thrown)) as [Error | undefined, unknown];
   useEffect(() => { performance.mark("first-view"); }, []);
   if (error) return <><PageHead title="This view has failed" /><Failure error={new Error(error.message)} /></>;
+  if (isForbidden(page)) return <><PageHead title="Not allowed" /><Empty title="Your role does not include this view" /></>;
   if (name && One) return <One name={name} />;
   return List ? <List /> : <><PageHead title="Not found" /><Empty title="There is no such view" action={<Button href="#/">Overview</Button>} /></>;
 }

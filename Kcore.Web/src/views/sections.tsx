@@ -36,6 +36,9 @@ export const sections = {
 
 export const tabsOf = (section: Section) => section.tabs.filter(tab => !tab.needs || may(tab.needs));
 
+export const isForbidden = (page: string) =>
+  Object.values<Section>(sections).some(section => section.tabs.some(tab => tab.page === page && tab.needs && !may(tab.needs)));
+
 export const isIn = (section: Section, page: string) => section.tabs.some(tab => tab.page === page) || Boolean(section.further?.includes(page));
 
 /** The title and the tabs of the section of the present view. Its children are the buttons of the view. */

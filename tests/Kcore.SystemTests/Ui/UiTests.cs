@@ -44,7 +44,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await page.PressAsync("More actions", "Migrate…");
         await page.FillAsync(("to", Nodes.B.Name));
         await page.FinishAsync("Migrate");
-        await page.SeesAsync($"{Nodes.B.Name} Runs the VM", "#high-availability");
+        await page.SeesAsync($"{Nodes.B.Name} Has the VM", "#high-availability");
 
         // The console of a VM that is off has its last output.
         await page.PressAsync("Start", "Console");

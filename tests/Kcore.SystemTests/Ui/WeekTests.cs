@@ -72,7 +72,7 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.FinishAsync("Create VM");
         await _page.SeesScreenAsync();
         await SwitchOffByKeyAsync("setup");
-        await _page.SeesAsync($"{_lan.Nodes[1].Name} Runs the VM", "#high-availability");
+        await _page.SeesAsync($"{_lan.Nodes[1].Name} Has the VM", "#high-availability");
     }
 
     private async Task CreateProtectedVmAsync()

@@ -115,7 +115,7 @@ function EditSchedule({ present, addsOffsite }: { present: Spec | undefined; add
       onSubmit={save} remedy={directoryRemedy} command={present ? undefined : commandOf(request)} outcome={`${retentionOf(request)}.`}>
       <Row>
         {!present && (
-          <TextField label="Name" required placeholder="nightly" {...field("name")}
+          <TextField label="Name" required placeholder="Such as nightly" {...field("name")}
             error={others?.some(other => other.name === values.name) && "A schedule with this name exists."} />
         )}
         <TextField label="Times of day" required placeholder="01:00, 13:00" {...field("at")} />

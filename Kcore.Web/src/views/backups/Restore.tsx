@@ -23,7 +23,7 @@ const labelOf = ({ time, bytes, damage }: Schema<"SingleBackup">) => `${moment(t
 function waysOf(vm: Vm | undefined, hasDisks: boolean) {
   const isLost = vm?.state === "Unknown";
   return [
-    isLost && { value: "lost", label: "The VM itself, on another node", hint: "It keeps its name and its addresses." },
+    isLost && { value: "lost", label: "The VM itself, on another node", hint: "It keeps its name and its addresses, but not its snapshots." },
     vm ? { value: "new", label: "A clone beside the VM", hint: `${vm.name} stays as it is. The clone gets addresses of its own.` }
       : { value: "new", label: "The whole VM", hint: "With its old name, the VM returns with its addresses, if they are free." },
     vm && !isLost && { value: "replace", label: "Replace the disks of the VM", hint: "Its present disks become a snapshot, so you can undo this." },

@@ -51,7 +51,7 @@ function Details({ node }: { node: Summary }) {
           label: "Remove…", icon: Trash2, needs: isAlive ? "leaveCluster" : "removeNode", isDanger: true, run: () => openDialog(<RemoveNode node={node} />),
         }]} />
       </PageHead>
-      <Incidents findings={findings} />
+      <Incidents findings={findings.map(one => one.action?.operation === "getNode" ? { ...one, action: undefined, next: undefined } : one)} />
       {detail?.warnings.map(text => <Warning key={text}>{text}</Warning>)}
       {drained && isAlive && <Leftovers name={name} own={own} />}
       <Columns>

@@ -8,10 +8,11 @@ import { Button } from "../../kit/Button";
 import { Dialog, openDialog } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
 import { Checkbox, More, Row, Select, SizeField, SwitchRow, TextArea, TextField, useForm, type Bound } from "../../kit/Form";
-import { count, parseSize, words } from "../../kit/format";
+import { count, parseSize, size, words } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
 import { networkChoices } from "../networks/choices";
+import { useUsage } from "../nodes/usage";
 import { UploadTile } from "../storage/UploadTile";
 import { obstacleTo } from "./HighAvailability";
 import { ImageField, useImages } from "./ImageField";
@@ -82,6 +83,16 @@ function Further({ form: { values, field }, isIso }: { form: Form; isIso: boolea
   );
 }
 
+/** A bare number is GiB, but users of other hypervisors type MiB. */
+function MemoryWarning({ memory, node }: { memory: string; node: string }) {
+  const usages = useUsage(), wanted = parseSize(memory) ?? 0;
+  const free = servers.value.filter(({ name }) => !node || name === node)
+    .flatMap(({ name }) => usages.get(name) ?? []).map(usage => usage.memoryBytes - usage.usedMemoryBytes);
+  return free.length === 0 || wanted <= Math.max(...free) ? null : (
+    <Warning>{size(wanted)} of memory is more than {node || "any node"} has free, so the VM may not start. For MiB, type a size such as 512M.</Warning>
+  );
+}
+
 function CreateVm({ image }: { image?: string }) {
   const images = useImages(), choices = networkChoices(), [uploaded, setUploaded] = useState<{ name: string; kind?: string }>();
   const systems = (images ?? []).flatMap(({ name }) => [systemOf(name)].flatMap(system => system ? { name, ...system } : []))
@@ -106,14 +117,15 @@ function CreateVm({ image }: { image?: string }) {
   const login = hasScreen || request.userData ? "" : request.sshKeys ? " Uses your SSH key." : request.password ? " Uses your password."
     : " To log in, add an SSH key or a password under More.";
   const place = node || "the node with the most free capacity";
-  const choice = { ...field("system"), value: system };
+  const own = images?.filter(one => !systemOf(one.name)) ?? [], only = own.length === 1 ? own[0]?.name : undefined;
+  const choice = { name: "system", value: system, onChange: (chosen: string) => set({ system: chosen, image: values.image || (only ?? "") }) };
   return (
     <Dialog title="Create VM" submit="Create VM" isWide onSubmit={create} command={commandOf(request)}
       outcome={`${values.start ? "Starts" : "Is created"} on ${place}${values.protect ? ", with a replica" : ""}.${login}`}>
       <fieldset class="tiles">
         <legend>System</legend>
         {systems.map(one => <Tile key={one.name} choice={choice} value={one.name} symbol={one.title.charAt(0)} title={one.title} detail={one.version} />)}
-        <Tile choice={choice} value={OWN} symbol={<Folder />} title="Your images" detail={count((images?.length ?? 0) - systems.length, "file")} />
+        <Tile choice={choice} value={OWN} symbol={<Folder />} title="Your images" detail={count(own.length, "file")} />
         {may("createFileUpload") && <UploadTile onDone={done => { setUploaded(done); set({ system: OWN, image: done.name }); }} />}
       </fieldset>
       {system === OWN && images && <OwnImage form={form} isIso={isIso} />}
@@ -128,6 +140,7 @@ function CreateVm({ image }: { image?: string }) {
         <SizeField label="Memory" required {...field("memory")} />
         <SizeField label="Disk" placeholder="Automatic" {...field("disk")} />
       </div>
+      <MemoryWarning memory={values.memory} node={node} />
       <SwitchRow label="High availability" icon={ShieldCheck} {...field("protect")} value={values.protect} disabled={Boolean(obstacle)}
         hint={obstacle ?? "Keeps a replica on another node. If its node fails, the VM restarts there."} />
       <Further form={form} isIso={isIso} />

@@ -76,7 +76,7 @@ export function HighAvailability({ vm, copy }: { vm: Vm; copy: Schema<"VmCopyInf
   return (
     <Card id="high-availability" title="High availability" icon={ShieldCheck} actions={toggle}>
       <div class="replication">
-        <End node={vm.node} role="Runs the VM" look="owner" />
+        <End node={vm.node} role={vm.state === "Running" ? "Runs the VM" : "Has the VM"} look="owner" />
         <div class={`line ${tone}`}><Badge tone={tone} icon={tone === "good" ? Check : undefined}>{word}</Badge><ChevronRight /></div>
         <End node={copy?.node} role="Holds the replica" look={copy?.node ? "" : "absent"} />
       </div>
