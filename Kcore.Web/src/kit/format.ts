@@ -48,6 +48,9 @@ export function moment(time: string | number | Date) {
   return `${["Yesterday", "Today", "Tomorrow"][days + 1] ?? dayOfYear.format(date) + year} ${clock(date)}`;
 }
 
+/** The same within a sentence. */
+export const momentInText = (time: string) => moment(time).replace(/^(Yesterday|Today|Tomorrow)/, day => day.toLowerCase());
+
 /** Splits a list that is separated by commas or white space. */
 export const words = (text: string) => text.split(/[\s,]+/).filter(Boolean);
 

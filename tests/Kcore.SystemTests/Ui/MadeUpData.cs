@@ -70,10 +70,10 @@ internal static class MadeUpData
             new
             {
                 Check = "members", Severity = "failure", Kind = "dead", Object = "node/node-b", Text = "node node-b is dead",
-                Consequences = (string[])["No VM has a replica until node-b returns."],
+                Consequences = (string[])["VM web-02 is not protected: no node can keep a replica"],
                 Vms = (object[])[
-                    new { Name = "web-02", State = "restarted", Node = "node-a", Text = "It has restarted on node-a." },
-                    new { Name = "wiki", State = "down", Text = "It has no replica.", Action = restore },
+                    new { Name = "web-02", State = "restarted", Node = "node-a", Text = "VM web-02 has restarted on node node-a" },
+                    new { Name = "wiki", State = "down", Text = "VM wiki is down", Action = restore },
                 ],
             },
             new { Check = "memory", Severity = "warning", Text = "3 VMs may use more memory than node-a has", Next = "kctl top" },

@@ -34,6 +34,21 @@ public sealed class NetworkPageTests : PageTest
     }
 
     [SkippableFact]
+    public async Task A_port_that_is_in_use_has_a_button_for_a_free_one()
+    {
+        await OpenAsync("vms/web-01");
+        Cluster.Refusal = new Problem(ErrorCode.AlreadyExists, "port 8443/tcp is in use", [], "kctl publish 8444:web-01:80/tcp --network private");
+        await Page.PressAsync("Forward a port");
+        await Page.FillAsync(("port", "8443"), ("to", "80"));
+        await Page.PressAsync("Forward");
+        await Page.SeesAsync("is in use", "dialog [role=alert]");
+        await Cluster.ChangedAsync("POST /v1/networks/private", """{"publish":["8443:web-01:80"]}""");
+        Cluster.Refusal = null;
+        await Page.PressAsync("Use port 8444");
+        await Cluster.ChangedAsync("POST /v1/networks/private", """{"publish":["8444:web-01:80"]}""");
+    }
+
+    [SkippableFact]
     public async Task Groups_allow_refused_connections_and_a_guest_loses_its_last_group_only_after_a_question()
     {
         const string Update = "POST /v1/groups?update=true";

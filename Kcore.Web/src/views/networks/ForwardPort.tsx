@@ -1,4 +1,4 @@
-import { call } from "../../api/client";
+import { call, type Refusal } from "../../api/client";
 import { addressOf, networks, nodes, vms } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Vm } from "../../api/types";
@@ -27,7 +27,7 @@ export const whyNoPorts = (vm?: Vm) => vm && isInLan(vm)
 export function ForwardPort({ vm, only }: { vm?: Vm; only?: Forwarding }) {
   const answer = useForwarding(), nics = useQuery("listNics", vm ? null : {}).value;
   const able = only ? [only] : answer.value?.filter(network => !vm || serves(network, vm)) ?? [];
-  const { values, field } = useForm({ guest: vm?.name ?? "", network: "", node: "", port: "", to: "", protocol: "tcp" }), { guest } = values;
+  const { values, field, set } = useForm({ guest: vm?.name ?? "", network: "", node: "", port: "", to: "", protocol: "tcp" }), { guest } = values;
   const guestsOf = (network: Forwarding) => [
     ...vms.value.filter(other => serves(network, other)),
     ...nics?.filter(nic => nic.network === network.name && (network.home ?? nic.node) === nic.node) ?? [],
@@ -45,8 +45,12 @@ export function ForwardPort({ vm, only }: { vm?: Vm; only?: Forwarding }) {
   const isUnknown = nics && guest !== "" && !guest.includes(".") && !guestsOf(network).includes(guest);
   const forward = async () =>
     notify(`Port ${values.port} is forwarded to ${guest}`, (await call("setNetwork", { name, targetNode: home }, { publish: [rule] })).warnings);
+  const otherPort = ({ problem }: Refusal) => {
+    const port = /^kctl publish (?:[^\s:]+:)?(\d+):[^\s:]+:\d+/.exec(problem.next ?? "")?.[1];
+    return port && port !== values.port ? { label: `Use port ${port}`, run: () => set({ port }) } : undefined;
+  };
   return (
-    <Dialog title="Forward a port" submit="Forward" onSubmit={forward} outcome={!home && "The port follows the guest to every node."}
+    <Dialog title="Forward a port" submit="Forward" onSubmit={forward} remedy={otherPort} outcome={!home && "The port follows the guest to every node."}
       command={command("kctl", "set", "network", name, "--publish", rule, home && "--target-node", home)}>
       {!vm && (
         <TextField label="Guest" required suggestions={[...new Set(able.flatMap(guestsOf))]} {...field("guest")}

@@ -7,7 +7,7 @@ import type { Schema } from "../../api/types";
 import { Badge, type Tone } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { RemedyButton } from "../../kit/Failure";
-import { count, moment } from "../../kit/format";
+import { count, momentInText } from "../../kit/format";
 import { Link } from "../../kit/Layout";
 import { remedyOf } from "../../kit/remedy";
 import { latestBackups } from "../vms/vm";
@@ -44,7 +44,7 @@ function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined 
   const [isOpen, setOpen] = useState(false), schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules);
   const backupOf = (name: string) => {
     const latest = backups.get(name)?.latest;
-    return latest ? `Last backup: ${moment(latest)}. It lacks all later changes.` : schedules && "No backup schedule has a backup of it.";
+    return latest ? `Last backup: ${momentInText(latest)}. It lacks all later changes.` : schedules && "No backup schedule has a backup of it.";
   };
   return (
     <ul>
@@ -52,7 +52,7 @@ function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined 
         <li key={vm.name}>
           <b><Link page="vms" name={vm.name} /></b>
           <span><Badge tone={FATES.get(vm.state)?.tone ?? "quiet"}>{FATES.get(vm.state)?.word}</Badge></span>
-          <p>{vm.text}{vm.state === "down" && <small>{backupOf(vm.name)}</small>}</p>
+          <p>{vm.text?.replace(`VM ${vm.name} `, "It ")}.{vm.state === "down" && <small>{backupOf(vm.name)}</small>}</p>
           <RemedyButton action={vm.action} isPrimary={vm === next} />
         </li>
       ))}

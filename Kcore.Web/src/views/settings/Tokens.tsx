@@ -6,7 +6,7 @@ import type { Schema } from "../../api/types";
 import { Button } from "../../kit/Button";
 import { ConfirmLoss, Dialog, STAY_OPEN, openDialog } from "../../kit/Dialog";
 import { useForm } from "../../kit/Form";
-import { command, moment } from "../../kit/format";
+import { command, momentInText } from "../../kit/format";
 import { Card, Empty, Loaded } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table } from "../../kit/Table";
@@ -22,7 +22,7 @@ function NewToken({ receipt }: { receipt: Receipt }) {
   const variables = Object.entries({ KCORE_HOST: https?.address, KCORE_TOKEN: receipt.token, KCORE_PIN: pin });
   return (
     <Dialog title={`The token ${receipt.name}`}>
-      <p>The token is shown only now, and works until {moment(receipt.expiresAt)}. With these variables, kctl works on another computer:</p>
+      <p>The token is shown only now, and works until {momentInText(receipt.expiresAt)}. With these variables, kctl works on another computer:</p>
       <Secret what="the variables" text={variables.flatMap(([name, value]) => value ? `export ${name}=${command(value)}` : []).join("\n")} />
       <p>Other programs send the token in the header <code>Authorization: Bearer</code>.</p>
     </Dialog>

@@ -9,7 +9,7 @@ import { Badge } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { ConfirmLoss, Dialog, STAY_OPEN, openDialog } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
-import { command, moment } from "../../kit/format";
+import { command, momentInText } from "../../kit/format";
 import { Card, Empty, Loaded } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table } from "../../kit/Table";
@@ -21,7 +21,7 @@ type Receipt = Schema<"AccountReceipt">;
 
 const LoginLink = ({ receipt }: { receipt: Receipt }) => (
   <Dialog title={`Login link for ${receipt.name}`}>
-    <p>Send this link to {receipt.name}, who then chooses a password. It works once, until {moment(receipt.expiresAt)}, and is shown only now.</p>
+    <p>Send this link to {receipt.name}, who then chooses a password. It works once, until {momentInText(receipt.expiresAt)}, and is shown only now.</p>
     <Secret text={receipt.link ?? ""} what="the link" />
   </Dialog>
 );
