@@ -38,6 +38,9 @@ public sealed record VmHardware
     /// <summary><c>1.2</c>, which needs <c>tis</c>, or <c>2.0</c>. Null means <c>2.0</c>.</summary>
     public string? TpmVersion { get; init; }
 
+    /// <summary>The version of the TPM state that an import will send. A dry run is refused if the node cannot read it. It is not stored.</summary>
+    public int? TpmStateVersion { get; init; }
+
     /// <summary>At most 64. Empty ones matter too, because Linux names a NIC after the number of its bus.</summary>
     public ImmutableArray<PciBridge>? Bridges { get; init; }
 

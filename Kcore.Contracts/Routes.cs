@@ -102,6 +102,12 @@ public static class Routes
     /// <summary>Suffix of a VM's path. The name of a disk can follow.</summary>
     public const string VmDisks = "/disks";
 
+    /// <summary>The USB devices, PCI devices and whole disks of the hosts.</summary>
+    public const string Devices = "/v1/devices";
+
+    /// <summary>Below a VM: the devices of the host that it has.</summary>
+    public const string VmDevices = "/devices";
+
     /// <summary>Suffix of a VM's path. A network, MAC address, address or device can follow.</summary>
     public const string VmNics = "/nics";
 

@@ -39,12 +39,15 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>17</term><description>
 /// The kinds of images; uploads; the memory that guests report.
 /// </description></item>
+/// <item><term>18</term><description>
+/// The features of CPUs; several NICs of a VM on one network; links that are down; changed hardware; devices of hosts.
+/// </description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 17;
+    public const int Current = 18;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>
