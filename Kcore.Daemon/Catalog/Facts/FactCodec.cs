@@ -247,7 +247,8 @@ internal static partial class FactCodec
         new AttachmentId(f.Id(4, v?.Nic.Value)),
         f.Number(5, v?.Counter, FloatingFact.CounterMax));
 
-    private static ProcessorFact Processor(ref MapFields f, ProcessorFact? v) => new(f.Text(1, v?.Vendor), f.Text(2, v?.Models, ProcessorFact.ModelsBytes));
+    private static ProcessorFact Processor(ref MapFields f, ProcessorFact? v) => new(
+        f.Text(1, v?.Vendor), f.Text(2, v?.Models, ProcessorFact.ModelsBytes), f.OptionalText(3, v?.Features, ProcessorFact.FeaturesBytes));
 
     /// <summary>A time in milliseconds.</summary>
     private static DateTimeOffset? Time(ref MapFields f, ulong key, DateTimeOffset? value) =>

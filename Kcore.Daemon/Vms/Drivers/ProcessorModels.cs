@@ -2,10 +2,11 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
-/// <summary>The named processors that QEMU can provide on this host with KVM. Such a processor has the same features on every host. Pure.</summary>
+/// <summary>The CPU models and features that QEMU can provide on this host with KVM. A model has the same features on every host. Pure.</summary>
 /// <param name="Vendor">As in <see cref="ProcessorFact.Vendor"/>.</param>
 internal sealed record ProcessorModels(string Vendor, ImmutableArray<string> Usable)
 {
@@ -13,10 +14,15 @@ internal sealed record ProcessorModels(string Vendor, ImmutableArray<string> Usa
     public static readonly ImmutableArray<string> Arguments =
         ["-M", "none", "-accel", "kvm", "-nodefaults", "-no-user-config", "-display", "none", "-qmp", "stdio"];
 
-    public const string Question = """{"execute":"qmp_capabilities"}{"execute":"query-cpu-definitions"}{"execute":"quit"}""" + "\n";
+    /// <summary>The model <c>max</c> has all features that the CPU, the kernel and QEMU support, except those that prevent a migration.</summary>
+    public const string Question = """{"execute":"qmp_capabilities"}{"execute":"query-cpu-definitions"}"""
+        + """{"execute":"query-cpu-model-expansion","arguments":{"type":"static","model":{"name":"max"}}}{"execute":"quit"}""" + "\n";
 
-    /// <summary>With this number, the names fit into <see cref="ProcessorFact.ModelsBytes"/>.</summary>
-    private const int MaxPublished = 120;
+    /// <summary>With this number, the names and the features fit into one entry of the catalog.</summary>
+    private const int MaxPublished = 100;
+
+    /// <summary>All models have this extension of the virtual 8086 mode, which 64-bit guests cannot use. A host that is itself a VM may lack it.</summary>
+    private const string Dispensable = "vme";
 
     // The generations in ascending order (docs/system/cpu-models-x86.rst.inc in the sources of QEMU).
     private static readonly string[] _intel =
@@ -28,6 +34,9 @@ internal sealed record ProcessorModels(string Vendor, ImmutableArray<string> Usa
     // EPYC lacks instructions of Opteron_G4, and Opteron_G3 lacks SSE 4.2, which many guests require. Two models of Intel close this gap.
     private static readonly string[] _amd =
         ["Opteron_G3", "Nehalem", "Westmere", "Opteron_G4", "Opteron_G5", "EPYC", "EPYC-Rome", "EPYC-Milan", "EPYC-Genoa", "EPYC-Turin"];
+
+    /// <summary>The <see cref="CpuFeatures"/> that this host can give to guests, ordered by name.</summary>
+    public ImmutableArray<string> Features { get; init; } = [];
 
     /// <summary>The models that Kcore may choose, beginning with the best one. Their names have a version, so their meaning never changes.</summary>
     public IEnumerable<string> Ranked =>
@@ -41,15 +50,22 @@ internal sealed record ProcessorModels(string Vendor, ImmutableArray<string> Usa
     /// <summary>Returns a name without its version.</summary>
     public static string GenerationOf(string model) => model.Split("-v")[0];
 
-    /// <summary>Parses the answers to <see cref="Question"/>. Returns null if they have no list.</summary>
+    /// <summary>Parses the answers to <see cref="Question"/>. Returns null if one of them is missing.</summary>
     public static ProcessorModels? Parse(string vendor, string answers)
     {
         try
         {
-            using var list = JsonDocument.Parse(answers.Split('\n').First(line => line.StartsWith("{\"return\": [", StringComparison.Ordinal)));
-            IEnumerable<JsonElement> usable = list.RootElement.GetProperty("return").EnumerateArray()
-                .Where(model => model.GetProperty("migration-safe").GetBoolean() && model.GetProperty("unavailable-features").GetArrayLength() == 0);
-            return new ProcessorModels(vendor, [.. usable.Select(model => model.GetProperty("name").ToString())]);
+            string[] lines = answers.Split('\n');
+            using var list = JsonDocument.Parse(lines.First(line => line.StartsWith("{\"return\": [", StringComparison.Ordinal)));
+            using var expansion = JsonDocument.Parse(lines.First(line => line.Contains("\"props\"", StringComparison.Ordinal)));
+            JsonElement offered = expansion.RootElement.GetProperty("return").GetProperty("model").GetProperty("props");
+            IEnumerable<JsonElement> usable = list.RootElement.GetProperty("return").EnumerateArray().Where(model =>
+                model.GetProperty("migration-safe").GetBoolean()
+                && model.GetProperty("unavailable-features").EnumerateArray().All(feature => feature.ValueEquals(Dispensable)));
+            return new ProcessorModels(vendor, [.. usable.Select(model => model.GetProperty("name").ToString())])
+            {
+                Features = [.. CpuFeatures.Of(vendor).Where(name => offered.TryGetProperty(name, out JsonElement value) && value.GetBoolean())],
+            };
         }
         catch (Exception e) when (e is JsonException or InvalidOperationException or KeyNotFoundException)
         {
@@ -60,6 +76,10 @@ internal sealed record ProcessorModels(string Vendor, ImmutableArray<string> Usa
     /// <summary>Returns a usable model as QEMU spells it, or null.</summary>
     public string? Find(string model) => Usable.FirstOrDefault(name => name.Equals(model, StringComparison.OrdinalIgnoreCase));
 
+    /// <summary>Returns those of the features that this host cannot give to a guest.</summary>
+    public string[] Missing(IEnumerable<string> features) => [.. features.Except(Features, StringComparer.Ordinal)];
+
     /// <summary>Returns null if Kcore may choose none of the models.</summary>
-    public ProcessorFact? ToFact() => Ranked.Any() ? new ProcessorFact(Vendor, string.Join(' ', Ranked.Take(MaxPublished))) : null;
+    public ProcessorFact? ToFact() =>
+        Ranked.Any() ? new ProcessorFact(Vendor, string.Join(' ', Ranked.Take(MaxPublished)), CpuFeatures.Join(Features)) : null;
 }

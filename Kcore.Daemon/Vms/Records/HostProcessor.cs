@@ -69,8 +69,7 @@ internal sealed record HostProcessor(string Model, ImmutableArray<string> Flags,
             ? [.. needed.Except(offered, StringComparer.Ordinal)]
             : [.. ForGuest().Flags.Except(other.Flags, StringComparer.Ordinal)];
         return Model != other.Model ? $"its CPU is another model ({other.Model} instead of {Model})"
-            : missing.Length > 0
-                ? $"its CPU lacks {string.Join(", ", missing.Take(5))}{(missing.Length > 5 ? $" and {missing.Length - 5} more features" : "")}"
+            : missing.Length > 0 ? $"its CPU lacks {CpuFeatures.Mention(missing)}"
             : other.Microcode < Microcode ? $"its microcode is older (0x{other.Microcode:x} instead of 0x{Microcode:x})"
             : null;
     }

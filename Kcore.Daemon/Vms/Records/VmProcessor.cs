@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace Kcore.Daemon.Vms.Records;
 
 /// <summary>The processor that a guest with KVM sees. The names of the properties are stored, so they must not change.</summary>
@@ -8,8 +10,24 @@ internal sealed record VmProcessor(string Model, bool IsRequested)
     /// <summary>Nodes below this <see cref="Cluster.FeatureLevel"/> would drop the model from the record.</summary>
     public const int Level = 13;
 
+    /// <summary>Nodes below this level would drop <see cref="Features"/>, and would not check them before a live migration.</summary>
+    public const int FeaturesLevel = 18;
+
     public const string OfHost = "host";
 
-    /// <summary>The word that asks for the best model of all nodes.</summary>
+    /// <summary>The word that asks for the best model and the shared features of all nodes.</summary>
     public const string Common = "common";
+
+    /// <summary>
+    /// The <see cref="CpuFeatures"/> that the guest gets, separated by spaces. The list includes those that the model has anyway. Null if the guest gets
+    /// only the model.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Features { get; init; }
+
+    /// <summary>Returns a name such as <c>x86-64-v3</c>. Null if the guest gets only the model.</summary>
+    public string? LevelName() => Features is null ? null : CpuFeatures.LevelName(CpuFeatures.LevelOf(CpuFeatures.Split(Features)));
+
+    /// <summary>Returns the text for users.</summary>
+    public string Describe() => Features is null ? Model : $"{Model} with {CpuFeatures.Split(Features).Length} features ({LevelName()})";
 }

@@ -9,13 +9,19 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Requests;
 
-/// <summary>Chooses the processor of a VM, so that its running guest can move to all nodes of the same vendor. Pure.</summary>
+/// <summary>
+/// Chooses the CPU of a VM, so that its running guest can move to all nodes of the same vendor: the best model that they all can run, plus the features
+/// that they share. The model alone can be far below the hosts, because one missing feature such as <c>pcid</c> excludes all newer models. Pure.
+/// </summary>
 /// <param name="Nodes">Includes nodes that are down, because VMs move to them when they return.</param>
 /// <param name="HasOlderNodes">Whether a node does not publish its models, and would drop that of a VM.</param>
 internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact Fact)> Nodes, bool HasOlderNodes = false)
 {
     /// <summary>A named model has 40 address bits, and devices need a part of this range.</summary>
     private const long MaxMemory = 900L << 30;
+
+    /// <summary>Whether a node that can get VMs is below <see cref="VmProcessor.FeaturesLevel"/>.</summary>
+    public bool HasNodesWithoutFeatures { get; init; }
 
     public static ProcessorChoice Of(CatalogSnapshot now) => new(
         [
@@ -24,7 +30,10 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
                from fact in (now.View.Origins.GetValueOrDefault(node.Key)?.Others ?? []).OfType<ProcessorFact>()
                select (node.Value.Name, fact),
         ],
-        OlderNodes.Below(VmProcessor.Level, now) is not null);
+        OlderNodes.Below(VmProcessor.Level, now) is not null)
+    {
+        HasNodesWithoutFeatures = OlderNodes.AllBelow(VmProcessor.FeaturesLevel, now).Any(node => !node.Value.IsWitness),
+    };
 
     /// <summary>Refuses a requested model that a host cannot run. Without KVM, the model has no effect.</summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
@@ -58,39 +67,70 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
         return chosen;
     }
 
-    /// <summary>Returns the processor for the next start. A model that Kcore has chosen stays for as long as the VM can start with it.</summary>
-    public VmProcessor? ForStart(VmRecord vm, HostCapabilities host) =>
-        vm.Processor is { IsRequested: false } chosen && host.Processors is { } known && (!known.Ranked.Contains(chosen.Model) || vm.MemoryBytes > MaxMemory)
-            ? Common(vm, host)
-            : vm.Processor;
-
-    /// <summary>Names the nodes because of which new VMs get an older generation than other nodes can run.</summary>
-    public IEnumerable<Finding> Laggards()
+    /// <summary>Returns the processor for the next start. One that Kcore has chosen stays for as long as the VM can start with it.</summary>
+    public VmProcessor? ForStart(VmRecord vm, HostCapabilities host)
     {
-        foreach (IGrouping<string, (string Name, ProcessorFact Fact)> vendor in Nodes.GroupBy(node => node.Fact.Vendor, StringComparer.Ordinal))
+        if (vm.Processor is not { IsRequested: false } chosen || host.Processors is not { } own)
         {
-            string[] all = [.. new ProcessorModels(vendor.Key, [.. vendor.SelectMany(ModelsOf).Distinct(StringComparer.Ordinal)]).Ranked];
-            string common = Best(vendor.Key, all) ?? VmProcessor.OfHost;
-            string[] better = [.. all.TakeWhile(model => ProcessorModels.GenerationOf(model) != ProcessorModels.GenerationOf(common))];
-            if (better.MaxBy(model => vendor.Count(node => ModelsOf(node).Contains(model))) is { } next)
-            {
-                IEnumerable<string> names = vendor.Where(node => !ModelsOf(node).Contains(next)).Select(node => node.Name).Order(StringComparer.Ordinal);
-                yield return new Finding(
-                    new("processors", "unequal", vendor.Key),
-                    Severity.Warning,
-                    $"new VMs get the CPU type {common}, because {string.Join(", ", names)} cannot run {next}");
-            }
+            return vm.Processor;
         }
+
+        string[] present = CpuFeatures.Split(chosen.Features);
+        bool hasModel = own.Ranked.Contains(chosen.Model) && vm.MemoryBytes <= MaxMemory;
+        if (hasModel && own.Missing(present).Length == 0)
+        {
+            return chosen;
+        }
+
+        // The guest may need its features to boot. So it keeps all that this host has, even if another node lacks them.
+        IEnumerable<string> kept = own.Features.Intersect(present.Concat(Shared(own)), StringComparer.Ordinal);
+        return (hasModel ? chosen : Common(vm, host)) is { } next ? next with { Features = CpuFeatures.Join(kept) } : null;
     }
 
+    /// <summary>Names the nodes because of which new VMs get a lower x86-64 level or an older generation than other nodes can run.</summary>
+    public IEnumerable<Finding> Laggards() =>
+        from vendor in Nodes.GroupBy(node => node.Fact.Vendor, StringComparer.Ordinal)
+        let text = LowerLevel([.. vendor]) ?? OlderGeneration(vendor.Key, [.. vendor])
+        where text is not null
+        select new Finding(new("processors", "unequal", vendor.Key), Severity.Warning, text);
+
     private static string[] ModelsOf((string Name, ProcessorFact Fact) node) => node.Fact.Models.Split(' ');
+
+    private static int LevelOf((string Name, ProcessorFact Fact) node) => CpuFeatures.LevelOf(CpuFeatures.Split(node.Fact.Features));
+
+    private static string NamesOf(IEnumerable<(string Name, ProcessorFact Fact)> nodes) =>
+        string.Join(", ", nodes.Select(node => node.Name).Order(StringComparer.Ordinal));
+
+    private string? LowerLevel((string Name, ProcessorFact Fact)[] nodes)
+    {
+        int lowest = nodes.Min(LevelOf);
+        return HasNodesWithoutFeatures || nodes.Any(node => node.Fact.Features is null) || lowest == nodes.Max(LevelOf)
+            ? null
+            : $"new VMs get the CPU level {CpuFeatures.LevelName(lowest)}, "
+                + $"because {NamesOf(nodes.Where(node => LevelOf(node) == lowest))} cannot run {CpuFeatures.LevelName(lowest + 1)}";
+    }
+
+    private string? OlderGeneration(string vendor, (string Name, ProcessorFact Fact)[] nodes)
+    {
+        string[] all = [.. new ProcessorModels(vendor, [.. nodes.SelectMany(ModelsOf).Distinct(StringComparer.Ordinal)]).Ranked];
+        string common = Best(vendor, all) ?? VmProcessor.OfHost;
+        IEnumerable<string> better = all.TakeWhile(model => ProcessorModels.GenerationOf(model) != ProcessorModels.GenerationOf(common));
+        return better.MaxBy(model => nodes.Count(node => ModelsOf(node).Contains(model))) is { } next
+            ? $"new VMs get the CPU type {common}, because {NamesOf(nodes.Where(node => !ModelsOf(node).Contains(next)))} cannot run {next}"
+            : null;
+    }
 
     private VmProcessor? Common(VmRecord vm, HostCapabilities host) =>
         !HasOlderNodes && vm is { Hypervisor: not HypervisorKind.CloudHypervisor, MemoryBytes: <= MaxMemory }
         && host.Processors is { } own && Best(own.Vendor, own.Ranked) is { } model
-            ? new VmProcessor(model, IsRequested: false)
+            ? new VmProcessor(model, IsRequested: false) { Features = CpuFeatures.Join(Shared(own)) }
             : null;
 
     private string? Best(string vendor, IEnumerable<string> ranked) =>
         ranked.FirstOrDefault(model => Nodes.All(node => node.Fact.Vendor != vendor || ModelsOf(node).Contains(model)));
+
+    /// <summary>A node publishes only names that its QEMU knows, so the oldest QEMU accepts the result.</summary>
+    private IEnumerable<string> Shared(ProcessorModels own) => HasNodesWithoutFeatures ? [] : Nodes
+        .Where(node => node.Fact.Vendor == own.Vendor)
+        .Aggregate(own.Features.AsEnumerable(), (shared, node) => shared.Intersect(CpuFeatures.Split(node.Fact.Features), StringComparer.Ordinal));
 }

@@ -60,7 +60,7 @@ internal static class CatalogTargets
         () => Fact(FactKind.ClusterAddress, new ClusterAddressFact(new IPAddress([192, 0, 2, 50]), 7, Holds: true, "it has no quorum"), FactCodec.Encode),
         () => Fact(FactKind.Floating, new FloatingFact(3, new NetworkUid(5), new IPAddress([10, 88, 0, 200]), new AttachmentId(1), 7), FactCodec.Encode),
         () => Fact(FactKind.HostBridge, new HostBridgeFact(IsMoving: true), FactCodec.Encode),
-        () => Fact(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1"), FactCodec.Encode),
+        () => Fact(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1", "avx2 ibpb"), FactCodec.Encode),
         () => Fact(FactKind.Finding, new FindingFact(3, "log", Severity.Failure, "the disk is full", "df"), FactCodec.Encode),
         () => Fact(FactKind.Pool, new PoolFact(new NetworkUid(5), "prod", 14458, new IPAddress([10, 88, 0, 9]), 253, 7, 246, Resting: 3, Parked: 4), FactCodec.Encode),
         () => Fact(FactKind.Parked, new ParkedFact(new NetworkUid(5), new IPAddress([10, 88, 0, 254]), new NodeId(9), 77), FactCodec.Encode),

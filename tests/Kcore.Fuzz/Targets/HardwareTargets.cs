@@ -20,6 +20,13 @@ internal static class HardwareTargets
     private static FuzzTarget Processors() => new(
         "processor-models",
         new ByteMutator(isBigEndian: false, lengthMax: 1024),
-        [[.. """{"return": [{"name": "EPYC-v3", "migration-safe": true, "unavailable-features": []}]}"""u8]],
+        [
+            [
+                .. """
+                {"return": [{"name": "EPYC-v3", "migration-safe": true, "unavailable-features": ["vme"]}]}
+                {"return": {"model": {"props": {"avx2": true, "pcid": false}}}}
+                """u8,
+            ],
+        ],
         bytes => ProcessorModels.Parse("AuthenticAMD", Encoding.UTF8.GetString(bytes))?.ToFact());
 }

@@ -7,27 +7,11 @@ namespace Kcore.RealTests.Vms;
 /// <summary>VMs with KVM and vhost. Each test takes one guest through several steps, because a guest of an emulated host needs a minute to boot.</summary>
 public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : RealTest(cluster, output)
 {
-    /// <summary>An emulated host lacks the feature "vme", which all named models have and no 64-bit guest uses. This lets QEMU conceal the lack.</summary>
-    private const string WithoutVme = """
-        cat > /usr/local/bin/qemu-system-x86_64 <<'TEXT'
-        #!/bin/bash
-        [[ $* == *'-qmp stdio' ]] || exec /usr/bin/qemu-system-x86_64 "$@"
-        /usr/bin/qemu-system-x86_64 "$@" | sed 's/\["vme"\]/[]/g'
-        TEXT
-        chmod 755 /usr/local/bin/qemu-system-x86_64
-        systemctl restart kcored
-        """;
-
     [SkippableFact]
     public async Task A_VM_with_KVM_and_vhost_moves_from_btrfs_on_Debian_12_to_an_older_processor_on_Debian_13_while_it_runs()
     {
         const string Model = "grep -m 1 -P '^model\\t' /proc/cpuinfo";
         Assert.NotEqual(await H1.RunAsync(Model), await H2.RunAsync(Model));
-        foreach (RealHost host in (RealHost[])[H1, H2])
-        {
-            await ChangeAsync(host, WithoutVme, "rm /usr/local/bin/qemu-system-x86_64; systemctl restart kcored");
-        }
-
         Output.WriteLine(await H1.UntilAsync("{ kctl doctor || true; } | grep 'because h2 cannot run'"));
         string address = await CreateVmAsync("mover", "--image tiny --cpus 2 --memory 192 --disk 1G");
         await AssertAcceleratedAsync(H1, "mover");
@@ -38,6 +22,9 @@ public sealed class KvmTests(RealCluster cluster, ITestOutputHelper output) : Re
 
         await AssertAcceleratedAsync(H2, "mover");
         Assert.StartsWith("Nehalem-v", await H2.RunAsync("kctl describe vm mover -o json | jq -r .cpuType"), StringComparison.Ordinal);
+        string[] cpu = (await H2.RunAsync($"tr '\\0' '\\n' < /proc/{PidOf("mover")}/cmdline | grep '^Nehalem-v'")).Trim().Split(',');
+        Assert.Contains("avx2=on", cpu);
+        Assert.DoesNotContain("aes=on", cpu);
         Assert.Equal(boot, await BootIdAsync(address));
         await Cluster.HealthyAsync();
     }

@@ -116,6 +116,7 @@ public sealed class FactCodecTests
         Sample(FactKind.ClusterAddress, new ClusterAddressFact(IPAddress.Parse("192.0.2.50"), 7, Holds: true, "it has no quorum"), FactCodec.Encode),
         Sample(FactKind.HostBridge, new HostBridgeFact(IsMoving: true), FactCodec.Encode),
         Sample(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1"), FactCodec.Encode),
+        Sample(FactKind.Processor, new ProcessorFact("AuthenticAMD", "EPYC-v3 Westmere-v1", "avx2 ibpb"), FactCodec.Encode),
         Sample(FactKind.Finding, new FindingFact(19, "log", Severity.Failure, "the disk is full", "df"), FactCodec.Encode),
         Sample(
             FactKind.Finding,

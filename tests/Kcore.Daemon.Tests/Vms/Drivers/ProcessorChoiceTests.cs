@@ -1,4 +1,5 @@
 using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Moves;
@@ -14,7 +15,7 @@ public sealed class ProcessorChoiceTests
     private static readonly ProcessorModels Amd = new("AuthenticAMD", ["Westmere-v1", "EPYC-Rome-v2", "EPYC-v3", "Haswell-v4"]);
     private static readonly ProcessorChoice Cluster = new([("old", Old.ToFact()!), ("new", New.ToFact()!), ("amd", Amd.ToFact()!)]);
 
-    private static readonly VmRecord Vm = new()
+    internal static readonly VmRecord Vm = new()
     {
         Id = 1,
         Name = "db",
@@ -89,6 +90,17 @@ public sealed class ProcessorChoiceTests
         Assert.Contains("Westmere-v1", models.Ranked);
         Assert.Equal((null, null), (models.Find("Icelake-Server-v1"), models.Find("max")));
         Assert.Null(ProcessorModels.Parse("GenuineIntel", answers[..(answers.Length / 2)]));
+    }
+
+    [Theory]
+    [InlineData("\"vme\"", true)]
+    [InlineData("\"vme\", \"aes\"", false)]
+    public void A_host_that_lacks_only_vme_can_run_a_model(string missing, bool isUsable)
+    {
+        string answers = $$"""{"return": [{"name": "Westmere-v1", "migration-safe": true, "unavailable-features": [{{missing}}]}]}"""
+            + "\n" + """{"return": {"model": {"props": {"avx": true, "avx2": false, "vmx": true}}}}""";
+
+        Assert.Equal(isUsable ? new ProcessorFact("AuthenticAMD", "Westmere-v1", "avx") : null, ProcessorModels.Parse("AuthenticAMD", answers)!.ToFact());
     }
 
     private static HostCapabilities With(ProcessorModels models) => Launches.Full with { Processors = models };
