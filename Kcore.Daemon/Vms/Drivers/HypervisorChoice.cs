@@ -18,8 +18,8 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
     /// <summary>The first version with the option <c>image_type=</c>. Older versions guess the format of a disk.</summary>
     public static readonly Version OldestCloudHypervisor = new(51, 0);
 
-    /// <summary>Prefers Cloud Hypervisor, then QEMU with KVM, then QEMU without KVM.</summary>
-    /// <param name="asked"><c>cloud-hypervisor</c>, <c>qemu</c>, or null for the best available one.</param>
+    /// <summary>Chooses QEMU, with KVM if the host has it. Cloud Hypervisor is experimental, so it is used only on request.</summary>
+    /// <param name="asked"><c>cloud-hypervisor</c>, <c>qemu</c>, or null for QEMU.</param>
     /// <exception cref="RefusedException">
     /// FailedPrecondition: the requested hypervisor cannot run on this host. InvalidArgument: its name is unknown.
     /// </exception>
@@ -27,9 +27,7 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
     {
         switch (asked?.Trim().ToLowerInvariant())
         {
-            case null or "":
-                return CloudHypervisorFault(host) is null ? WithCloudHypervisor() : WithQemu(host);
-            case Qemu:
+            case null or "" or Qemu:
                 return WithQemu(host);
             case CloudHypervisor:
                 return CloudHypervisorFault(host) is { } fault
@@ -44,6 +42,11 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
                     ErrorCode.InvalidArgument, $"unknown hypervisor '{asked}'", [$"known: {CloudHypervisor}, {Qemu}"]);
         }
     }
+
+    /// <summary>Returns the hypervisor of a VM that comes from another node. The VM keeps Cloud Hypervisor if this host can run it.</summary>
+    /// <exception cref="RefusedException">FailedPrecondition: the VM needs QEMU, which cannot run on this host.</exception>
+    public static HypervisorKind ForArrival(HypervisorKind last, HostCapabilities host) =>
+        last == HypervisorKind.CloudHypervisor && CloudHypervisorFault(host) is null ? last : WithQemu(host).Kind;
 
     /// <summary>Returns the hypervisor with which an existing VM starts now. The host may have got or lost KVM since the last start.</summary>
     public static HypervisorKind ForStart(HypervisorKind last, HostCapabilities host) => last == HypervisorKind.CloudHypervisor ? last : QemuOn(host);
@@ -60,6 +63,15 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
 
     private static HypervisorChoice WithQemu(HostCapabilities host)
     {
+        if (host.Qemu is null && CloudHypervisorFault(host) is null)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                "QEMU is not installed",
+                [.. host.Faults, $"Cloud Hypervisor is experimental in Kcore, so a new VM gets it only with --hypervisor {CloudHypervisor}"],
+                InstallQemu(host.Architecture));
+        }
+
         if (host.Qemu is null)
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, "no hypervisor is installed", [.. host.Faults], InstallQemu(host.Architecture));

@@ -28,15 +28,32 @@ public sealed class HypervisorChoiceTests
     private static readonly HostCapabilities Empty = new() { Architecture = System.Runtime.InteropServices.Architecture.X64, KvmFault = "/dev/kvm: No such file or directory" };
 
     [Fact]
-    public void The_best_that_can_run_is_chosen()
+    public void A_new_VM_gets_Cloud_Hypervisor_only_on_request()
     {
         HostCapabilities host = Launches.Full;
-        Assert.Equal(HypervisorKind.CloudHypervisor, Choose(host));
-        Assert.Equal(HypervisorKind.QemuKvm, Choose(host with { CloudHypervisorFirmware = null }));
-        Assert.Equal(HypervisorKind.QemuKvm, Choose(host with { CloudHypervisor = new InstalledProgram("/c", new Version(50, 9)) }));
+        Assert.Equal(HypervisorKind.QemuKvm, Choose(host));
         Assert.Equal(HypervisorKind.QemuTcg, Choose(host with { KvmFault = "none" }));
         Assert.Equal(HypervisorKind.QemuKvm, Choose(host, " QEMU "));
         Assert.Equal(HypervisorKind.CloudHypervisor, Choose(host with { Qemu = null }, "cloud-hypervisor"));
+    }
+
+    [Fact]
+    public void A_host_with_only_Cloud_Hypervisor_says_what_to_install_or_to_ask_for()
+    {
+        Problem problem = Refusal(Launches.Full with { Qemu = null }, null);
+        Assert.Equal("apt-get install qemu-system-x86 ovmf", problem.Next);
+        Assert.Contains("--hypervisor cloud-hypervisor", Assert.Single(problem.Details), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_VM_from_another_node_keeps_Cloud_Hypervisor_where_it_can_run_and_never_gets_it_anew()
+    {
+        const HypervisorKind Cloud = HypervisorKind.CloudHypervisor;
+        HostCapabilities host = Launches.Full;
+        Assert.Equal(Cloud, HypervisorChoice.ForArrival(Cloud, host));
+        Assert.Equal(HypervisorKind.QemuKvm, HypervisorChoice.ForArrival(Cloud, host with { CloudHypervisorFirmware = null }));
+        Assert.Equal(HypervisorKind.QemuKvm, HypervisorChoice.ForArrival(Cloud, host with { CloudHypervisor = new("/c", new Version(50, 9)) }));
+        Assert.Throws<RefusedException>(() => HypervisorChoice.ForArrival(HypervisorKind.QemuKvm, host with { Qemu = null }));
     }
 
     [Fact]
