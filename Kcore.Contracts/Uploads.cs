@@ -63,7 +63,18 @@ public sealed record ImportVmRequest
 /// <param name="Nics">The NICs that the request does not leave out.</param>
 /// <param name="Kept">What the VM has as before, as lines for people. The same holds for the other two lists.</param>
 public sealed record ImportSummary(
-    string Name, ImmutableArray<ImportedNic> Nics, ImmutableArray<string> Kept, ImmutableArray<string> Changed, ImmutableArray<string> Lost);
+    string Name, ImmutableArray<ImportedNic> Nics, ImmutableArray<string> Kept, ImmutableArray<string> Changed, ImmutableArray<string> Lost)
+{
+    /// <summary>The number of lines at the end of <see cref="Lost"/> that name settings which a guest rarely misses.</summary>
+    public int? HarmlessLosses { get; init; }
+
+    /// <summary>What the user should know or do before the first start. Null if the node has an older version.</summary>
+    public ImmutableArray<ImportAdvice>? BeforeStart { get; init; }
+}
+
+/// <param name="Text">A consequence of the import, in whole sentences.</param>
+/// <param name="Commands">The commands that deal with it after the import.</param>
+public sealed record ImportAdvice(string Text, ImmutableArray<string> Commands);
 
 /// <param name="Key">The name of the NIC on the old hypervisor, such as <c>net0</c>.</param>
 /// <param name="Network">Its bridge or network there.</param>

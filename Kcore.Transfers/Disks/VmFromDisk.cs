@@ -31,7 +31,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     /// <summary>Returns a request that can be checked while another VM has its name and its addresses.</summary>
     public static CreateVmRequest StandIn(CreateVmRequest request) => request with
     {
-        Name = $"{request.Name[..Math.Min(request.Name.Length, 50)]}-{Guid.NewGuid().ToString("n")[..8]}",
+        Name = $"{request.Name[..Math.Min(request.Name.Length, 48)]}-{Guid.NewGuid().ToString("n")[..8]}",
         Nics = request.Nics?.Select(nic => nic with { Ip = null, MacAddress = null }).ToImmutableArray(),
     };
 

@@ -23,16 +23,17 @@ internal sealed class Appliance
             ? new FilePart(name, file.FullName)
             : null);
 
+    /// <param name="path">The archive as the user has named it.</param>
     /// <exception cref="ProblemException">The archive does not have exactly one descriptor.</exception>
     /// <exception cref="InvalidDataException">The archive is damaged or incomplete.</exception>
-    public static Appliance In(FileStream archive)
+    public static Appliance In(FileStream archive, string path)
     {
         ImmutableArray<ArchivedFile> files = TarArchive.Read(archive);
         FilePart? Member(string name) => files.LastOrDefault(f => Path.GetFileName(f.Name) == name) switch
         {
             null => null,
             { Parts: [var part] } file when part.Length == file.Length => new FilePart(name, archive.Name, part.Source, part.Length),
-            _ => throw ProblemException.Invalid($"{name} is sparse in the archive; import the unpacked OVF", $"tar -xf {ShellWord.Of(archive.Name)}"),
+            _ => throw ProblemException.Invalid($"{name} is sparse in the archive; import the unpacked OVF", $"tar -xf {ShellWord.Of(path)}"),
         };
 
         // Programs of macOS add files that begin with "._".

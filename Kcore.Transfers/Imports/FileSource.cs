@@ -15,14 +15,15 @@ internal sealed class FileSource : IImportSource
     /// <summary>Null for an empty disk.</summary>
     private readonly LocalDisk?[] _contents;
 
+    /// <param name="unpacked">Null for a preview, in which a compressed disk counts as empty.</param>
     /// <exception cref="ProblemException">A file is missing, in use or damaged.</exception>
-    public FileSource(TransferContext context, ForeignVm vm, SourceFiles files, SourceDisks disks)
+    public FileSource(TransferContext context, ForeignVm vm, SourceFiles files, SourceDisks disks, UnpackedFiles? unpacked)
     {
         (_context, Vm, _files, _disks) = (context, vm, files, disks);
-        _contents = [.. vm.Disks.Select(disk => disk.File is { Location: null, Bytes: not null } ? null : Open(disk.File, files.Find(disk.File)))];
-        Sizes = [.. vm.Disks.Zip(_contents, (disk, content) => content?.Nbd.Size ?? disk.File.Bytes!.Value)];
+        _contents = [.. vm.Disks.Select(disk => disk.File is { Location: null, Bytes: not null } ? null : OpenDisk(disk.File, unpacked))];
+        Sizes = [.. vm.Disks.Zip(_contents, (disk, content) => content?.Nbd.Size ?? disk.File.Bytes ?? 0)];
         _firmware = FirmwareState.FromVolumes(
-            vm.Variables is { } variables ? ReadVolume(variables, files.Find(variables)) : [], vm.TpmState is { } tpm ? ReadTpm(tpm) : []);
+            vm.Variables is { } variables ? ReadVolume(variables, Find(variables)) : [], vm.TpmState is { } tpm ? ReadTpm(tpm) : []);
 
         // If libvirt chooses the firmware at each start, only the variables tell which one it was.
         vm.Hardware = vm.Hardware with { UefiLayout = _firmware.Layout };
@@ -35,9 +36,14 @@ internal sealed class FileSource : IImportSource
 
     public IEnumerable<long> DataBytes() => _contents.Select(content => content is null ? 0 : new ServedContent(content.Nbd).DataBytes());
 
-    public FirmwareState CopyTo(DiskUpload upload, SendingPace? pace)
+    public int? Inspect()
     {
         _files.Verify(_context.Token);
+        return FirmwareState.TpmVersionIn(_firmware.Tpm);
+    }
+
+    public FirmwareState CopyTo(DiskUpload upload, SendingPace? pace, Action<int> checkTpm)
+    {
         foreach ((int index, LocalDisk? content) in _contents.Index())
         {
             IEnumerable<(long At, ReadOnlyMemory<byte> Data)> pieces = content is null ? [] : PiecesOf(Vm.Disks[index].File, content);
@@ -72,6 +78,19 @@ internal sealed class FileSource : IImportSource
         }
     }
 
+    private FilePart Find(ForeignFile file)
+    {
+        FilePart found = _files.Find(file);
+        Vm.Paths[file.Key] = found.Length is null ? found.Path : found.Name;
+        return found;
+    }
+
+    private LocalDisk? OpenDisk(ForeignFile file, UnpackedFiles? unpacked)
+    {
+        FilePart found = Find(file);
+        return !file.IsCompressed ? Open(file, found) : unpacked is null ? null : Open(file, unpacked.Unpack(found));
+    }
+
     private LocalDisk Open(ForeignFile file, FilePart found)
     {
         // The user may have converted a file that --file names.
@@ -96,7 +115,7 @@ internal sealed class FileSource : IImportSource
 
     private byte[] ReadTpm(ForeignFile file)
     {
-        FilePart found = _files.Find(file);
+        FilePart found = Find(file);
         var nearby = new EnumerationOptions { RecurseSubdirectories = true, MaxRecursionDepth = 1 };
         string path = !Directory.Exists(found.Path) ? found.Path
             : Directory.GetFiles(found.Path, "tpm*.permall", nearby) is [var only] ? only

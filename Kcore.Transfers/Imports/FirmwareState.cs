@@ -53,6 +53,12 @@ internal sealed record FirmwareState(byte[] Variables, byte[] Tpm)
         return volume;
     }
 
+    /// <summary>Finds the version of libtpms's persistent state, which precedes PERSISTENT_ALL_MAGIC (src/tpm2/NVMarshal.c in its sources).</summary>
+    /// <returns>Null if the bytes have no such header, as those of a TPM 1.2.</returns>
+    public static int? TpmVersionIn(ReadOnlySpan<byte> state) => state.IndexOf((ReadOnlySpan<byte>)[0xAB, 0x36, 0x47, 0x23]) is >= sizeof(ushort) and var at
+        ? BinaryPrimitives.ReadUInt16BigEndian(state[(at - sizeof(ushort))..])
+        : null;
+
     /// <summary>Returns one of the two in the form of the API.</summary>
     public static byte[] Packed(byte[] content)
     {

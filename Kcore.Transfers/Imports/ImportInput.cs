@@ -9,21 +9,24 @@ namespace Kcore.Transfers.Imports;
 /// <summary>A file or a pipe that is read once. Its first bytes are known in advance, because they tell the format.</summary>
 internal sealed class ImportInput : IDisposable
 {
-    private const int HeadBytes = 512;
+    private const int HeadBytes = 512, FeedBytes = 64 * 1024;
 
     private readonly Stream _stream;
     private readonly Process? _unpacker;
     private readonly Task<string>? _errors;
     private ReadOnlyMemory<byte> _ahead;
+    private long _left;
 
     /// <param name="stream">Not closed by this object.</param>
-    public ImportInput(Stream stream)
-        : this(stream, unpacker: null)
+    /// <param name="length">The input ends after this many bytes, even if the stream has more.</param>
+    public ImportInput(Stream stream, long length = long.MaxValue)
+        : this(stream, length, unpacker: null)
     {
     }
 
-    private ImportInput(Stream stream, Process? unpacker)
+    private ImportInput(Stream stream, long length, Process? unpacker)
     {
+        _left = length;
         (_stream, _unpacker, _errors) = (stream, unpacker, unpacker?.StandardError.ReadToEndAsync(CancellationToken.None));
         byte[] head = new byte[HeadBytes];
         Head = _ahead = head.AsMemory(0, Fill(head));
@@ -63,7 +66,7 @@ internal sealed class ImportInput : IDisposable
 
             // Nobody waits for this thread, because a read of standard input cannot be cancelled.
             new Thread(() => Feed(packed)) { IsBackground = true }.Start();
-            return new ImportInput(unpacker.StandardOutput.BaseStream, unpacker);
+            return new ImportInput(unpacker.StandardOutput.BaseStream, long.MaxValue, unpacker);
         }
         catch (Win32Exception)
         {
@@ -79,7 +82,9 @@ internal sealed class ImportInput : IDisposable
         int known = Math.Min(_ahead.Length, into.Length);
         _ahead.Span[..known].CopyTo(into);
         _ahead = _ahead[known..];
-        int count = known + _stream.ReadAtLeast(into[known..], into.Length - known, throwOnEndOfStream: false);
+        int wanted = (int)Math.Min(into.Length - known, _left);
+        int count = known + _stream.ReadAtLeast(into.Slice(known, wanted), wanted, throwOnEndOfStream: false);
+        _left -= count - known;
         if (count < into.Length && _unpacker is not null)
         {
             _unpacker.WaitForExit();
@@ -104,8 +109,11 @@ internal sealed class ImportInput : IDisposable
         {
             using (packed)
             {
-                packed.Write(Head.Span);
-                _stream.CopyTo(packed);
+                byte[] piece = new byte[FeedBytes];
+                while (Fill(piece) is > 0 and var count)
+                {
+                    packed.Write(piece, 0, count);
+                }
             }
         }
         catch (Exception e) when (e is IOException or ObjectDisposedException or NotSupportedException)

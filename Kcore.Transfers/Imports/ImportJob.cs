@@ -30,23 +30,79 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
     {
         Announce(context.Report, "Kept", summary.Kept);
         Announce(context.Report, "Changed", summary.Changed);
-        Announce(context.Report, "Lost", summary.Lost);
+        int harmless = summary.HarmlessLosses ?? 0;
+        string[] counted = harmless == 0 ? [] : [$"minor settings: {harmless}, which -o json lists"];
+        Announce(context.Report, "Lost", [.. summary.Lost.SkipLast(harmless), .. counted]);
     });
 
     /// <param name="onPlan">Called before the checks that depend on the cluster.</param>
     internal ImportOutcome Run(TransferContext context, Action<ImportSummary> onPlan)
     {
-        using var sources = new ImportSources(context, Choices) { IsArchiveOnly = IsArchiveOnly };
+        // The dialog of the web UI repeats its dry run after each change, so that run must not read whole disks.
+        using var sources = new ImportSources(context, Choices) { IsArchiveOnly = IsArchiveOnly, IsPreview = IsArchiveOnly && IsDryRun };
         IImportSource source = sources.Open(Path, Input);
         ImmutableArray<NetworkSummary> networks = context.Client.ListNetworks(all: true).Value;
         ImmutableHashSet<string> forTrunks = [.. networks.Where(n => n is { AllNodes: true, Vlan: 0 }).Select(n => n.Name)];
-        var plan = new ImportPlan(source.Vm, Choices with { TrunkNetworks = forTrunks }, source.Sizes);
+        var plan = new ImportPlan(source.Vm, Choices with { TrunkNetworks = forTrunks }, source.Sizes, DevicesFor(context, source.Vm));
         CreateVmRequest request = plan.Request with { TargetNode = TargetNode };
-        ImmutableArray<string> kept = [.. plan.Kept], changed = [.. plan.Changed], lost = [.. plan.Lost.Distinct(StringComparer.Ordinal)];
-        onPlan(new ImportSummary(request.Name, [.. source.Vm.Nics.Select(n => new ImportedNic(n.Key, n.Nic.Network!))], kept, changed, lost));
+        ImmutableArray<ImportedNic> nics = [.. source.Vm.Nics.Select(n => new ImportedNic(n.Key, n.Nic.Network!))];
+        var summary = new ImportSummary(request.Name, nics, [.. plan.Kept], [.. plan.Changed], [.. plan.Lost])
+        {
+            HarmlessLosses = plan.HarmlessLosses,
+            BeforeStart = plan.BeforeStart,
+        };
+        onPlan(summary);
         CheckNetworks(networks, source.Vm);
-        Reply<VmReceipt> planned = VmFromDisk.Check(context, request, source.DataBytes());
-        return new ImportOutcome(IsDryRun ? planned : Create(context, source, request), plan.Request, kept, changed, lost);
+        Reply<VmReceipt> planned = Check(context, request, source.DataBytes());
+        if (!sources.IsPreview && Inspect(source) is { } version)
+        {
+            CheckTpm(context, request, version);
+        }
+
+        return new ImportOutcome(IsDryRun ? planned : Create(context, source, request), plan.Request, summary);
+    }
+
+    /// <summary>Asks the node whether it would create the VM with these MACs and addresses. An older node checks them only at the creation.</summary>
+    private static Reply<VmReceipt> Check(TransferContext context, CreateVmRequest request, IEnumerable<long>? bytes)
+    {
+        var dryRun = new DryRun { PlannedDisk = true, PlannedBytes = bytes?.ToImmutableArray() };
+        try
+        {
+            return context.Client.CreateVm(request, dryRun with { PlannedAddresses = true });
+        }
+        catch (ProblemException failure) when (IsUnknown(failure, "plannedAddresses"))
+        {
+            return context.Client.CreateVm(request, dryRun);
+        }
+    }
+
+    /// <summary>Asks under another name, because the disks of the VM may be arriving.</summary>
+    private static void CheckTpm(TransferContext context, CreateVmRequest request, int version)
+    {
+        try
+        {
+            VmFromDisk.Check(context, VmFromDisk.StandIn(request) with { Hardware = request.Hardware! with { TpmStateVersion = version } });
+        }
+        catch (ProblemException failure) when (IsUnknown(failure, "tpmStateVersion"))
+        {
+            context.Report.Warn("the node has an older version of Kcore, which cannot tell whether its swtpm reads the state of this TPM");
+        }
+    }
+
+    /// <summary>Whether an older node has refused a parameter or a field that it does not know.</summary>
+    private static bool IsUnknown(ProblemException failure, string name) =>
+        failure.Problem.Code == ErrorCode.InvalidArgument && failure.Message.Contains(name, StringComparison.Ordinal);
+
+    private static int? Inspect(IImportSource source)
+    {
+        try
+        {
+            return source.Inspect();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw ProblemException.Invalid($"a file of the VM cannot be read: {e.Message}");
+        }
     }
 
     private static void Announce(IReport report, string title, IEnumerable<string> lines)
@@ -69,13 +125,23 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
                 "kctl get networks",
                 $"--network {ShellWord.Of($"{unmapped.Nic.Network}=NETWORK")} chooses one");
         }
+    }
 
-        if (vm.Nics.GroupBy(Choices.NetworkOf, StringComparer.Ordinal).FirstOrDefault(nics => nics.Skip(1).Any()) is { } shared)
+    /// <returns>Null if no device may be mapped: the VM has none, the file is an upload, or the node does not list its devices for this user.</returns>
+    private ImmutableArray<DeviceInfo>? DevicesFor(TransferContext context, ForeignVm vm)
+    {
+        if (vm.Devices.Count == 0 || IsArchiveOnly)
         {
-            throw ProblemException.Invalid(
-                $"{string.Join(" and ", shared.Select(n => n.Key))} would be on network '{shared.Key}', and a VM has one NIC on each network",
-                "kctl get networks",
-                $"--network {shared.Last().Key}=NETWORK chooses another one, and --network {shared.Last().Key}=none leaves the NIC out");
+            return null;
+        }
+
+        try
+        {
+            return context.Client.ListDevices(TargetNode ?? context.Client.GetStatus().Value.Node).Value.Devices;
+        }
+        catch (ProblemException failure) when (failure.Kind == FailureKind.Request)
+        {
+            return null;
         }
     }
 
@@ -84,13 +150,11 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
         var upload = new DiskUpload(context, request);
         return upload.OrUndo(next: "kctl get vms", () =>
         {
-            FirmwareState firmware = source.CopyTo(upload, context.PaceOf(Limit));
+            FirmwareState firmware = source.CopyTo(upload, context.PaceOf(Limit), version => CheckTpm(context, request, version));
             upload.Complete(FirmwareState.Packed(firmware.Variables), FirmwareState.Packed(firmware.Tpm), new UploadOrigin());
             return upload.Create(request);
         });
     }
 }
 
-/// <param name="Kept">What the VM has as before, as lines for people. The same holds for the other two lists.</param>
-public sealed record ImportOutcome(
-    Reply<VmReceipt> Receipt, CreateVmRequest Spec, ImmutableArray<string> Kept, ImmutableArray<string> Changed, ImmutableArray<string> Lost);
+public sealed record ImportOutcome(Reply<VmReceipt> Receipt, CreateVmRequest Spec, ImportSummary Summary);

@@ -16,28 +16,43 @@ internal sealed class ImportPlan
     private readonly ForeignVm _vm;
 
     /// <param name="sizes">The bytes of each disk.</param>
-    /// <exception cref="ProblemException">The VM has no disk or no name.</exception>
-    public ImportPlan(ForeignVm vm, ImportChoices choices, IReadOnlyList<long> sizes)
+    /// <param name="devices">The devices of the node that gets the VM. Null maps none.</param>
+    /// <exception cref="ProblemException">The VM has no disk or no name, or cannot get a device that the user has chosen.</exception>
+    public ImportPlan(ForeignVm vm, ImportChoices choices, IReadOnlyList<long> sizes, IReadOnlyList<DeviceInfo>? devices = null)
     {
-        _vm = vm.Disks.Count > 0 ? vm : throw ProblemException.Invalid("the VM has no disk");
+        _vm = vm.Disks.Count > 0 ? vm : throw ProblemException.Invalid(
+            "the VM has no disk", null, [.. vm.Devices.Select(d => $"it has {d.Title}, but a VM cannot boot from a device of the host")]);
         (Changed, Lost) = ([.. vm.Changed], [.. vm.Lost]);
+        List<ForeignDisk> disks = DiskControllers.Choose(vm);
+        string name = choices.Name ?? Name();
+        var mapping = new DeviceMapping(name, vm.Devices, choices.Devices, devices);
         Request = new CreateVmRequest
         {
-            Name = choices.Name ?? Name(),
+            Name = name,
             Cpu = vm.Cpus,
+            CpuType = choices.CpuType,
             MemoryBytes = Memory(),
-            Os = vm.Os,
+            Os = OldWindows.FailsWithHyperV(vm) ? "other" : vm.Os,
             Firmware = Firmware(),
-            Hardware = Identity() with { Disks = Disks(sizes) },
+            Hardware = Identity() with { Disks = Disks(disks, sizes) },
             StorageSizeBytes = Math.Max(sizes[0], ByteSize.MiB),
             Disks = [.. sizes.Select((bytes, i) => new VmDiskRequest { Name = DiskName(i), SizeBytes = Math.Max(bytes, ByteSize.MiB) }).Skip(1)],
             Nics = Nics(choices),
+            Devices = mapping.Requests,
             Labels = Labels(),
             Hypervisor = "qemu",
 
             // The original may still run, with the same MAC.
             DesiredState = "stopped",
         };
+        Kept.AddRange(mapping.Kept);
+        Lost = [.. Lost.Concat(mapping.Lost).Distinct(StringComparer.Ordinal)];
+        string[] harmless = [.. vm.Harmless.Except(Lost, StringComparer.Ordinal)];
+        Lost.AddRange(harmless);
+        HarmlessLosses = harmless.Length;
+        var advice = new StartAdvice(vm, Request);
+        IEnumerable<ImportAdvice> cautions = vm.Cautions.Distinct(StringComparer.Ordinal).Select(text => new ImportAdvice(text, []));
+        BeforeStart = [.. advice.OnBoot(disks), .. mapping.Advice, .. cautions, .. advice.OnNetwork()];
     }
 
     public CreateVmRequest Request { get; }
@@ -48,12 +63,19 @@ internal sealed class ImportPlan
 
     public List<string> Lost { get; }
 
+    /// <inheritdoc cref="ImportSummary.HarmlessLosses"/>
+    public int HarmlessLosses { get; }
+
+    public ImmutableArray<ImportAdvice> BeforeStart { get; }
+
     /// <summary>Returns the name in Kcore of one of <see cref="ForeignVm.Disks"/>.</summary>
     public static string DiskName(int index) => $"disk{index}";
 
     private static string Part(string before, string? value) => value is null ? "" : before + value;
 
     private void Note(bool isKept, string kept, string changed) => (isKept ? Kept : Changed).Add(isKept ? kept : changed);
+
+    private string PathOf(ForeignFile? file) => Part(", from ", file is null ? null : _vm.Paths.GetValueOrDefault(file.Key));
 
     private string Name()
     {
@@ -77,12 +99,13 @@ internal sealed class ImportPlan
         Note(firmware == _vm.Firmware, $"firmware: {firmware}", "firmware: Secure Boot is off, because it needs the machine type q35");
         if (firmware != ForeignVm.Bios)
         {
-            Note(_vm.Variables is not null, $"{_vm.Variables?.Key}: the UEFI variables", "the UEFI variables are new, so the boot entries are missing");
+            string kept = $"{_vm.Variables?.Key}: the UEFI variables{PathOf(_vm.Variables)}";
+            Note(_vm.Variables is not null, kept, "the UEFI variables are new, so the boot entries are missing");
         }
 
         if (_vm.Hardware.Tpm is not null)
         {
-            Note(_vm.TpmState is not null, $"{_vm.TpmState?.Key}: the TPM with its state", "the TPM is new, so an encrypted disk needs its recovery key");
+            Note(_vm.TpmState is not null, $"{_vm.TpmState?.Key}: the TPM with its state{PathOf(_vm.TpmState)}", "the TPM is new");
         }
 
         return firmware;
@@ -91,7 +114,14 @@ internal sealed class ImportPlan
     private VmHardware Identity()
     {
         VmHardware hardware = _vm.Hardware;
-        Note(hardware.Uuid is not null, $"UUID: {hardware.Uuid}", "the UUID is new, because the description has none");
+        if (OldWindows.FailsWithHyperV(_vm))
+        {
+            hardware = hardware with { Clock = hardware.Clock ?? "localtime" };
+            Changed.Add("os: other, because this Windows may not boot with UEFI and the interfaces of Hyper-V");
+        }
+
+        string cause = _vm.IsAppliance ? "an appliance can be imported several times" : "the description has none";
+        Note(hardware.Uuid is not null, $"UUID: {hardware.Uuid}", $"the UUID is new, because {cause}");
         string[] others =
         [
             Part("generation id: ", hardware.GenerationId),
@@ -103,30 +133,32 @@ internal sealed class ImportPlan
         return hardware;
     }
 
-    private ImmutableArray<DiskHardware> Disks(IReadOnlyList<long> sizes)
+    private ImmutableArray<DiskHardware> Disks(List<ForeignDisk> chosen, IReadOnlyList<long> sizes)
     {
         string?[] taken =
         [
-            .. _vm.Disks.Select(d => d.Hardware.PciAddress),
+            .. chosen.Select(d => d.Hardware.PciAddress),
             .. _vm.Nics.Select(n => n.Nic.PciAddress),
             .. (_vm.Hardware.Bridges ?? []).Select(b => b.PciAddress),
         ];
         string[] free = [.. Enumerable.Range(FirstSlot, Slots).Select(slot => $"{slot:x2}").Except(taken.Select(a => a?[..2] ?? ""), StringComparer.Ordinal)];
-        List<string> unplaced = [.. _vm.Disks.Select(d => d.Unplaced).OfType<string>().Distinct(StringComparer.Ordinal)];
+        List<string> unplaced = [.. chosen.Select(d => d.Unplaced).OfType<string>().Distinct(StringComparer.Ordinal)];
         if (unplaced.Count > free.Length)
         {
             throw ProblemException.Invalid($"the VM has {unplaced.Count} controllers without a PCI address, and {free.Length} addresses are free");
         }
 
         List<DiskHardware> disks = [];
-        foreach ((ForeignFile file, DiskHardware was, string? controller) in _vm.Disks)
+        foreach ((ForeignFile file, DiskHardware was, string? controller) in chosen)
         {
             string name = DiskName(disks.Count), ids = Part(" at ", was.PciAddress) + Part(", serial ", was.Serial) + Part(", WWN ", was.Wwn);
-            Kept.Add($"{file.Key}: {ByteSize.Text(sizes[disks.Count])} as {name}, on {was.Controller}{ids}");
+            Kept.Add($"{file.Key}: {ByteSize.Text(sizes[disks.Count])} as {name}, on {was.Controller}{ids}{PathOf(file)}");
             disks.Add(was with { Name = name, PciAddress = controller is null ? was.PciAddress : $"{free[unplaced.IndexOf(controller)]}.0" });
         }
 
-        Changed.AddRange(_vm.Disks.Where(d => d.Unplaced is not null).Select(d => $"{d.File.Key}: its controller gets a new PCI address"));
+        Changed.AddRange(chosen.Where(d => (d.Replaces ?? d.Unplaced) is not null).Select(d => d.Replaces is null
+            ? $"{d.File.Key}: its controller gets a new PCI address"
+            : $"{d.File.Key}: {DiskControllers.NameOf(d)} replaces the controller '{d.Replaces}'"));
         return [.. disks];
     }
 
@@ -135,22 +167,40 @@ internal sealed class ImportPlan
         List<VmNicRequest> nics = [];
         foreach (ForeignNic was in _vm.Nics)
         {
-            VmNicRequest nic = was.Nic with { Network = choices.NetworkOf(was) };
+            VmNicRequest nic = was.Nic with { Network = choices.NetworkOf(was), MacAddress = MacOf(was, choices.Macs.ElementAtOrDefault(nics.Count)) };
             Kept.Add($"{was.Key}: {nic.Model}{Part(" at ", nic.PciAddress)}{Part(", MAC ", nic.MacAddress)}, from {was.Nic.Network} to network {nic.Network}");
             nics.Add(nic.Vlans is null ? nic : Trunk(was.Key, nic, choices));
         }
 
-        Changed.AddRange(_vm.Nics.Where(n => n.Nic.MacAddress is null).Select(n => $"{n.Key}: it gets a new MAC, because the description has none"));
-        Changed.AddRange(_vm.Nics.Where(n => n.Nic.PciAddress is null).Select(n => $"{n.Key}: it gets a new PCI address, so the guest may rename it"));
+        Changed.AddRange(_vm.Nics.Where(n => n.Nic.PciAddress is null || n.Names is not null).Select(n => $"{n.Key}: it gets a new PCI address"));
+        if (choices.Macs.Length > nics.Count)
+        {
+            throw ProblemException.Invalid($"--mac is given {choices.Macs.Length} times, which is more than the VM has NICs", "kctl help import vm");
+        }
+
         if (nics.Count == 0)
         {
-            nics.Add(new VmNicRequest { Network = choices.Networks.GetValueOrDefault(ImportChoices.Others, "default") });
-            Changed.Add($"the VM gets a NIC on network {nics[0].Network}, because every VM has one");
+            // A user who leaves out all NICs wants a guest without a connection.
+            string? named = choices.Networks.GetValueOrDefault(ImportChoices.Others) is not ImportChoices.None and var other ? other : null;
+            bool isCutOff = named is null && choices.Networks.ContainsValue(ImportChoices.None);
+            nics.Add(new VmNicRequest { Network = named ?? "default", Link = isCutOff ? "down" : null });
+            Changed.Add($"the VM gets a {(isCutOff ? "disconnected " : "")}NIC on network {nics[0].Network}, because every VM has one");
         }
 
         return choices.Addresses.Length <= nics.Count
             ? [.. nics.Select((nic, i) => nic with { Ip = choices.Addresses.ElementAtOrDefault(i) is { Length: > 0 } ip ? ip : null })]
             : throw ProblemException.Invalid($"--ip is given {choices.Addresses.Length} times, which is more than the VM has NICs", "kctl help import vm");
+    }
+
+    private string? MacOf(ForeignNic nic, string? chosen)
+    {
+        if (string.IsNullOrEmpty(chosen) && nic.Nic.MacAddress is { } same)
+        {
+            return same;
+        }
+
+        Changed.Add($"{nic.Key}: it gets a new MAC, because {(string.IsNullOrEmpty(chosen) ? "the description has none" : "of --mac")}");
+        return chosen is "" or ImportChoices.NewMac ? null : chosen;
     }
 
     private VmNicRequest Trunk(string key, VmNicRequest nic, ImportChoices choices)

@@ -7,11 +7,15 @@ namespace Kcore.Transfers.Imports;
 internal sealed class ImportSources(TransferContext context, ImportChoices choices) : IDisposable
 {
     private readonly SourceDisks _disks = new(context);
+    private readonly UnpackedFiles _unpacked = new(context);
     private Stream? _stream;
     private ImportInput? _input;
 
     /// <summary>Refuses a description, because it can name any file of the host.</summary>
     public bool IsArchiveOnly { get; init; }
+
+    /// <summary>Leaves compressed disks unread, and takes their sizes from the description.</summary>
+    public bool IsPreview { get; init; }
 
     /// <param name="path">A single <c>-</c> stands for standard input.</param>
     /// <param name="input">Opens standard input. Null if it is a terminal.</param>
@@ -29,16 +33,17 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
             _stream = path == "-" ? input!() : File.OpenRead(path);
             var given = new ImportInput(_stream);
             _input = given.Unpacked();
+            bool isFile = path != "-" && _stream.CanSeek;
             return _input.Head.Span switch
             {
                 [] => throw ProblemException.Invalid($"{name} is empty"),
-                var head when VmaReader.IsArchive(head) => new VmaSource(context, new VmaReader(_input), choices),
+                var head when VmaReader.IsArchive(head) => new VmaSource(context, new VmaReader(_input), choices, isFile ? path : null),
                 var head when IsArchiveOnly && !TarArchive.IsHeader(head) =>
                     throw ProblemException.Invalid("the file is neither a backup of Proxmox nor an OVA"),
                 var head when !TarArchive.IsHeader(head) => WithFiles(path, Describe(name, TextOf(_input)), archive: null),
-                _ when _input == given && _stream is FileStream { CanSeek: true } file => FromArchive(path, Appliance.In(file)),
-                _ => throw ProblemException.Invalid(
-                    $"{name} is a tar archive, and an OVA must be an uncompressed file", "kctl help import vm", "backups of containers cannot be imported"),
+                var head when head.StartsWith("./etc/vzdump"u8) =>
+                    throw ProblemException.Invalid($"{name} is the backup of a container, and only VMs can be imported"),
+                _ => FromArchive(path, isFile && _input == given ? path : _unpacked.Store(name, _input).Path),
             };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
@@ -50,6 +55,7 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
     public void Dispose()
     {
         _disks.Dispose();
+        _unpacked.Dispose();
         _input?.Dispose();
         _stream?.Dispose();
     }
@@ -76,10 +82,16 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
         }
     }
 
-    private FileSource FromArchive(string path, Appliance archive) =>
-        Describe(archive.Descriptor.Name, archive.Descriptor.Head(ForeignVm.TextMax + 1)) is { IsAppliance: true } vm
+    /// <param name="path">The archive as the user has named it.</param>
+    /// <param name="tar">The uncompressed archive.</param>
+    private FileSource FromArchive(string path, string tar)
+    {
+        using FileStream file = File.OpenRead(tar);
+        var archive = Appliance.In(file, path);
+        return Describe(archive.Descriptor.Name, archive.Descriptor.Head(ForeignVm.TextMax + 1)) is { IsAppliance: true } vm
             ? WithFiles(path, vm, archive)
             : throw NoDescriptor(archive.Descriptor.Name);
+    }
 
     private FileSource WithFiles(string path, ForeignVm vm, Appliance? archive)
     {
@@ -89,9 +101,10 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
             throw NoDescriptor(path);
         }
 
-        choices.LeaveOut(vm);
+        choices.ApplyTo(vm);
         string full = Path.GetFullPath(path);
-        return new FileSource(context, vm, new SourceFiles(full, archive ?? (vm.IsAppliance ? Appliance.Beside(full) : null), choices), _disks);
+        var files = new SourceFiles(full, archive ?? (vm.IsAppliance ? Appliance.Beside(full) : null), choices);
+        return new FileSource(context, vm, files, _disks, IsPreview ? null : _unpacked);
     }
 
     private static ProblemException NoDescriptor(string name) => ProblemException.Invalid($"{name} does not have the format that its name says");

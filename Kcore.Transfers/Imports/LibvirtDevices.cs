@@ -3,7 +3,7 @@ using Kcore.Contracts;
 
 namespace Kcore.Transfers.Imports;
 
-/// <summary>Translates the controllers, disks and NICs of a domain of libvirt. Pure.</summary>
+/// <summary>Translates the controllers, disks, NICs and devices of the host in a domain of libvirt. Pure.</summary>
 internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
 {
     private const int SlotMax = 31, FunctionMax = 7, BusMax = 255;
@@ -28,6 +28,11 @@ internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
         foreach ((int index, Setting nic) in devices.All("interface").Index())
         {
             ReadNic(nic, $"net{index}");
+        }
+
+        foreach ((int index, Setting device) in devices.All("hostdev").Index())
+        {
+            ReadHostDevice(device, $"hostdev{index}", device["@type"]);
         }
     }
 
@@ -88,10 +93,14 @@ internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
         string name = disk.Label = disk["target/@dev"] is { Length: <= 20 } given
             ? given
             : throw ProblemException.Invalid("a <disk> has no valid <target dev>");
-        if (disk["@device"] is "cdrom" or "floppy")
+        switch (disk["@device"])
         {
-            vm.Lose(disk, disk["@device"] == "cdrom" ? ForeignVm.EmptyDrives : null);
-            return;
+            case "cdrom":
+                vm.LoseDrive(disk, LocationOf(disk));
+                return;
+            case "floppy":
+                vm.Lose(disk);
+                return;
         }
 
         var file = new ForeignFile(name, LocationOf(disk), disk["driver/@type"] ?? "raw");
@@ -123,11 +132,40 @@ internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
         };
         if (hardware is null)
         {
-            vm.AddOnSata(file, controller?["@model"] ?? bus, known.Serial);
+            vm.AddUnsupported(file, controller?["@model"] ?? bus, known.Serial);
             return;
         }
 
-        vm.Disks.Add(new ForeignDisk(file, hardware, isInChipset || known.PciAddress is not null ? null : bus == "virtio" ? file.Key : $"{bus} {index}"));
+        string? unplaced = isInChipset || known.PciAddress is not null ? null : bus == "virtio" ? file.Key : $"{bus} {index}";
+        vm.Disks.Add(new ForeignDisk(file, hardware, unplaced) { MayBoot = disk.Find("boot") is not null });
+    }
+
+    private void ReadHostDevice(Setting device, string key, string? type)
+    {
+        device.Label = key;
+        Setting? at = device.Find("source/address");
+        long Part(string name) => at?.Number(name, int.MaxValue) ?? 0;
+        if (type == "usb")
+        {
+            (long? vendor, long? product) = (device.Number("source/vendor/@id", ushort.MaxValue), device.Number("source/product/@id", ushort.MaxValue));
+            vm.Devices.Add(ForeignDevice.Usb(key, vendor is null ? $"{Part("@device")} on bus {Part("@bus")}" : $"{vendor:x4}:{product:x4}"));
+        }
+        else if (type == "pci" && at is not null)
+        {
+            vm.Devices.Add(ForeignDevice.Pci(key, $"{Part("@domain"):x4}:{Part("@bus"):x2}:{Part("@slot"):x2}.{Part("@function")}"));
+        }
+        else
+        {
+            vm.Lose(device);
+            return;
+        }
+
+        if (device.Count("boot/@order") == 1)
+        {
+            vm.Cautions.Add(ForeignVm.NoDeviceBoot(key));
+        }
+
+        device.Skip("@mode", "@managed", "driver", "source", "address", "alias", "boot");
     }
 
     /// <summary>Several tags make a trunk too. The guest sees its native VLAN without a tag only in the mode <c>untagged</c>.</summary>
@@ -142,6 +180,12 @@ internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
     private void ReadNic(Setting nic, string key)
     {
         nic.Label = key;
+        if (nic["@type"] == "hostdev")
+        {
+            ReadHostDevice(nic, key, nic["source/address/@type"]);
+            return;
+        }
+
         if (nic["@type"] is not ("network" or "bridge" or "direct" or "ethernet" or "user"))
         {
             vm.Lose(nic);
@@ -158,7 +202,19 @@ internal sealed class LibvirtDevices(Setting devices, ForeignVm vm)
             Model = model.StartsWith("virtio", StringComparison.Ordinal) ? "virtio" : model,
             MacAddress = nic["mac/@address"],
             PciAddress = AddressOf(nic),
+            Link = nic["link/@state"] == "down" ? "down" : null,
         });
+        if (nic["source/@portgroup"] is { } group)
+        {
+            vm.Lost.Add($"{key}: the port group {group}");
+            vm.Cautions.Add($"{key} was in the port group '{group}'. If that stands for a VLAN, the new network must be in this VLAN.");
+        }
+
+        if (nic.Count("boot/@order") == 1)
+        {
+            vm.Lost.Add(ForeignVm.NoNetworkBoot);
+        }
+
         vm.Replace(ForeignVm.OwnTuning, nic, "driver");
         nic.Skip("source", "target", "address", "alias");
     }

@@ -21,9 +21,21 @@ internal sealed class LibvirtVm(Setting domain)
         };
         _vm.Cpus = domain.Count("vcpu/@current") ?? domain.Count("vcpu") ?? 1;
         _vm.MemoryBytes = Bytes("memory") ?? Bytes("currentMemory") ?? throw ProblemException.Invalid("the domain has no <memory>");
-        bool isWindows = domain["metadata/libosinfo/os/@id"]?.Contains("microsoft.com/win", StringComparison.Ordinal)
-            ?? domain.Find("features/hyperv") is not null;
-        _vm.Os = isWindows ? "windows" : "linux";
+        if (Bytes("currentMemory") is { } current && current < _vm.MemoryBytes)
+        {
+            _vm.Changed.Add($"currentMemory: the guest gets all {ByteSize.Text(_vm.MemoryBytes)}, and not only {ByteSize.Text(current)}");
+        }
+
+        if (domain.All("os/boot").Select(boot => boot["@dev"]).TakeWhile(kind => kind != "hd").Contains("network", StringComparer.Ordinal))
+        {
+            _vm.Lost.Add(ForeignVm.NoNetworkBoot);
+        }
+
+        // Unraid names the system in its own template.
+        string? os = domain["metadata/libosinfo/os/@id"], template = domain["metadata/vmtemplate/@os"];
+        bool isWindows = os?.Contains("microsoft.com/win", StringComparison.Ordinal)
+            ?? (template?.StartsWith("windows", StringComparison.Ordinal) == true || domain.Find("features/hyperv") is not null);
+        (_vm.Os, _vm.OsName) = (isWindows ? "windows" : "linux", os ?? template ?? "");
         ReadFirmware();
         Setting devices = domain.Find("devices") ?? throw ProblemException.Invalid("the domain has no <devices>");
         devices.Label = "";

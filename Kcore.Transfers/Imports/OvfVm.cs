@@ -9,11 +9,18 @@ internal sealed class OvfVm(Setting envelope)
 {
     // Values of ResourceType in CIM_ResourceAllocationSettingData.
     private const int Processor = 3, Memory = 4, Ide = 5, Scsi = 6, Nic = 10, Cd = 15, Dvd = 16, Disk = 17, OtherStorage = 20, LogicalDisk = 31;
-    private const int ItemsMax = 256, SataPorts = 6, SasTargets = 8;
+    private const int Floppy = 14, UsbController = 23, Graphics = 24, Sound = 35;
+    private const int ItemsMax = 256, SasTargets = 8;
 
     private static readonly string[] ItemNames = ["Item", "StorageItem", "EthernetPortItem"];
 
+    /// <summary>The switches of VMware that a guest misses if they were on.</summary>
+    private static readonly string[] NoticeableKeys = ["nestedHVEnabled", "flags.vbsEnabled", "flags.vvtdEnabled"];
+
     private readonly ForeignVm _vm = new() { IsAppliance = true };
+
+    /// <summary>The keys of the disks by the ids of their items.</summary>
+    private readonly Dictionary<string, string> _disks = new(StringComparer.Ordinal);
 
     public ForeignVm Read()
     {
@@ -27,15 +34,30 @@ internal sealed class OvfVm(Setting envelope)
         _vm.Name = system["Name"] ?? system["@id"];
         string os = system["OperatingSystemSection/@osType"] ?? system["OperatingSystemSection/OSType"] ?? system["OperatingSystemSection/Description"] ?? "";
         _vm.Os = os.Split(' ').Any(word => word.StartsWith("win", StringComparison.OrdinalIgnoreCase)) ? "windows" : "linux";
-        ReadFirmware(system, hardware);
+        _vm.OsName = os;
         Setting[] items = ItemsOf(hardware);
-        Queue<string?> macs = new(system.All("Machine/Hardware/Network/Adapter").Where(a => a["@enabled"] == "true").Select(a => a["@MACAddress"]));
+        Setting?[] controllers = [.. items.Where(i => TypeOf(i) is Disk or LogicalDisk).Select(disk => ControllerOf(disk, items)).Distinct()];
+        bool isVirtualBox = system.Find("Machine") is not null
+            || hardware["System/VirtualSystemType"]?.StartsWith("virtualbox", StringComparison.OrdinalIgnoreCase) == true;
+
+        // Only q35 gives the NICs the names that they have in VirtualBox, but it has no IDE.
+        ReadFirmware(system, hardware, prefersQ35: isVirtualBox && _vm.Os != "windows" && controllers.All(c => TypeOf(c) != Ide));
         foreach (Setting item in items.OrderBy(i => TypeOf(i) is Disk or LogicalDisk ? PlaceOf(i, items) : default))
         {
-            ReadItem(item, items, macs);
+            ReadItem(item, items);
         }
 
-        _vm.Replace("of the settings of VirtualBox, only the UUID, the firmware and the MACs are kept", system, "Machine");
+        ReadNics(system, items, isVirtualBox);
+        _vm.IsBootDiskGuessed = controllers.Length > 1;
+        ReadBootOrder(system);
+        _vm.Properties.AddRange(
+            system.All("ProductSection/Property").Concat(envelope.All("VirtualSystemCollection/ProductSection/Property"))
+                .Where(property => property["@userConfigurable"] == "true").Select(property => property["@key"]).OfType<string>());
+        _vm.Lost.AddRange(_vm.Properties.Count == 0 ? [] : (string[])["ProductSection: the properties of the appliance"]);
+        _vm.Harmless.AddRange(system.Find("ProductSection") is null ? [] : (string[])["ProductSection"]);
+        system.Skip("ProductSection");
+        envelope.Skip("VirtualSystemCollection/ProductSection");
+        _vm.Replace("of the settings of VirtualBox, only the firmware and those of the NICs are kept", system, "Machine");
         envelope.Skip("@version", "@buildId", "References", "DiskSection", "NetworkSection", "DeploymentOptionSection");
         system.Skip("@id", "Info", "OperatingSystemSection");
         hardware.Skip("Info", "System");
@@ -75,7 +97,8 @@ internal sealed class OvfVm(Setting envelope)
             item.Label = (item["ElementName"] ?? item["Caption"]) is { Length: <= 100 } name ? name : null;
             if (item["@bound"] is "min" or "max" || item["@configuration"]?.Split(' ').Contains(size, StringComparer.Ordinal) == false)
             {
-                _vm.Lose(item, "it belongs to another size of the appliance");
+                item.SkipAll();
+                _vm.Harmless.Add($"{item}: it belongs to another size of the appliance");
                 continue;
             }
 
@@ -85,37 +108,87 @@ internal sealed class OvfVm(Setting envelope)
         return [.. items];
     }
 
-    private void ReadFirmware(Setting system, Setting hardware)
+    /// <summary>Returns the values of VMware's settings with these keys. The others are lost.</summary>
+    private Dictionary<string, string> ConfigOf(Setting parent, params string[] keys)
     {
-        bool isUefi = system["Machine/Hardware/Firmware/@type"]?.StartsWith("EFI", StringComparison.Ordinal) == true, isSecure = false;
-        string? uuid = system["Machine/@uuid"]?.Trim('{', '}');
-        foreach (Setting config in hardware.All("Config").Concat(hardware.All("ExtraConfig")))
+        Dictionary<string, string> values = new(StringComparer.Ordinal);
+        foreach (Setting config in parent.All("Config").Concat(parent.All("ExtraConfig")))
         {
             config.SkipAll();
-            switch (config["@key"])
+            (string key, string value) = (config["@key"] ?? config.Title, config["@value"] ?? "");
+            if (keys.Contains(key, StringComparer.Ordinal))
             {
-                case "firmware":
-                    isUefi = config["@value"] == "efi";
-                    break;
-                case "bootOptions.efiSecureBootEnabled" or "uefi.secureBoot.enabled":
-                    isSecure = BooleanText.Parse(config["@value"] ?? "") == true;
-                    break;
-                case "uuid":
-                    uuid = config["@value"];
-                    break;
-                case var other:
-                    _vm.Lost.Add(other ?? config.Title);
-                    break;
+                values[key] = value;
+            }
+            else
+            {
+                (NoticeableKeys.Contains(key, StringComparer.Ordinal) && value == "true" ? _vm.Lost : _vm.Harmless).Add(key);
             }
         }
 
+        return values;
+    }
+
+    private void ReadFirmware(Setting system, Setting hardware, bool prefersQ35)
+    {
+        Dictionary<string, string> config = ConfigOf(hardware, "firmware", "bootOptions.efiSecureBootEnabled", "uefi.secureBoot.enabled");
+        bool isUefi = config.Remove("firmware", out string? firmware)
+            ? firmware == "efi"
+            : system["Machine/Hardware/Firmware/@type"]?.StartsWith("EFI", StringComparison.Ordinal) == true;
+        bool isSecure = config.Values.Any(value => BooleanText.Parse(value) == true);
+
         // i440fx is nearest to the chipsets of VMware and VirtualBox, but Secure Boot needs q35.
         _vm.Firmware = !isUefi ? ForeignVm.Bios : isSecure ? ForeignVm.SecureBoot : ForeignVm.Uefi;
-        _vm.Hardware = new VmHardware { Machine = isUefi ? "q35" : "i440fx", Uuid = uuid };
+        _vm.Hardware = new VmHardware { Machine = isUefi || prefersQ35 ? "q35" : "i440fx" };
         _vm.Changed.Add($"machine: QEMU's {_vm.Hardware.Machine} replaces the chipset, and the disks get other ids");
     }
 
-    private void ReadItem(Setting item, Setting[] items, Queue<string?> macs)
+    /// <summary>VMware writes one section for each device in the order. The disks keep the keys that they have without it.</summary>
+    private void ReadBootOrder(Setting system)
+    {
+        Setting[] order = [.. system.All("BootOrderSection")];
+        if (order.TakeWhile(entry => entry["@type"] != "disk").Any(entry => entry["@type"] is "net" or "ethernet"))
+        {
+            _vm.Lost.Add(ForeignVm.NoNetworkBoot);
+        }
+
+        foreach (string key in order.Select(entry => entry["@instanceId"] is { } id ? _disks.GetValueOrDefault(id) : null).OfType<string>().Reverse())
+        {
+            _vm.BootFrom(_vm.Disks.First(disk => disk.File.Key == key));
+        }
+
+        system.Skip("BootOrderSection");
+    }
+
+    private void ReadNics(Setting system, Setting[] items, bool isVirtualBox)
+    {
+        const string Slot = "slotInfo.pciSlotNumber", Connected = "connectable.startConnected";
+        var slots = new OvfNicSlots(_vm.IsQ35, isVirtualBox);
+        Setting[] adapters = [.. system.All("Machine/Hardware/Network/Adapter").Where(a => a["@enabled"] == "true")];
+        foreach ((int index, Setting item) in items.Where(i => TypeOf(i) == Nic).Index())
+        {
+            Setting? adapter = adapters.ElementAtOrDefault(index);
+            Dictionary<string, string> config = ConfigOf(item, Slot, Connected);
+            int? number = isVirtualBox ? adapter?.Count("@slot") ?? index
+                : int.TryParse(config.GetValueOrDefault(Slot), NumberStyles.None, CultureInfo.InvariantCulture, out int slot) ? slot
+                : null;
+            (string? address, NicNames? names) = slots.Place(number);
+            string? kind = item["ResourceSubType"]?.ToLowerInvariant();
+            string? mac = adapter?["@MACAddress"] is { } digits ? string.Join(':', digits.Chunk(2).Select(c => new string(c))) : null;
+            bool isDown = item["AutomaticAllocation"] == "false" || config.GetValueOrDefault(Connected) == "false" || adapter?["@cable"] == "false";
+            var nic = new VmNicRequest
+            {
+                Network = item["Connection"] ?? "default",
+                Model = kind switch { "pcnet32" => "pcnet", "virtio-net" => "virtio", _ => kind },
+                MacAddress = item["Address"] ?? mac,
+                PciAddress = address,
+                Link = isDown ? "down" : null,
+            };
+            _vm.AddNic($"net{index}", nic, names);
+        }
+    }
+
+    private void ReadItem(Setting item, Setting[] items)
     {
         string? kind = item["ResourceSubType"]?.ToLowerInvariant();
         switch (TypeOf(item))
@@ -126,26 +199,19 @@ internal sealed class OvfVm(Setting envelope)
             case Memory:
                 _vm.MemoryBytes = Bytes(item, "VirtualQuantity", item["AllocationUnits"] ?? "MB") ?? 0;
                 break;
-            case Ide or Scsi or OtherStorage:
+            case Ide or Scsi or OtherStorage or Nic:
                 break;
             case Disk or LogicalDisk:
                 AddDisk(FileOf(item), ControllerOf(item, items), item.Count("AddressOnParent") ?? 0);
-                break;
-            case Nic:
-                string? mac = macs.TryDequeue(out string? digits) && digits is not null ? string.Join(':', digits.Chunk(2).Select(c => new string(c))) : null;
-                _vm.AddNic($"net{_vm.Nics.Count}", new VmNicRequest
-                {
-                    Network = item["Connection"] ?? "default",
-                    Model = kind switch { "pcnet32" => "pcnet", "virtio-net" => "virtio", _ => kind },
-                    MacAddress = item["Address"] ?? mac,
-                });
+                _disks[item["InstanceID"] ?? ""] = _vm.Disks[^1].File.Key;
                 break;
             case var _ when kind == "vmware.vtpm":
                 _vm.Hardware = _vm.Hardware with { Tpm = "crb" };
                 break;
             case var type:
                 item.SkipAll();
-                _vm.Lost.Add(type is Cd or Dvd ? $"{item.Title}: {ForeignVm.EmptyDrives}" : item.Title);
+                bool isHarmless = type is Cd or Dvd or Floppy or UsbController or Graphics or Sound || kind is "vmware.vmci" or "vmware.soundcard.hdaudio";
+                (isHarmless ? _vm.Harmless : _vm.Lost).Add(type is Cd or Dvd ? $"{item.Title}: {ForeignVm.EmptyDrives}" : item.Title);
                 break;
         }
 
@@ -163,35 +229,33 @@ internal sealed class OvfVm(Setting envelope)
             return new ForeignFile(key, null) { Bytes = bytes };
         }
 
-        string name = envelope.All("References/File").FirstOrDefault(f => f["@id"] == reference)?["@href"] is { } link
+        Setting? file = envelope.All("References/File").FirstOrDefault(f => f["@id"] == reference);
+        string name = file?["@href"] is { } link
             ? Uri.UnescapeDataString(link.StartsWith("./", StringComparison.Ordinal) ? link[2..] : link)
             : throw ProblemException.Invalid($"the OVF has no file for {key}");
         return name.AsSpan().ContainsAny('/', '\0') ? throw ProblemException.Invalid($"the OVF names '{name}', which is not a file beside it")
             : disk?["@parentRef"] is not null ? throw ProblemException.Invalid($"{name} has only the changes to another disk")
-            : new ForeignFile(key, name) { Bytes = bytes };
+            : new ForeignFile(key, name) { Bytes = bytes, IsCompressed = file["@compression"] is not (null or "identity") };
     }
 
     private void AddDisk(ForeignFile file, Setting? controller, int place)
     {
         string? kind = controller?["ResourceSubType"]?.ToLowerInvariant();
-
-        // Not every build of OVMF can boot from the SCSI controllers of VMware.
-        bool isBios = _vm.Firmware == ForeignVm.Bios;
         DiskHardware? disk = (TypeOf(controller), kind) switch
         {
-            (Ide, _) when isBios => new(file.Key, "ide") { Target = controller!.Count("Address"), Unit = place },
-            (_, "ahci" or "vmware.sata.ahci") when place < SataPorts => new(file.Key, "ahci") { Target = place },
-            (_, "virtualscsi") when isBios => new(file.Key, "pvscsi") { Target = place },
-            (_, "lsilogicsas") when isBios && place < SasTargets => new(file.Key, "mptsas") { Target = place },
+            (Ide, _) when !_vm.IsQ35 => new(file.Key, "ide") { Target = controller!.Count("Address"), Unit = place },
+            (_, "ahci" or "vmware.sata.ahci") when place < ForeignVm.SataPorts => new(file.Key, "ahci") { Target = place },
+            (_, "virtualscsi") => new(file.Key, "pvscsi") { Target = place },
+            (_, "lsilogicsas") when place < SasTargets => new(file.Key, "mptsas") { Target = place },
             (_, "virtioscsi" or "virtio-scsi") => new(file.Key, "virtio-scsi") { Target = place },
             _ => null,
         };
         if (disk is null)
         {
-            _vm.AddOnSata(file, kind ?? controller?.Title);
+            _vm.AddUnsupported(file, kind ?? controller?.Title);
             return;
         }
 
-        _vm.Disks.Add(new ForeignDisk(file, disk, disk.Controller == "ide" ? null : controller!["InstanceID"]));
+        _vm.Disks.Add(new ForeignDisk(file, disk, disk.Controller == "ide" ? null : controller!["InstanceID"]) { MayBoot = true });
     }
 }

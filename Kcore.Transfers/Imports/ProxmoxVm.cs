@@ -8,7 +8,7 @@ namespace Kcore.Transfers.Imports;
 /// <summary>Translates the configuration of a VM of Proxmox VE. Defaults and the places of devices are those of its package qemu-server. Pure.</summary>
 internal sealed class ProxmoxVm(Setting config)
 {
-    private const int NicsMax = 32, LsiTargets = 7, SerialInId = 20;
+    private const int NicsMax = 32, DevicesMax = 16, LsiTargets = 7, SerialInId = 20;
 
     /// <summary>The buses with their numbers of drives, in the order in which Proxmox looks for a boot disk.</summary>
     private static readonly (string Bus, int Count)[] Buses = [("ide", 4), ("scsi", 31), ("virtio", 16), ("sata", 6)];
@@ -26,6 +26,7 @@ internal sealed class ProxmoxVm(Setting config)
         _vm.Cpus = config.Count("vcpus") ?? ((config.Count("sockets") ?? 1) * (config.Count("cores") ?? 1));
         _vm.MemoryBytes = (config.List("memory", "current").Number("current", int.MaxValue) ?? 512) * ByteSize.MiB;
         _vm.Os = config["ostype"] switch { ['w', ..] => "windows", ['l', ..] => "linux", _ => "other" };
+        _vm.OsName = config["ostype"] ?? "";
         _vm.Tags.AddRange((config["tags"] ?? "").Split([';', ',', ' '], StringSplitOptions.RemoveEmptyEntries));
         ReadIdentity();
         ReadFirmware();
@@ -36,6 +37,8 @@ internal sealed class ProxmoxVm(Setting config)
             ReadNic(config.List($"net{index}", "model"), pci.Nic(index));
         }
 
+        ReadDevices("usb", ForeignDevice.Usb);
+        ReadDevices("hostpci", ForeignDevice.Pci);
         _vm.Hardware = _vm.Hardware with { Bridges = pci.Bridges() };
         _vm.Replace(ForeignVm.OwnProcessor, config, "cpu");
         _vm.Replace(ForeignVm.OwnDevices, config, "vga", "serial0", "tablet", "balloon", "agent");
@@ -128,13 +131,43 @@ internal sealed class ProxmoxVm(Setting config)
             }
             else if (drive["media"] == "cdrom")
             {
-                _vm.Lose(drive, ForeignVm.EmptyDrives);
+                _vm.LoseDrive(drive, drive["file"]);
             }
             else
             {
-                _vm.Disks.Add(new ForeignDisk(FileOf(drive), Place(drive, bus, index, pci)));
+                _vm.Disks.Add(new ForeignDisk(FileOf(drive), Place(drive, bus, index, pci)) { MayBoot = order.Contains(drive.Name) });
                 _vm.Replace(ForeignVm.OwnTuning, drive, "cache", "aio", "iothread", "discard", "queues", "detect_zeroes");
             }
+        }
+
+        foreach (string first in order.OfType<string>().TakeWhile(key => !_vm.Disks.Exists(d => d.File.Key == key)))
+        {
+            if (first.StartsWith("net", StringComparison.Ordinal))
+            {
+                _vm.Lost.Add(ForeignVm.NoNetworkBoot);
+            }
+            else if (first.StartsWith("hostpci", StringComparison.Ordinal) || first.StartsWith("usb", StringComparison.Ordinal))
+            {
+                _vm.Cautions.Add(ForeignVm.NoDeviceBoot(first));
+            }
+        }
+    }
+
+    /// <summary>A mapping is defined outside of the configuration, and a mediated device is only a part of its card.</summary>
+    private void ReadDevices(string prefix, Func<string, string, ForeignDevice> read)
+    {
+        foreach (string key in Enumerable.Range(0, DevicesMax).Select(index => $"{prefix}{index}").Where(name => config[name] is not null))
+        {
+            Setting device = config.List(key, "host");
+            string? address = device["mapping"] is { } mapping ? $"of the mapping '{mapping}'" : device["host"];
+            if (address is null or "spice")
+            {
+                _vm.Lose(device);
+                continue;
+            }
+
+            _vm.Devices.Add(read(key, device["mdev"] is { } part ? $"{part} of {address}" : address));
+            device.Skip("usb3", "pcie");
         }
     }
 
@@ -176,6 +209,7 @@ internal sealed class ProxmoxVm(Setting config)
             MacAddress = nic["macaddr"] ?? nic[model],
             PciAddress = address,
             Vlans = nic["trunks"],
+            Link = IsOn(nic["link_down"]) ? "down" : null,
         });
         _vm.Replace(ForeignVm.OwnTuning, nic, "queues");
     }

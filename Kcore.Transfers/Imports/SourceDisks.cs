@@ -11,7 +11,7 @@ namespace Kcore.Transfers.Imports;
 /// <summary>Opens the disk files of a foreign VM for reading, with the rights of the user. The VM cannot start until this object is disposed.</summary>
 internal sealed class SourceDisks(TransferContext context) : IDisposable
 {
-    private const int SectorBytes = 512;
+    public const int SectorBytes = 512;
 
     /// <summary>The exit code of <c>qemu-img check</c> for a disk that only wastes space.</summary>
     private const int Leaks = 3;
@@ -67,8 +67,8 @@ internal sealed class SourceDisks(TransferContext context) : IDisposable
     private static JsonObject NodeOf(FilePart file, string format)
     {
         // A block device has no length.
-        var target = (FileInfo?)File.ResolveLinkTarget(file.Path, returnFinalTarget: true) ?? new FileInfo(file.Path);
-        var content = new JsonObject { ["driver"] = target.Length == 0 ? "host_device" : "file", ["filename"] = file.Path };
+        bool isDevice = file.Length is null && new FileInfo(SourceFiles.TargetOf(file.Path)).Length == 0;
+        var content = new JsonObject { ["driver"] = isDevice ? "host_device" : "file", ["filename"] = file.Path };
         if (file.Length is { } length)
         {
             // QEMU needs whole sectors, to which tar pads each file.

@@ -1,4 +1,5 @@
 using Kcore.Client;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Imports;
 
@@ -9,16 +10,21 @@ internal sealed class SourceFiles(string description, Appliance? appliance, Impo
 {
     private readonly HashSet<FilePart> _found = [];
 
+    /// <summary>Follows a symbolic link.</summary>
+    public static string TargetOf(string path) => File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName ?? Path.GetFullPath(path);
+
     public bool IsChosen(ForeignFile file) => choices.Files.ContainsKey(file.Key);
 
-    /// <summary>Looks where the user says, then at the path in the description, and then beside the description.</summary>
-    /// <exception cref="ProblemException">The file is missing, or was found for another disk.</exception>
+    /// <summary>Looks where the user says, or else at the path in the description and beside the description.</summary>
+    /// <exception cref="ProblemException">The file is missing, is in both places, or was found for another disk.</exception>
     public FilePart Find(ForeignFile file)
     {
-        FilePart found = choices.Files.TryGetValue(file.Key, out string? chosen) ? First(file, Path.GetFullPath(chosen))
+        FilePart found = choices.Files.TryGetValue(file.Key, out string? chosen) ? Only(file, Path.GetFullPath(chosen))
             : file.Location is not { } location ? throw Missing(file, "is encrypted, or is not in a file")
             : appliance is not null ? appliance.Find(location)
-            : First(file, location, Path.Join(Path.GetDirectoryName(description), Path.GetFileName(location)));
+            : !ForeignDevice.IsUnstable(location) ? Only(file, location, Beside(location))
+            : Path.Exists(Beside(location)) ? Only(file, Beside(location))
+            : throw Missing(file, $"was {location}, which may be another disk on this host");
         return _found.Add(found) ? found : throw Missing(file, $"has the same file as another disk: {found.Name}");
     }
 
@@ -32,13 +38,21 @@ internal sealed class SourceFiles(string description, Appliance? appliance, Impo
         }
     }
 
-    private static FilePart First(ForeignFile file, params string[] paths)
+    private static FilePart Only(ForeignFile file, params string[] paths)
     {
         string[] places = [.. paths.Where(Path.IsPathRooted).Distinct(StringComparer.Ordinal)];
-        return places.FirstOrDefault(Path.Exists) is { } path
-            ? new FilePart(path, path)
-            : throw Missing(file, $"is not at {string.Join(" or ", places)}, or you may not read it");
+        return places.Where(Path.Exists).DistinctBy(TargetOf, StringComparer.Ordinal).ToArray() switch
+        {
+            [] => throw Missing(file, $"is not at {string.Join(" or ", places)}, or you may not read it"),
+            [var path] => new FilePart(path, path),
+            var both => throw ProblemException.Invalid(
+                $"{file.Key} could be {string.Join(" or ", both)}",
+                "kctl help import vm",
+                [.. both.Select(candidate => $"--file {ShellWord.Of($"{file.Key}={candidate}")} chooses this file")]),
+        };
     }
+
+    private string Beside(string location) => Path.Join(Path.GetDirectoryName(description), Path.GetFileName(location));
 
     private static ProblemException Missing(ForeignFile file, string cause) => ProblemException.Invalid(
         $"{file.Key} {cause}", "kctl help import vm", $"--file {file.Key}=PATH names a copy of it", $"--file {file.Key}=none imports the VM without it");

@@ -7,17 +7,19 @@ using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Imports;
 
-/// <summary>A backup of Proxmox VE. It can be read only once and mixes its disks, so the node receives all of them at the same time.</summary>
+/// <summary>A backup of Proxmox VE. It is a stream that mixes its disks, so the node receives all of them at the same time.</summary>
 internal sealed class VmaSource : IImportSource
 {
     private const string Configuration = "qemu-server.conf";
 
     private readonly TransferContext _context;
     private readonly VmaReader _archive;
+    private readonly string? _path;
 
-    public VmaSource(TransferContext context, VmaReader archive, ImportChoices choices)
+    /// <param name="path">The file of the backup. Null for a pipe.</param>
+    public VmaSource(TransferContext context, VmaReader archive, ImportChoices choices, string? path)
     {
-        (_context, _archive) = (context, archive);
+        (_context, _archive, _path) = (context, archive, path);
         Vm = archive.Files.TryGetValue(Configuration, out ReadOnlyMemory<byte> text)
             ? ForeignVm.Read(Encoding.UTF8.GetString(text.Span).TrimEnd('\0'))
             : throw ProblemException.Invalid($"the backup has no {Configuration}");
@@ -29,7 +31,7 @@ internal sealed class VmaSource : IImportSource
         Vm.Lost.AddRange(
             archive.Files.Keys.Where(name => name != Configuration).Select(name => name == "qemu-server.fw" ? "the rules of the firewall" : name));
         Vm.Lost.AddRange(archive.Devices.Except(Vm.Files.Select(DeviceOf)).Select(unused => $"{unused!.Name} in the backup"));
-        choices.LeaveOut(Vm);
+        choices.ApplyTo(Vm, isInBackup: file => DeviceOf(file) is not null);
         if (Vm.Disks is [var boot, ..] && DeviceOf(boot.File) is null)
         {
             throw ProblemException.Invalid($"the backup lacks {boot.File.Key}, from which the VM boots", null, "Proxmox leaves out disks with backup=0");
@@ -49,7 +51,31 @@ internal sealed class VmaSource : IImportSource
 
     public IEnumerable<long>? DataBytes() => null;
 
-    public FirmwareState CopyTo(DiskUpload upload, SendingPace? pace)
+    /// <summary>Reads the file up to the state of the TPM.</summary>
+    public int? Inspect()
+    {
+        if (_path is null || Vm.TpmState is null || Vm.Hardware.TpmVersion == "1.2")
+        {
+            return null;
+        }
+
+        using FileStream file = File.OpenRead(_path);
+        using ImportInput input = new ImportInput(file).Unpacked();
+        var again = new VmaReader(input);
+        foreach ((VmaDevice device, _, ReadOnlyMemory<byte> data) in again.Pieces())
+        {
+            _context.Token.ThrowIfCancellationRequested();
+            _context.Report.Activity($"looking for the state of the TPM: {ByteSize.Text(again.BytesDone)}");
+            if (TpmVersionIn(device, data.Span) is { } version)
+            {
+                return version;
+            }
+        }
+
+        return null;
+    }
+
+    public FirmwareState CopyTo(DiskUpload upload, SendingPace? pace, Action<int> checkTpm)
     {
         Dictionary<VmaDevice, byte[]> volumes = [];
         byte[] VolumeOf(ForeignFile? file) =>
@@ -63,7 +89,7 @@ internal sealed class VmaSource : IImportSource
                 return;
             }
 
-            Distribute(open, volumes, pace);
+            Distribute(open, volumes, pace, checkTpm);
         }
 
         (byte[] variables, byte[] tpm) = (VolumeOf(Vm.Variables), VolumeOf(Vm.TpmState));
@@ -74,7 +100,10 @@ internal sealed class VmaSource : IImportSource
     private VmaDevice? DeviceOf(ForeignFile file) =>
         _archive.Devices.FirstOrDefault(d => d.Name == $"drive-{file.Key}" || d.Name == $"drive-{file.Key}-backup");
 
-    private void Distribute(ImmutableDictionary<VmaDevice, NbdClient> disks, Dictionary<VmaDevice, byte[]> volumes, SendingPace? pace)
+    private int? TpmVersionIn(VmaDevice device, ReadOnlySpan<byte> piece) =>
+        Vm.TpmState is { } tpm && device == DeviceOf(tpm) ? FirmwareState.TpmVersionIn(piece) : null;
+
+    private void Distribute(ImmutableDictionary<VmaDevice, NbdClient> disks, Dictionary<VmaDevice, byte[]> volumes, SendingPace? pace, Action<int> checkTpm)
     {
         long total = _archive.Devices.Sum(d => d.Bytes);
         foreach ((VmaDevice device, long at, ReadOnlyMemory<byte> data) in _archive.Pieces())
@@ -87,6 +116,10 @@ internal sealed class VmaSource : IImportSource
             else if (volumes.TryGetValue(device, out byte[]? volume))
             {
                 data.CopyTo(volume.AsMemory((int)at));
+                if (_path is null && TpmVersionIn(device, data.Span) is { } version)
+                {
+                    checkTpm(version);
+                }
             }
 
             pace?.WaitAsync(data.Length, _context.Token).GetAwaiter().GetResult();

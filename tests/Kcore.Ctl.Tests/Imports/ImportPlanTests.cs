@@ -82,6 +82,7 @@ public sealed class ImportPlanTests
     [Theory]
     [InlineData(0, "memory: 192", "memory: much", "must be a number")]
     [InlineData(0, "memory: 192", "memory 192", "line 3")]
+    [InlineData(0, "name: db", ".encoding = \"UTF-8\"\nconfig.version = \"8\"", "a .vmx file")]
     [InlineData(1, "<domain ", "<!DOCTYPE d [<!ENTITY e 'x'>]><domain ", "entities")]
     [InlineData(1, "</domain>", "", "incomplete")]
     [InlineData(1, "x86_64", "s390x", "is for s390x")]
@@ -145,7 +146,7 @@ public sealed class ImportPlanTests
     {
         var vm = ForeignVm.Read(text);
         var choices = new ImportChoices { Networks = ImportChoices.Pairs("--network", networks), TrunkNetworks = ["lan"] };
-        choices.LeaveOut(vm);
+        choices.ApplyTo(vm);
         return new ImportPlan(vm, choices, [.. vm.Disks.Select(_ => ByteSize.GiB)]);
     }
 }

@@ -13,6 +13,9 @@ internal static class ImportTargets
     public static readonly Func<FuzzTarget>[] All =
     [
         () => Description("import-proxmox", $"{Descriptions.Proxmox}machine: q35\nbios: ovmf\nefidisk0: a:b,efitype=4m\ntpmstate0: a:c\n[old]\n"),
+        () => Description("import-proxmox-devices", Descriptions.Proxmox + Descriptions.ProxmoxDevices),
+        () => Description("import-libvirt-devices", Descriptions.LibvirtWithDevices),
+        () => Target("import-tpm-version", [0, 3, 0xAB, 0x36, 0x47, 0x23, 0, 3], bytes => FirmwareState.TpmVersionIn(bytes)),
         () => Description("import-libvirt", Descriptions.Libvirt),
         () => Description("import-ovf", Descriptions.Ovf),
         Archive,
@@ -39,9 +42,10 @@ internal static class ImportTargets
     private static FuzzTarget Description(string name, string sample) => Target(name, Encoding.UTF8.GetBytes(sample), bytes =>
     {
         var vm = ForeignVm.Read(Encoding.UTF8.GetString(bytes));
+        new ImportChoices().ApplyTo(vm);
         return vm.IsAppliance && vm.Files.Any(f => f.Location?.Contains('/', StringComparison.Ordinal) == true)
             ? throw new FuzzFailureException("An appliance names a file in another directory.", bytes)
-            : new ImportPlan(vm, new ImportChoices(), [.. vm.Disks.Select(_ => ByteSize.GiB)]);
+            : new ImportPlan(vm, new ImportChoices(), [.. vm.Disks.Select(_ => ByteSize.GiB)], devices: []);
     });
 
     private static FuzzTarget Variables() => Target(

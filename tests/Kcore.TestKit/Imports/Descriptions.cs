@@ -61,4 +61,22 @@ public static class Descriptions
           </VirtualSystem>
         </Envelope>
         """;
+
+    /// <summary>Further lines for <see cref="Proxmox"/>: a USB stick, a card with all of its functions, and a whole disk.</summary>
+    public const string ProxmoxDevices = """
+        usb0: host=10c4:ea60,usb3=1
+        hostpci0: 01:00,pcie=1
+        scsi2: /dev/disk/by-id/ata-RED_1,backup=0
+
+        """;
+
+    /// <summary><see cref="Libvirt"/> with the same devices, as Unraid writes them.</summary>
+    public static string LibvirtWithDevices => Libvirt.Replace("</devices>", LibvirtDevices + "</devices>", StringComparison.Ordinal);
+
+    private static string LibvirtDevices => """
+        <hostdev mode='subsystem' type='usb' managed='no'><source><vendor id='0x10c4'/><product id='0xea60'/></source></hostdev>
+        <hostdev mode='subsystem' type='pci'><driver name='vfio'/><source><address domain='0x0000' bus='0x01' slot='0x00' function='0x0'/></source></hostdev>
+        <hostdev mode='subsystem' type='pci'><driver name='vfio'/><source><address domain='0x0000' bus='0x01' slot='0x00' function='0x1'/></source></hostdev>
+        <disk type='block' device='disk'><source dev='/dev/disk/by-id/ata-RED_1'/><target dev='hdd' bus='sata'/></disk>
+        """;
 }

@@ -41,11 +41,24 @@ function ChooseFile({ onChosen }: { onChosen: (upload: Upload) => void }) {
 }
 
 function Consequences({ of }: { of: Summary }) {
-  const lists = [{ title: "Lost", lines: of.lost }, { title: "Changed", lines: of.changed }, { title: "Kept", lines: of.kept }];
+  const noticeable = of.lost.length - (of.harmlessLosses ?? 0), advice = of.beforeStart ?? [];
+  const lists = [
+    { title: "Lost", lines: of.lost.slice(0, noticeable), isOpen: true },
+    ...of.harmlessLosses ? [{ title: "Minor settings that are lost", lines: of.lost.slice(noticeable), isOpen: false }] : [],
+    { title: "Changed", lines: of.changed, isOpen: true }, { title: "Kept", lines: of.kept, isOpen: false },
+  ];
   return (
     <div class="consequences" id="consequences">
-      {lists.map(({ title, lines }) => (
-        <details key={title} open={title !== "Kept"}>
+      {advice.length > 0 && (
+        <details open>
+          <summary>Before you start it</summary>
+          <ul class="bullets">
+            {advice.map(({ text, commands }) => <li key={text}>{text}{commands.map(line => <div key={line}><Command text={line} /></div>)}</li>)}
+          </ul>
+        </details>
+      )}
+      {lists.map(({ title, lines, isOpen }) => (
+        <details key={title} open={isOpen}>
           <summary>{title}: {lines.length || "nothing"}</summary>
           <ul class="bullets">{lines.map(line => <li key={line}>{line}</li>)}</ul>
         </details>
@@ -54,11 +67,12 @@ function Consequences({ of }: { of: Summary }) {
   );
 }
 
-/** Prefers the network with the old name, and then the LAN, in which the address of the guest stays valid. A VM has one NIC on each network. */
+/** Prefers the network with the old name, and then the LAN, in which the address of the guest stays valid. NICs that shared a network stay together. */
 function suggestNetworks(nics: Summary["nics"]) {
   const all = networkChoices().sort((a, b) => Number(b.type === "bridge") - Number(a.type === "bridge")).map(choice => choice.value);
-  const free = new Set(all), same = nics.map(nic => free.delete(nic.network) ? nic.network : undefined), others = [...free];
-  return same.map(network => network ?? others.shift() ?? NONE);
+  const old = [...new Set(nics.map(nic => nic.network))], others = all.filter(network => !old.includes(network));
+  const chosen = new Map(old.map(network => [network, all.includes(network) ? network : others.shift()]));
+  return nics.map(nic => chosen.get(nic.network) ?? NONE);
 }
 
 /** Repeats the dry run when the request changes. A refused one still has the summary. `refusal` belongs to the present request. */

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Security.Cryptography;
 using Kcore.Contracts;
 using Kcore.Daemon.Tests.Dataplane;
@@ -96,6 +97,67 @@ public sealed class ImportCommandTests
         await bench.IsAsync("db", "Running");
     }
 
+    [SkippableFact]
+    public async Task A_compressed_appliance_with_a_compressed_disk_can_be_imported_twice_and_the_dry_run_knows_its_MAC()
+    {
+        await using VmBench bench = await StartWithDisksAsync();
+        KernelLab.Run("qemu-img", $"convert -O vmdk -o subformat=streamOptimized {bench.PathOf("boot.raw")} {bench.PathOf("boot.vmdk")}");
+        KernelLab.Run("gzip", bench.PathOf("data.raw"));
+        await File.WriteAllTextAsync(
+            bench.PathOf("db.ovf"), Descriptions.Ovf.Replace("'data.vmdk'", "'data.raw.gz' o:compression='gzip'", StringComparison.Ordinal));
+        KernelLab.Run("tar", $"--remove-files -czf {bench.PathOf("db.ova.gz")} -C {bench.PathOf("")} db.ovf data.raw.gz boot.vmdk");
+        await File.WriteAllBytesAsync(bench.PathOf("cut.ova.gz"), (await File.ReadAllBytesAsync(bench.PathOf("db.ova.gz")))[..^9]);
+
+        await RefusesAsync(bench, "cut.ova.gz", "damaged or incomplete");
+        await ImportsAsync(bench, "db.ova.gz");
+
+        string again = $"import vm {bench.PathOf("db.ova.gz")} --network {VmBench.Network} --as other";
+        Assert.Contains(Descriptions.Mac, (await bench.TryAsync($"{again} --dry-run")).Stderr, StringComparison.Ordinal);
+        KctlResult second = await bench.RunAsync($"{again} --mac new");
+        Assert.Contains("minor settings: 1,", second.Stdout, StringComparison.Ordinal);
+        Assert.EndsWith("kctl set vm other --allow-spoofing\n", second.Stdout, StringComparison.Ordinal);
+        Assert.NotEqual((await bench.DescribeAsync("db")).Uuid, (await bench.DescribeAsync("other")).Uuid, StringComparer.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task A_file_is_shown_with_its_path_and_an_uncertain_one_is_refused()
+    {
+        await using VmBench bench = await StartWithDisksAsync();
+        string other = Path.Join(Directory.CreateDirectory(bench.PathOf("images")).FullName, "boot.raw"), copy = bench.PathOf("boot.raw");
+        await File.WriteAllBytesAsync(other, Data);
+        const string Rest = "name: db\nnet0: virtio,bridge=br0\nnet1: virtio,bridge=br0\nusb0: host=ffff:fffe\n";
+        await File.WriteAllTextAsync(bench.PathOf("both.conf"), $"{Rest}virtio0: {other}");
+        await File.WriteAllTextAsync(bench.PathOf("device.conf"), $"{Rest}virtio0: /dev/sdzz");
+
+        await RefusesAsync(bench, "both.conf", $"virtio0 could be {other} or {copy}");
+        await RefusesAsync(bench, "device.conf", "may be another disk on this host");
+        KctlResult chosen = await bench.RunAsync($"{Import(bench, "both.conf")} --file virtio0={copy}");
+
+        Assert.Contains($", from {copy}", chosen.Stdout, StringComparison.Ordinal);
+        Assert.Contains("kctl attach device db ffff:fffe", chosen.Stdout, StringComparison.Ordinal);
+        Assert.Equal(2, (await bench.DescribeAsync("db")).Spec!.Nics!.Value.Length);
+    }
+
+    [SkippableFact]
+    public async Task A_TPM_state_of_a_newer_version_is_refused_by_the_dry_run_and_in_a_pipe()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        Skip.IfNot(File.Exists("/usr/bin/swtpm"), "needs swtpm");
+        byte[] tpm = FirmwareState.TpmVolumeOf([2, 1, 0, 10, 0, 0, 0, 0, 0, 18, 0, 9, 0xAB, 0x36, 0x47, 0x23, 0, 9]);
+        byte[] archive = VmaWriter.Of(
+            $"{Descriptions.Proxmox}tpmstate0: a:c,version=v2.0", seed: 1, ("drive-scsi1", Boot), ("drive-tpmstate0-backup", [.. tpm, .. new byte[8192]]));
+        await File.WriteAllBytesAsync(bench.PathOf("db.vma"), archive);
+        KernelLab.Run("mkfifo", bench.PathOf("pipe"));
+
+        Assert.Contains("TPM", (await bench.TryAsync($"{Import(bench, "db.vma")} --dry-run")).Stderr, StringComparison.Ordinal);
+        using var writer = Process.Start("cp", [bench.PathOf("db.vma"), bench.PathOf("pipe")]);
+        KctlResult piped = await bench.TryAsync(Import(bench, "pipe"));
+        writer.Kill();
+
+        Assert.Contains("TPM", piped.Stderr, StringComparison.Ordinal);
+        Assert.Empty(await bench.DisksAsync(vm: null));
+    }
+
     private static async Task<VmBench> StartWithDisksAsync()
     {
         VmBench bench = await VmBench.StartAsync();
@@ -120,7 +182,8 @@ public sealed class ImportCommandTests
         Assert.Equal(["set network private --dhcp"], AddressWarningTests.Advice(await bench.RunAsync(Import(bench, file))));
 
         VmDetail vm = await bench.DescribeAsync("db");
-        Assert.Equal(("Stopped", Descriptions.Uuid, "10.213.77.40"), (vm.Summary.State, vm.Uuid, vm.Summary.Address));
+        Assert.Equal(("Stopped", "10.213.77.40"), (vm.Summary.State, vm.Summary.Address));
+        Assert.Equal(!file.Contains(".ova", StringComparison.Ordinal), vm.Uuid == Descriptions.Uuid);
         Assert.Equal(Descriptions.Mac, vm.Spec!.Nics!.Value[0].MacAddress);
         Assert.Equal([SHA256.HashData(Boot), SHA256.HashData(Data)], (await bench.DisksAsync("db")).Select(d => SHA256.HashData(File.ReadAllBytes(d.Path))));
     }

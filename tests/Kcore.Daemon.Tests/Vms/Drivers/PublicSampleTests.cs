@@ -5,6 +5,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
+using Kcore.TestKit.Imports;
 using Kcore.Transfers.Imports;
 using Xunit.Abstractions;
 
@@ -42,7 +43,15 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
         static bool Has(string path, string text) => File.ReadAllText(path).Contains(text, StringComparison.Ordinal);
 
         // Proxmox starts a template only for backups, with other hardware. The machine type "virt" is for ARM.
-        string[] recordings = [.. Files("*.conf.cmd").Where(path => !Has(Path.ChangeExtension(path, null), "template: 1") && !Has(path, "type=virt"))];
+        // The firmware of Proxmox boots from more controllers than that of Debian.
+        string[] recordings =
+        [
+            .. from path in Files("*.conf.cmd")
+               let config = Path.ChangeExtension(path, null)
+               where !Has(config, "template: 1") && !Has(path, "type=virt")
+               where DiskControllers.Choose(ForeignVm.Read(AddedDisk + File.ReadAllText(config))).TrueForAll(disk => disk.Replaces is null)
+               select path,
+        ];
         int devices = 0;
         Assert.All(recordings, path =>
         {
@@ -68,6 +77,17 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
         Assert.Equal(new VmaDevice("drive-scsi0", 10 * ByteSize.GiB), Assert.Single(archive.Devices));
         Assert.StartsWith("the backup is incomplete", refusal, StringComparison.Ordinal);
         Assert.Equal(0, input.Fill(new byte[1]));
+    }
+
+    [Theory]
+    [InlineData("<Machine/>", "bus=pcie.0,addr=03")]
+    [InlineData("<OperatingSystemSection osType='winXPProGuest'/>", "bus=pci.0,addr=12")]
+    public void The_node_accepts_the_places_in_an_appliance(string section, string place)
+    {
+        string text = Descriptions.Ovf.Replace("VirtualSCSI", "lsilogic", StringComparison.Ordinal)
+            .Replace("</VirtualSystem>", $"{section}</VirtualSystem>", StringComparison.Ordinal);
+
+        Assert.Contains(place, Assert.Single(DevicesFor(text), d => d.StartsWith("vmxnet3", StringComparison.Ordinal)), StringComparison.Ordinal);
     }
 
     private static string[] Files(string pattern)
