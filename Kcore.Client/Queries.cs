@@ -17,9 +17,13 @@ public sealed record DryRun
     /// <summary>The data on each of these disks. Null if it is not known yet.</summary>
     public ImmutableArray<long>? PlannedBytes { get; init; }
 
+    /// <summary>With <see cref="PlannedDisk"/>: the VM must get the MAC and IP addresses of the request, so the node checks them too.</summary>
+    public bool PlannedAddresses { get; init; }
+
     internal string AddTo(string path) => PlannedNetworks
         .Aggregate(path.With("dryRun", true).With("update", Update), (query, network) => query.With("plannedNetwork", network))
         .With("plannedDisk", PlannedDisk)
+        .With("plannedAddresses", PlannedAddresses)
         .With("plannedBytes", PlannedBytes is { } bytes ? string.Join(',', bytes) : null);
 }
 

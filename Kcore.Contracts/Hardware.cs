@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace Kcore.Contracts;
 
 /// <summary>
-/// The x86 hardware that a guest had on another hypervisor. A VM with it gets no cloud-init seed. It cannot change, except for the version of
-/// <see cref="Machine"/>. The models and addresses of NICs are in <see cref="VmNicRequest"/>. The names of all properties in this file are stored.
+/// The x86 hardware that a guest had on another hypervisor. A VM with it gets no cloud-init seed. Only its disks, its TPM and the version of
+/// <see cref="Machine"/> can change. The models and addresses of NICs are in <see cref="VmNicRequest"/>. The names of all properties in this file are stored.
 /// </summary>
 /// <remarks>
 /// A PCI address is the path from the root bus, with a hexadecimal slot and a function in each step. <c>12.0</c> is slot 18 of the root bus, and
@@ -46,6 +46,9 @@ public sealed record VmHardware
 
     /// <summary>At most 17. The boot disk, <c>disk0</c>, is required. A data disk without an entry is a virtio disk, as in other VMs.</summary>
     public ImmutableArray<DiskHardware>? Disks { get; init; }
+
+    /// <summary>The disk that the firmware tries before all others. Null means <c>disk0</c>.</summary>
+    public string? BootDisk { get; init; }
 }
 
 /// <summary>The texts of SMBIOS type 1. Each is one line of at most 255 characters.</summary>

@@ -19,7 +19,7 @@ public sealed record CreateVmRequest
     /// <summary>Number of virtual processors. Null means 2.</summary>
     public int? Cpu { get; init; }
 
-    /// <summary>The processor with KVM: <c>host</c>, a model of QEMU, or <c>common</c> for the best model of all nodes. Null means <c>common</c>.</summary>
+    /// <summary>The processor with KVM: <c>host</c>, a model of QEMU, or <c>common</c> for the features of all nodes. Null means <c>common</c>.</summary>
     public string? CpuType { get; init; }
 
     /// <summary>Memory of the VM in bytes. Null means 2 GiB.</summary>
@@ -33,7 +33,7 @@ public sealed record CreateVmRequest
     [JsonConverter(typeof(ByteSizeConverter))]
     public long? StorageSizeBytes { get; init; }
 
-    /// <summary>At most 8 NICs, each on a different network. Null means one NIC on the network <c>default</c>.</summary>
+    /// <summary>At most 8 NICs. Several can be on one network. Null means one NIC on the network <c>default</c>.</summary>
     public ImmutableArray<VmNicRequest>? Nics { get; init; }
 
     /// <summary>
@@ -97,7 +97,7 @@ public sealed record CreateVmRequest
     /// <summary>How long a start waits for <see cref="After"/>, 1 to 3600. Null means 300 for a new VM.</summary>
     public int? AfterTimeoutSeconds { get; init; }
 
-    /// <summary><c>cloud-hypervisor</c> or <c>qemu</c>. If null, the node chooses.</summary>
+    /// <summary><c>cloud-hypervisor</c> or <c>qemu</c>. Null means <c>qemu</c>.</summary>
     public string? Hypervisor { get; init; }
 
     /// <summary>Whether another node keeps a copy of all disks, and starts the VM if its node fails. Null means no, unless <see cref="CopyOn"/> is given.</summary>
@@ -223,10 +223,28 @@ public sealed record SetVmRequest
     public string? Vlans { get; init; }
 
     /// <summary>
-    /// The network of the NIC for <see cref="AllowSpoofing"/> and <see cref="Vlans"/>. Null means all NICs, and for a list of VLANs the only NIC that can have
-    /// some.
+    /// The network or the MAC address of the NIC for <see cref="AllowSpoofing"/>, <see cref="Vlans"/>, <see cref="Link"/> and <see cref="NicModel"/>. Null
+    /// means all NICs, and for a list of VLANs the only NIC that can have some.
     /// </summary>
     public string? Network { get; init; }
+
+    /// <summary>Sets <see cref="VmNicRequest.Link"/>. It takes effect at once.</summary>
+    public string? Link { get; init; }
+
+    /// <summary>Sets <see cref="VmNicRequest.Model"/>. Only for a stopped VM with <see cref="CreateVmRequest.Hardware"/>, as are the next four.</summary>
+    public string? NicModel { get; init; }
+
+    /// <summary>Sets <see cref="DiskHardware.Controller"/>. The node chooses a free place for the disk.</summary>
+    public string? Controller { get; init; }
+
+    /// <summary>The disk for <see cref="Controller"/>. Null means the boot disk.</summary>
+    public string? ForDisk { get; init; }
+
+    /// <summary>Sets <see cref="VmHardware.BootDisk"/>.</summary>
+    public string? BootDisk { get; init; }
+
+    /// <summary><c>none</c>, <c>tis</c> or <c>crb</c>, which keep the state of the TPM, or <c>new</c>, which sets it aside.</summary>
+    public string? Tpm { get; init; }
 
     /// <inheritdoc cref="CreateVmRequest.Protect"/>
     public bool? Protect { get; init; }

@@ -69,6 +69,9 @@ public sealed record VmDetail
     /// <summary>The processor from the next start on: <c>host</c> or a model of QEMU. Null if it is emulated, and from older nodes.</summary>
     public string? CpuType { get; init; }
 
+    /// <summary>The x86-64 level, such as <c>x86-64-v3</c>, if the VM gets the shared features of the nodes on top of <see cref="CpuType"/>.</summary>
+    public string? CpuLevel { get; init; }
+
     /// <summary>Number of automatic restarts after an unexpected end. The count begins again when a user starts the VM.</summary>
     public required int Restarts { get; init; }
 
@@ -138,6 +141,12 @@ public sealed record VmCopyInfo(string? Node, bool IsComplete, string? Reason)
 /// <param name="Assignment">How the guest gets its address: <c>dhcp</c>, or from cloud-init: <c>static</c> on an overlay, <c>fixed</c> in a LAN.</param>
 public sealed record VmNicInfo(string Network, string Mac, string? Address, string Device, string Assignment, string State, string? Reason)
 {
+    /// <summary>The name of the NIC if it differs from that of the VM, because the VM got it as a further NIC on this network.</summary>
+    public string? Name { get; init; }
+
+    /// <summary><c>down</c> if the cable is unplugged. Otherwise null.</summary>
+    public string? Link { get; init; }
+
     /// <summary>True if the guest may send with other addresses. Otherwise null.</summary>
     public bool? AllowSpoofing { get; init; }
 

@@ -29,7 +29,11 @@ internal static class NicCommands
         var netns = new Option<string?>("--netns") { Description = "create the interface in this network namespace: name, path or process ID. Without it, a TAP device is created", HelpName = "NETNS" };
         var ifname = new Option<string?>("--ifname") { Description = "name of the interface in the namespace (default eth0)", HelpName = "NAME" };
         var ip = new Option<string?>("--ip") { Description = "address (default: the next free one)", HelpName = "IPV4" };
-        var mac = new Option<string?>("--mac") { Description = "MAC (default: derived from the name)", HelpName = "MAC" };
+        var mac = new Option<string?>("--mac")
+        {
+            Description = "MAC (default: derived from the name). With --vm, a new MAC adds a further NIC on a network",
+            HelpName = "MAC",
+        };
         var target = new Option<string?>("--target-node") { Description = "the node of the guest (default: this one)", HelpName = "NODE" };
         var spoofing = new Option<bool>("--allow-spoofing") { Description = "allow the guest to use other MAC and IP addresses" };
         Option<string[]> vlans = TrunkCommands.Vlans();

@@ -7,7 +7,7 @@ internal sealed class StartOptions
 {
     public Option<string?> CpuType { get; } = new("--cpu-type")
     {
-        Description = "common: the best model that all nodes can run, as for new VMs; host: all features of this node; or a model such as Haswell-v4",
+        Description = "common: the features that all nodes share, as for new VMs; host: all features of this node; or a model such as Haswell-v4",
         HelpName = "TYPE",
     };
 

@@ -69,9 +69,11 @@ internal static class VmCommands
         Option<string[]> vlans = TrunkCommands.Vlans(", at once. none removes all");
         var network = new Option<string?>("--network")
         {
-            Description = "change --allow-spoofing or --vlans only for the NIC on this network",
+            Description = "change --allow-spoofing, --vlans, --link or --nic-model only for the NIC on this network, or with this MAC",
             HelpName = "NETWORK",
         };
+        var link = new Option<string?>("--link") { Description = "down unplugs the cable of the NICs at once, and up plugs it in", HelpName = "STATE" };
+        var hardware = new HardwareOptions();
         Option<string?> description = NoteOptions.Description();
         Option<string[]> labels = NoteOptions.Labels(), removals = NoteOptions.Removals();
         var keys = new Option<string[]>("--ssh-key")
@@ -82,7 +84,7 @@ internal static class VmCommands
         Option<string?> password = PasswordOption.Create("password of the default user, for the console, from the next start; '' removes it");
         var command = new CommandWithExamples(
             "vm",
-            "Change the size, description, labels, SSH keys, password, high availability, CD drives or permitted addresses of a VM.",
+            "Change the size, description, labels, SSH keys, password, high availability, CD drives, NICs or hardware of a VM.",
             "kctl set vm web-01 --cpus 4 --memory 8G",
             "kctl set vm db-01 --disk 80G --protect --label env=prod",
             "kctl set vm web-01 --ssh-key ~/.ssh/id_ed25519.pub")
@@ -92,7 +94,8 @@ internal static class VmCommands
         command.AddGroup("Size", cpus, memory, disk);
         command.AddGroup("Description and login", description, labels, removals, keys, password);
         command.AddGroup("High availability and start", protect, copyOn, restart, start.After, start.AfterTimeout);
-        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, start.CpuType, spoofing, vlans, network);
+        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, start.CpuType, spoofing, vlans, link, network);
+        command.AddGroup("Hardware of a stopped imported VM", [.. hardware.All]);
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
@@ -109,7 +112,7 @@ internal static class VmCommands
                 throw CommandFailure.Invalid($"the key of a label cannot end with '-': {dashed}", $"kctl set vm {vm} --remove-label {dashed[..^1]}");
             }
 
-            var request = new SetVmRequest
+            SetVmRequest request = hardware.Read(parsed) with
             {
                 Description = parsed.GetValue(description),
                 Labels = added,
@@ -130,13 +133,15 @@ internal static class VmCommands
                 CopyOn = parsed.GetValue(copyOn),
                 AllowSpoofing = parsed.GetValue(spoofing),
                 Vlans = TrunkCommands.Read(parsed, vlans),
+                Link = parsed.GetValue(link),
                 Network = parsed.GetValue(network),
             };
             if (request == new SetVmRequest())
             {
                 throw CommandFailure.Invalid(
                     "nothing to change was given: --cpus, --memory, --disk, --description, --label, --remove-label, --ssh-key, --password, --restart, "
-                        + "--after, --cpu-type, --machine, --iso, --eject, --boot, --protect, --copy-on, --allow-spoofing or --vlans",
+                        + "--after, --cpu-type, --machine, --iso, --eject, --boot, --protect, --copy-on, --allow-spoofing, --vlans, --link, "
+                        + "--controller, --boot-disk, --nic-model or --tpm",
                     $"kctl set vm {vm} --memory 4G");
             }
 

@@ -15,7 +15,7 @@ internal static class HardwareText
 
         string tpm = hardware.Tpm is null ? "" : $", TPM {hardware.TpmVersion ?? "2.0"} ({hardware.Tpm})";
         string?[] attached = [NbdClient.BootDisk, .. (spec.Disks ?? []).Select(d => d.Name)];
-        labels.Add("Hardware", $"imported, {hardware.Machine}{tpm}, no cloud-init seed").Indent(
+        labels.Add("Hardware", $"imported, {hardware.Machine}{tpm}{Part(", boots from disk", hardware.BootDisk)}, no cloud-init seed").Indent(
         [
             .. (hardware.Disks ?? []).Where(d => attached.Contains(d.Name, StringComparer.Ordinal)).Select(Line),
             .. (spec.Nics ?? []).Select(nic => $"NIC on {nic.Network}: {nic.Model}{Part(" at", nic.PciAddress)}"),

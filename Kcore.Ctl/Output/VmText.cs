@@ -136,7 +136,7 @@ internal static class VmText
 
         if (vm.CpuType is { } type)
         {
-            labels.Add("CPU type", type);
+            labels.Add("CPU type", vm.CpuLevel is { } level ? $"{type} with shared features ({level})" : type);
         }
 
         if (vm.Uuid is { } uuid)
@@ -229,6 +229,8 @@ internal static class VmText
 
     private static string Line(VmNicInfo nic) =>
         $"{nic.Network}  {nic.Address ?? "-"}{(nic.Ipv6Address is null ? "" : $"  {nic.Ipv6Address}")}  {nic.Mac}  {nic.Device}  "
+        + (nic.Name is null ? "" : $"named {nic.Name}  ")
+        + (nic.Link is null ? "" : $"link {nic.Link}  ")
         + (nic.Vlans is null ? "" : $"VLANs {nic.Vlans}  ")
         + $"{(nic.AllowSpoofing == true ? "spoofing allowed  " : "")}{nic.State}{(nic.Reason is null ? "" : $": {nic.Reason}")}";
 

@@ -50,16 +50,16 @@ internal sealed class MoveService(
         }
     }
 
-    /// <summary>Prepares the NICs of a running guest. All have the same name, each on another network.</summary>
+    /// <summary>Prepares the NICs of a running guest.</summary>
     /// <param name="force">Whether the present node may be silent.</param>
-    /// <returns>Their moves, in the order of the networks.</returns>
+    /// <returns>Their moves, in the same order.</returns>
     /// <exception cref="RefusedException">A NIC cannot move. Those before it stay prepared.</exception>
-    public async Task<ImmutableArray<MoveId>> PrepareAsync(string nic, IEnumerable<string> networks, NodeId to, bool force, CancellationToken token)
+    public async Task<ImmutableArray<MoveId>> PrepareAsync(IEnumerable<(string Name, string Network)> wanted, NodeId to, bool force, CancellationToken token)
     {
-        string[] all = [.. networks];
+        (string Name, string Network)[] all = [.. wanted];
         MoveCheck.CheckLevel(all.Length, catalog.Current.Current);
         var moves = ImmutableArray.CreateBuilder<MoveId>(all.Length);
-        foreach (string network in all)
+        foreach ((string nic, string network) in all)
         {
             moves.Add((await PrepareAsync(MoveCheck.Find(nic, network, catalog.Current.Current, self.Id), to, (null, null), force, token)).Move);
         }

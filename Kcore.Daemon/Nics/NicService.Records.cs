@@ -145,7 +145,7 @@ internal sealed partial class NicService
         ?? set.Owning(mac).FirstOrDefault(r => !r.Releasing && r.Network == network.Uid)?.Name;
 
     /// <exception cref="RefusedException">The request differs from the reservation of the NIC.</exception>
-    private static void CheckReserved(NicRequest request, LeaseFact? reserved, Network network)
+    public static void CheckReserved(NicRequest request, LeaseFact? reserved, Network network)
     {
         if (reserved is not null && !((request.Mac ?? reserved.Mac).Equals(reserved.Mac) && (request.Address ?? reserved.Address).Equals(reserved.Address)))
         {

@@ -65,10 +65,10 @@ internal sealed class ReferenceRules(VmRecord vm, string newName, NodeId self, C
     private IEnumerable<(string Network, PublishRule Rule)> Ports =>
         from network in OwnNetworks
         from rule in PortChecks.Named(network.Spec, now).Ports.Rules
-        where rule.Nic == vm.Name
+        where GuestPattern.IsNicOf(rule.Nic, vm.Name)
         select (network.Name, rule);
 
-    private string Renamed(PublishRule rule) => (rule with { Nic = newName }).ToString();
+    private string Renamed(PublishRule rule) => (rule with { Nic = newName + rule.Nic![vm.Name.Length..] }).ToString();
 
     private ImmutableArray<string> MembersOf(Group group)
     {

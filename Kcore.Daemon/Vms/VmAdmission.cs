@@ -39,21 +39,21 @@ internal sealed class VmAdmission(
         CheckName(request.Name);
         foreach (VmNic nic in request.Nics)
         {
-            CheckNic(request.Name, nic.Network, "created");
+            CheckNic(request.Name, nic, "created");
         }
 
         CheckPermissions(request.Name, request.Nics, []);
     }
 
     /// <summary>
-    /// Refuses VLANs that a NIC cannot have. Refuses a new permission to spoof while the cluster has an older node, which would drop it from the record of
-    /// the VM.
+    /// Refuses VLANs that a NIC cannot have. Refuses a new permission to spoof, a further NIC on a network and a link that is down while the cluster has an
+    /// older node, which would drop them from the record of the VM.
     /// </summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckPermissions(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present)
     {
         VmTrunks.Check(vm, wanted, present, self.Id, catalog.Current.Current);
-        if (wanted.Any(nic => nic.AllowSpoofing && !present.Any(n => n.AllowSpoofing && n.Network == nic.Network))
+        if (wanted.Any(nic => nic.AllowSpoofing && !present.Any(n => n.AllowSpoofing && n.Key == nic.Key))
             && OlderNodes.Below(VmNic.SpoofingLevel, catalog.Current.Current) is { } older)
         {
             throw new RefusedException(
@@ -62,6 +62,11 @@ internal sealed class VmAdmission(
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
                 "kctl get nodes -o wide");
         }
+
+        string? added = wanted.Any(nic => nic.Number > 0 && present.All(n => n.Key != nic.Key)) ? "several NICs on one network"
+            : wanted.Any(nic => nic.IsLinkDown == true && !present.Any(n => n.IsLinkDown == true && n.Key == nic.Key)) ? "a link that is down"
+            : null;
+        CheckKnown(vm, added, VmRecord.WiringLevel);
     }
 
     /// <summary>Refuses what an older node of the cluster would drop from the record of the VM when the VM moves there.</summary>
@@ -70,7 +75,8 @@ internal sealed class VmAdmission(
     public void CheckVersions(VmRecord wanted, VmRecord? present)
     {
         // The highest level comes first.
-        (string? added, int level) = wanted.After is not null && wanted.After != present?.After ? ("a start order", StartOrder.Level)
+        (string? added, int level) = wanted.Hardware?.BootDisk is { } boot && boot != present?.Hardware?.BootDisk ? ("another boot disk", VmRecord.WiringLevel)
+            : wanted.After is not null && wanted.After != present?.After ? ("a start order", StartOrder.Level)
             : wanted.Processor is { Model: not VmProcessor.OfHost } && wanted.Processor != present?.Processor ? ("a CPU type", VmProcessor.Level)
             : wanted.Hardware is not null && present is null ? ("imported hardware", VmRecord.HardwareLevel)
             : wanted.Description is not null && wanted.Description != present?.Description ? ("a description", VmRecord.LabelsLevel)
@@ -78,11 +84,17 @@ internal sealed class VmAdmission(
             : wanted.SshKeysRevision > (present?.SshKeysRevision ?? 0) ? ("other SSH keys", VmRecord.LabelsLevel)
             : wanted.PasswordHash != present?.PasswordHash ? ("a password", VmRecord.LabelsLevel)
             : (null, 0);
+        CheckKnown(wanted.Name, added, level);
+    }
+
+    /// <param name="added">What the VM would get. Null if nothing needs the level.</param>
+    private void CheckKnown(string vm, string? added, int level)
+    {
         if (added is not null && OlderNodes.Below(level, catalog.Current.Current) is { } older)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"VM '{wanted.Name}' cannot get {added}, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
+                $"VM '{vm}' cannot get {added}, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
                 "kctl get nodes -o wide");
         }
@@ -122,7 +134,7 @@ internal sealed class VmAdmission(
 
         foreach (VmNic nic in vm.Nics)
         {
-            CheckNic(name, nic.Network, "renamed");
+            CheckNic(name, nic, "renamed");
         }
     }
 
@@ -148,9 +160,10 @@ internal sealed class VmAdmission(
 
     /// <summary>Checks a network for an existing VM.</summary>
     /// <exception cref="RefusedException">The VM cannot have a NIC on this network.</exception>
-    public void CheckNic(VmRecord vm, string network)
+    public void CheckNic(VmRecord vm, VmNic nic)
     {
-        CheckNic(vm.Name, network, "changed");
+        string network = nic.Network;
+        CheckNic(vm.Name, nic, "changed");
         if (vm.Protection is not { } protection)
         {
             return;
@@ -190,17 +203,26 @@ internal sealed class VmAdmission(
     }
 
     /// <param name="verb">As for <see cref="VmNics.NoAddress"/>.</param>
-    private void CheckNic(string vm, string networkName, string verb)
+    private void CheckNic(string vm, VmNic nic, string verb)
     {
+        string name = nic.NameIn(vm);
+        if (name.Length > ObjectName.MaxLength)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument,
+                $"the name of VM '{vm}' is too long for several NICs on one network",
+                [$"it can have {ObjectName.MaxLength - (name.Length - vm.Length)} characters"]);
+        }
+
         CatalogSnapshot now = catalog.Current.Current;
-        Network network = now.View.Find(networkName, self.Id);
-        if (now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Fact.Name == vm) is { } taken)
+        Network network = now.View.Find(nic.Network, self.Id);
+        if (now.View.NicsOf(network.Uid).FirstOrDefault(n => n.Fact.Name == name) is { } taken)
         {
             throw new RefusedException(
                 ErrorCode.AlreadyExists,
-                $"network '{network.Name}' has a NIC '{vm}' already, on node {now.NameOf(taken.Node)}",
+                $"network '{network.Name}' has a NIC '{name}' already, on node {now.NameOf(taken.Node)}",
                 ["another name for the VM is possible"],
-                $"kctl detach nic {vm} --network {network.Name}");
+                $"kctl detach nic {name} --network {network.Name}");
         }
 
         if (network.IsOverlay && network.Spec.EmergencyReserve == 0 && !quorum.Current.HasQuorum)
@@ -210,22 +232,26 @@ internal sealed class VmAdmission(
     }
 
     /// <summary>Refuses to change a NIC that belongs to a VM, because such NICs are changed through the VM.</summary>
-    /// <param name="next">The command to use. Null for the verbs <c>detach</c> and <c>move</c>.</param>
+    /// <param name="option">The option of <c>kctl set vm</c> to use. Null for the verbs <c>detach</c> and <c>move</c>.</param>
     /// <exception cref="RefusedException">FailedPrecondition. The error names the command to use.</exception>
-    public void CheckFree(string network, string nic, string verb, string? next = null)
+    public void CheckFree(string network, string nic, string verb, string? option = null)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        bool IsOfVm(HostedVm vm) => vm.Fact.Name == nic && now.View.Nics.Any(
-            n => n.Node == vm.Node && vm.Fact.Attachments.Contains(n.Fact.AttachmentId) && now.View.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == network);
-        VmRecord? own = table.Current.Current.Find(nic);
-        if (own is not null ? own.Phase != VmPhase.Deleting && own.Nics.Any(n => n.Network == network) : now.View.Vms.Any(IsOfVm))
+        bool IsOfVm(HostedVm vm) => GuestPattern.IsNicOf(nic, vm.Fact.Name) && now.View.Nics.Any(n => n.Node == vm.Node && n.Fact.Name == nic
+            && vm.Fact.Attachments.Contains(n.Fact.AttachmentId) && now.View.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == network);
+        VmRecord? own = table.Current.Current.Find(nic) ?? table.Current.Current.Find(GuestPattern.OwnerOf(nic).ToString());
+        VmNic? recorded = own?.Nics.FirstOrDefault(n => n.Network == network && n.NameIn(own.Name) == nic);
+        if (own is not null ? own.Phase != VmPhase.Deleting && recorded is not null : now.View.Vms.Any(IsOfVm))
         {
+            string owner = own?.Name ?? now.View.Vms.First(IsOfVm).Fact.Name;
+            string label = own is not null ? NicChoice.LabelOf(own, recorded!) : nic == owner ? network : $"{network}.{nic[^1]}";
             string? other = now.OtherNode(own is not null ? self.Id : now.View.Vms.First(IsOfVm).Node);
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"NIC '{nic}' on network '{network}' belongs to VM '{nic}'",
-                next: next ?? (verb == "detach" ? $"kctl detach nic --vm {nic} --network {network}"
-                    : other is not null ? $"kctl move vm {nic} --to {other}" : $"kctl describe vm {nic}"));
+                $"NIC '{nic}' on network '{network}' belongs to VM '{owner}'",
+                next: option is not null ? $"kctl set vm {owner} {option} --network {label}"
+                    : verb == "detach" ? $"kctl detach nic --vm {owner} --network {label}"
+                    : other is not null ? $"kctl move vm {owner} --to {other}" : $"kctl describe vm {owner}");
         }
     }
 

@@ -19,6 +19,9 @@ internal sealed record ApplyOptions
     /// <summary>The caller will send the disks, so the VM needs no image.</summary>
     public bool IsDiskPlanned { get; init; }
 
+    /// <summary>With <see cref="IsDiskPlanned"/>: the caller will not take other addresses than those of the request.</summary>
+    public bool AreAddressesPlanned { get; init; }
+
     /// <summary>The NICs on these networks cannot be checked yet.</summary>
     public ImmutableArray<string> PlannedNetworks { get; init; } = [];
 
@@ -34,6 +37,7 @@ internal sealed class VmApply(
     /// <returns>Null if this node has no such VM.</returns>
     public async Task<VmReceipt?> UpdateAsync(CreateVmRequest body, VmRequest request, ApplyOptions options, CancellationToken token)
     {
+        request = nics.Numbered(request);
         if (await settings.UpdateAsync(body, request, options.IsDryRun, token) is not { } compared)
         {
             return null;
@@ -60,7 +64,7 @@ internal sealed class VmApply(
             disks.CheckSpace(request, options.PlannedBytes);
         }
 
-        await prechecks.CheckNewAsync(body, request, options.IsDryRun, options.IsDiskPlanned, token);
+        await prechecks.CheckNewAsync(body, request, options, token);
         using IDisposable onBehalf = events.Actors.Begin(EventActors.Current, request.Name, options.IsDryRun ? [] : ["VmCreated", "VmStarted"]);
         await vms.CreateAsync(request, options.IsDryRun, report, token);
     }

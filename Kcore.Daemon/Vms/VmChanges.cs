@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -24,6 +23,7 @@ internal sealed class VmChanges(
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(15);
 
     /// <summary>Changes an existing VM to match a request, for manifests.</summary>
+    /// <param name="request">As from <see cref="VmNicService.Numbered"/>.</param>
     /// <returns>Null if the VM does not exist.</returns>
     public async Task<VmReceipt?> UpdateAsync(CreateVmRequest asked, VmRequest request, bool dryRun, CancellationToken token)
     {
@@ -43,7 +43,11 @@ internal sealed class VmChanges(
             request = request with { Hardware = hardware with { Machine = machines?.Nearest(type) } };
         }
 
-        request = request with { Nics = [.. request.Nics.Select(nic => AsRecorded(vm, nic))] };
+        if (request.Hardware?.Fixed.BootDisk is { } boot && boot != vm.Hardware?.BootDisk)
+        {
+            HardwareChanges.CheckDisk(vm with { Disks = [.. vm.Disks, .. request.Disks] }, boot);
+        }
+
         VmProcessor? processor = await ProcessorAsync(vm, asked.CpuType, token);
         StartOrder? after = StartOrders.Check(asked.After, asked.AfterTimeoutSeconds, vm.After);
         VmComparison difference = VmComparison.Of(vm, asked, request).AndStart(vm, processor, after);
@@ -70,6 +74,11 @@ internal sealed class VmChanges(
     public async Task<VmReceipt> SetAsync(string name, SetVmRequest request, PathCaller? caller, CancellationToken token)
     {
         VmRecord vm = locals.Find(name);
+        if (request.Network?.Trim() is { } selected)
+        {
+            request = request with { Network = new NicChoice(vm, nics.Of(vm)).Find(selected)?.Key ?? selected };
+        }
+
         int? cpus = VmRequest.CheckCpus(request.Cpu);
         long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: $"kctl set vm {name} --memory 2G");
         long? disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: $"kctl describe vm {name}");
@@ -82,13 +91,20 @@ internal sealed class VmChanges(
         MachineIdentity? identity = asksNewest ? admission.NewIdentity() : null;
         ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
         ImmutableArray<VmNic> trunks = VmTrunks.Requested(vm, request, catalog.Current.Current.View);
+        ImmutableArray<VmNic> links = VmRequest.CheckLink(request.Link) is { } isDown
+            ? [.. NicChoice.WithKey(vm, request.Network).Select(n => n.WithLink(isDown))]
+            : [];
+        VmHardware? hardware = HardwareChanges.Requested(vm, request);
+        string? model = request.NicModel is null ? null : HardwareRequest.CheckModel(request.NicModel, "nicModel", DeviceModels.Nics).Name;
+        ImmutableArray<VmNic> models = model is null ? [] : [.. NicChoice.WithKey(vm, request.Network).Select(n => n with { Model = model })];
         ImmutableArray<string>? keys = VmRequest.CheckNewKeys(request.SshKeys);
         string? passwordHash = request.Password is null ? null : GuestPassword.Hash(request.Password);
         VmProcessor? processor = await ProcessorAsync(vm, request.CpuType, token);
         StartOrder? after = StartOrders.Check(request.After, request.AfterTimeoutSeconds, vm.After);
         VmComparison Compare() =>
             VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing)
-                .AndVlans(vm, trunks).AndNotes(vm, request).AndLogin(vm, keys, passwordHash).AndStart(vm, processor, after);
+                .AndVlans(vm, trunks).AndNotes(vm, request).AndLogin(vm, keys, passwordHash).AndStart(vm, processor, after)
+                .AndLinks(vm, links).AndHardware(vm, hardware, models, HardwareChanges.AsksNewTpm(request));
         VmComparison difference = Compare();
         admission.CheckPermissions(name, difference.Apply(vm).Nics, vm.Nics);
         admission.CheckVersions(difference.Apply(vm), vm);
@@ -106,19 +122,37 @@ internal sealed class VmChanges(
     private async Task<VmProcessor?> ProcessorAsync(VmRecord vm, string? asked, CancellationToken token) =>
         asked is null ? vm.Processor : ProcessorChoice.Of(catalog.Current.Current).For(vm, asked, self.Name, await hypervisors.CapabilitiesAsync(token));
 
-    /// <summary>Leaves out addresses that a NIC has without having requested them. The description of a backup names them, and is no change.</summary>
-    private VmNic AsRecorded(VmRecord vm, VmNic nic) => reports.Describe(vm).Nics.FirstOrDefault(n => n.Network == nic.Network) is not { } present ? nic
-        : nic with
+    /// <summary>Refuses changes of the hardware that this node or the firmware cannot follow.</summary>
+    private async Task CheckHardwareAsync(VmRecord vm, VmComparison difference, CancellationToken token)
+    {
+        VmRecord wanted = difference.Apply(vm);
+        HardwareChanges.CheckBoots(wanted, vm);
+        if (vm.Hardware?.Tpm is null && wanted.Hardware?.Tpm is not null && (await hypervisors.CapabilitiesAsync(token)).Tpm is null)
         {
-            Mac = nic.Mac is { } mac && DerivedNames.MacText(mac) == present.Mac ? null : nic.Mac,
-            Address = nic.Address?.ToString() == present.Address?.Split('/')[0] ? null : nic.Address,
-        };
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get a TPM, because swtpm is not installed", next: "apt-get install swtpm");
+        }
+
+        CheckStopped(vm, difference);
+    }
+
+    /// <summary>A running guest must have the hardware of its record, because a live migration and a hot-plug rely on it.</summary>
+    private void CheckStopped(VmRecord vm, VmComparison difference)
+    {
+        if (difference.Changed.Any(field => field is HardwareChanges.Field or HardwareChanges.NicModel or HardwareChanges.NewTpm)
+            && (vm.IsWanted || locals.Of(vm).Status.Current.Process is not null))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to change its hardware", next: $"kctl stop vm {vm.Name}");
+        }
+    }
 
     /// <summary>Makes the changes of a request, and records them as one event.</summary>
     private async Task<VmReceipt> ApplyAsync(VmRecord vm, VmComparison difference, bool? protect, string? copyOn, bool dryRun, CancellationToken token)
     {
         admission.CheckOrder(difference.Apply(vm), vm);
-        ImportedVmRules.Check(difference.Apply(vm));
+        ImportedVmRules.Check(NicChoice.CheckLinks(difference.Apply(vm)));
+        await CheckHardwareAsync(vm, difference, token);
         using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
         ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
         if (dryRun || fields.IsEmpty)
@@ -168,7 +202,17 @@ internal sealed class VmChanges(
                 : $"the running guest cannot be told of its larger disk ({cause}); it sees it after: kctl restart vm {vm.Name}";
         }
 
-        VmRecord stored = locals.Edit(vm, difference.Apply);
+        VmRecord stored = locals.Edit(vm, present =>
+        {
+            // No start can begin during the edit.
+            CheckStopped(present, difference);
+            if (difference.Changed.Contains(HardwareChanges.NewTpm) && TpmReset.Run(directories, vm.Name) is { } kept)
+            {
+                warning = $"the old state of the TPM is kept in {kept} on node {self.Name}";
+            }
+
+            return difference.Apply(present);
+        });
         nics.ApplyPermissions(stored);
         if (difference.Changed.Contains("isos") && local.Monitor is QmpMonitor guest)
         {
@@ -182,16 +226,19 @@ internal sealed class VmChanges(
         VmReceipt receipt = reports.Receipt("updated", stored, difference.Changed) with { Warnings = [.. new[] { warning, doubt, order }.OfType<string>()] };
 
         // A booting host starts the VM from files, so report success only when the change is in them.
+        bool IsPrepared(VmStatus s) => stored.Equals(s.Prepared) || s.NextStartProblem is not null || s.State == VmState.Failed;
+        bool HasLinks(VmStatus s) => !difference.Changed.Contains("link") || s.Process is null || s.Nics?.Wanted.SequenceEqual(stored.Nics) == true;
         try
         {
-            await local.WithinAsync(
-                t => local.Status.WhenAsync(s => stored.Equals(s.Prepared) || s.NextStartProblem is not null || s.State == VmState.Failed, t), Grace, token);
+            await local.WithinAsync(t => local.Status.WhenAsync(s => IsPrepared(s) && HasLinks(s), t), Grace, token);
             drives.DeleteUnused(stored, vm.Isos);
             return receipt;
         }
         catch (RefusedException)
         {
-            string late = $"the next start of VM {vm.Name} is not prepared yet, so a reboot may start it as it was";
+            string late = HasLinks(local.Status.Current)
+                ? $"the next start of VM {vm.Name} is not prepared yet, so a reboot may start it as it was"
+                : $"the link of VM {vm.Name} has not changed yet, because its hypervisor does not answer";
             return receipt with { Warnings = [.. receipt.Warnings, late] };
         }
     }

@@ -16,39 +16,11 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
 
     /// <summary>Attaches a NIC. Idempotent: a repeated call returns the existing one.</summary>
     /// <returns>The NIC. Its state is <c>Waiting</c> if the guest does not have it yet.</returns>
-    public async Task<NicInfo> AttachAsync(string name, VmNicRequest request, CancellationToken token)
+    public Task<NicInfo> AttachAsync(string name, VmNicRequest request, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
         VmNic asked = VmRequest.CheckNic(request, isImported: vm.Hardware is not null);
-        LocalVm local = locals.Of(vm);
-        Problem? Refusal(VmStatus s) => s.Nics?.Refused.GetValueOrDefault(asked.Network);
-        Problem? before = Refusal(local.Status.Current);
-        if (vm.Nics.All(n => n.Network != asked.Network))
-        {
-            admission.CheckNic(vm, asked.Network);
-        }
-
-        admission.CheckPermissions(name, [asked], vm.Nics);
-        locals.Edit(vm, v => v.Nics.FirstOrDefault(n => n.Network == asked.Network) is not { } present ? VmNicRules.Add(v, asked)
-            : VmNicRules.IsSame(present, asked) && (request.AllowSpoofing ?? present.AllowSpoofing) == present.AllowSpoofing
-                && (request.Vlans is null || asked.Vlans == present.Vlans) ? v
-            : throw new RefusedException(
-                ErrorCode.AlreadyExists,
-                $"VM '{name}' has a NIC on network '{asked.Network}' already{(present.Stage == VmNicStage.Leaving ? ", which is being detached" : "")}",
-                ["a VM has one NIC on each network", .. request.AllowSpoofing is null ? [] : (string[])["kctl set vm changes --allow-spoofing"]],
-                request.Vlans is null || asked.Vlans == present.Vlans
-                    ? $"kctl describe vm {name}"
-                    : $"kctl set vm {name} --vlans {asked.Vlans} --network {asked.Network}"));
-        bool IsDone(VmStatus s) => !ReferenceEquals(Refusal(s), before) || s.Nics?.Wanted.Any(n => n.Network == asked.Network && n.Stage == VmNicStage.Attached) == true;
-        await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsDone, t), Timeout, time, token);
-        if (Refusal(local.Status.Current) is { } refusal && !ReferenceEquals(refusal, before))
-        {
-            throw new RefusedException(refusal.Code, refusal.Message, refusal.Details, refusal.Next);
-        }
-
-        NicInfo made = Find(locals.Find(name), asked.Network) ?? throw new RefusedException(
-            ErrorCode.Unavailable, $"VM '{name}' has no address on network '{asked.Network}' yet; it gets the NIC by itself", next: $"kctl describe vm {name}");
-        return made with { Warnings = AddressWarnings.Of(vm, [asked], catalog.Current.Current.View) is [_, ..] warnings ? warnings : null };
+        return AttachAsync(vm, ChoiceFor(vm).ForAttaching(asked), request, token);
     }
 
     /// <summary>Detaches a NIC. Its address is released as soon as the guest has released the device.</summary>
@@ -57,21 +29,30 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
     public async Task<NicInfo> DetachAsync(string name, string nic, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
-        NicInfo found = Find(vm, nic.Trim()) ?? Unattached(vm, nic.Trim())
+        VmNic found = ChoiceFor(vm).Find(nic.Trim())
             ?? throw new RefusedException(ErrorCode.NotFound, $"VM '{name}' has no NIC '{nic.Trim()}'", next: $"kctl describe vm {name}");
+
+        // A user can also give up a NIC that has no address and no device.
+        NicInfo before = InfoOf(vm, found)
+            ?? new NicInfo(found.NameIn(name), found.Network, reports.Summarise(vm).Node, "", null, "", 0, "", "", "", "Detached", null, null, null);
         string? instanceId = InstanceOf(vm);
-        locals.Edit(vm, v => VmNicRules.Remove(v, found.Network, instanceId));
-        await TimeLimit.TryAsync(t => table.Current.WhenAsync(s => s.Find(name)?.Nics.Any(n => n.Network == found.Network) != true, t), Timeout, time, token);
-        return Find(locals.Find(name), found.Network) ?? found with { State = "Detached", Reason = null };
+        locals.Edit(vm, v => VmNicRules.Remove(v, found.Key, instanceId));
+        await TimeLimit.TryAsync(t => table.Current.WhenAsync(s => s.Find(name)?.Nics.Any(n => n.Key == found.Key) != true, t), Timeout, time, token);
+        return InfoOf(locals.Find(name), found) ?? before with { State = "Detached", Reason = null };
     }
 
+    /// <summary>Returns the request of a manifest with the numbers of the NICs that the VM has. Without such a VM, it is the same one.</summary>
+    public VmRequest Numbered(VmRequest request) =>
+        table.Current.Current.Find(request.Name) is { } vm ? request with { Nics = ChoiceFor(vm).ForManifest(request.Nics) } : request;
+
     /// <summary>Gives a VM the NICs of a manifest, and detaches the others. Without a list in the manifest, nothing changes.</summary>
+    /// <param name="request">As from <see cref="Numbered"/>.</param>
     /// <param name="receipt">The result of all other changes.</param>
     public async Task<VmReceipt> ApplyAsync(CreateVmRequest asked, VmRequest request, VmReceipt receipt, bool dryRun, CancellationToken token)
     {
         VmRecord vm = locals.Find(request.Name);
         ImmutableArray<VmNic> wanted = request.Nics, present = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Leaving)];
-        VmNic[] missing = [.. wanted.ExceptBy(present.Select(n => n.Network), n => n.Network)], surplus = [.. present.ExceptBy(wanted.Select(n => n.Network), n => n.Network)];
+        VmNic[] missing = [.. wanted.ExceptBy(present.Select(n => n.Key), n => n.Key)], surplus = [.. present.ExceptBy(wanted.Select(n => n.Key), n => n.Key)];
         string? instanceId = InstanceOf(vm);
         if (asked.Nics is not { IsDefaultOrEmpty: false } || (missing.Length + surplus.Length == 0 && VmNicRules.Order(vm, wanted, instanceId) == vm))
         {
@@ -84,12 +65,12 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
             // A VM needs a NIC at any time, so attach the new ones first.
             foreach (VmNic nic in missing)
             {
-                changed.Add(await AttachAsync(vm.Name, VmRequest.RequestFor(nic), token));
+                changed.Add(await AttachAsync(locals.FindReady(vm.Name), nic, VmRequest.RequestFor(nic), token));
             }
 
             foreach (VmNic nic in surplus)
             {
-                changed.Add(await DetachAsync(vm.Name, nic.Network, token));
+                changed.Add(await DetachAsync(vm.Name, nic.Numbered, token));
             }
 
             locals.Edit(vm, v => VmNicRules.Order(v, wanted, instanceId));
@@ -109,16 +90,49 @@ internal sealed class VmNicService(ICatalog catalog, VmTable table, LocalVms loc
         };
     }
 
-    private NicInfo? Find(VmRecord vm, string nic)
+    /// <param name="asked">The checked <paramref name="request"/> with its number.</param>
+    private async Task<NicInfo> AttachAsync(VmRecord vm, VmNic asked, VmNicRequest request, CancellationToken token)
     {
-        NicInfo[] nics = [.. reports.NicsOf(vm).OfType<NicInfo>()];
-        return Array.Find(nics, n => n.Network == nic)
-            ?? Array.Find(nics, n => n.Device == nic || n.Address?.Split('/')[0] == nic || string.Equals(n.Mac, nic, StringComparison.OrdinalIgnoreCase));
+        string name = vm.Name;
+        LocalVm local = locals.Of(vm);
+        Problem? Refusal(VmStatus s) => s.Nics?.Refused.GetValueOrDefault(asked.Key);
+        Problem? before = Refusal(local.Status.Current);
+        if (vm.Nics.All(n => n.Key != asked.Key))
+        {
+            admission.CheckNic(vm, asked);
+        }
+
+        admission.CheckPermissions(name, [asked], vm.Nics);
+        locals.Edit(vm, v => v.Nics.FirstOrDefault(n => n.Key == asked.Key) is not { } present ? VmNicRules.Add(v, asked)
+            : VmNicRules.IsSame(present, asked) && (request.AllowSpoofing ?? present.AllowSpoofing) == present.AllowSpoofing
+                && (request.Vlans is null || asked.Vlans == present.Vlans)
+                && (request.Link is null || (asked.IsLinkDown == true) == (present.IsLinkDown == true)) ? v
+            : throw new RefusedException(
+                ErrorCode.AlreadyExists,
+                $"VM '{name}' has a NIC on network '{asked.Network}' already{(present.Stage == VmNicStage.Leaving ? ", which is being detached" : "")}",
+                ["with a new --mac, it gets a further one", .. request.AllowSpoofing is null ? [] : (string[])["kctl set vm changes --allow-spoofing"]],
+                request.Vlans is null || asked.Vlans == present.Vlans
+                    ? $"kctl describe vm {name}"
+                    : $"kctl set vm {name} --vlans {asked.Vlans} --network {NicChoice.LabelOf(v, present)}"));
+        bool IsDone(VmStatus s) =>
+            !ReferenceEquals(Refusal(s), before) || s.Nics?.Wanted.Any(n => n.Key == asked.Key && n.Stage == VmNicStage.Attached) == true;
+        await TimeLimit.TryAsync(t => local.Status.WhenAsync(IsDone, t), Timeout, time, token);
+        if (Refusal(local.Status.Current) is { } refusal && !ReferenceEquals(refusal, before))
+        {
+            throw new RefusedException(refusal.Code, refusal.Message, refusal.Details, refusal.Next);
+        }
+
+        NicInfo made = InfoOf(locals.Find(name), asked) ?? throw new RefusedException(
+            ErrorCode.Unavailable,
+            $"VM '{name}' has no address on network '{asked.Network}' yet; it gets the NIC by itself",
+            next: $"kctl describe vm {name}");
+        return made with { Warnings = AddressWarnings.Of(vm, [asked], catalog.Current.Current.View) is [_, ..] warnings ? warnings : null };
     }
 
-    /// <summary>Returns a NIC that has no address and no device, so that a user can give it up. Null if the VM has none on this network.</summary>
-    private NicInfo? Unattached(VmRecord vm, string network) =>
-        vm.Nics.Any(n => n.Network == network) ? new NicInfo(vm.Name, network, reports.Summarise(vm).Node, "", null, "", 0, "", "", "", "Detached", null, null, null) : null;
+    private NicChoice ChoiceFor(VmRecord vm) => new(vm, reports.NicsOf(vm));
+
+    /// <summary>Returns null if the VM does not have the NIC, or if it is not attached.</summary>
+    private NicInfo? InfoOf(VmRecord vm, VmNic nic) => vm.Nics.Zip(reports.NicsOf(vm)).FirstOrDefault(n => n.First.Key == nic.Key).Second;
 
     /// <summary>Returns the id by which cloud-init recognises the VM, and which must not change with its NICs.</summary>
     private string? InstanceOf(VmRecord vm) => vm.InstanceId ?? reports.NicsOf(vm).FirstOrDefault()?.AttachmentId;

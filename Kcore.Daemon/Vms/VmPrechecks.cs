@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Networks;
+using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Storage.Events;
@@ -22,25 +23,25 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
 
     /// <summary>Checks a new VM. A real run needs this only if an earlier VM has left a disk, which a mistyped image must not set aside.</summary>
     /// <remarks>It also needs it for an operator, because the steps of a creation do not know the user.</remarks>
-    /// <param name="isDiskPlanned">Whether the caller copies the disks. It then needs no image, and takes other addresses if these are in use.</param>
     /// <exception cref="RefusedException">The VM cannot be created.</exception>
-    public async Task CheckNewAsync(CreateVmRequest body, VmRequest request, bool dryRun, bool isDiskPlanned, CancellationToken token)
+    public async Task CheckNewAsync(CreateVmRequest body, VmRequest request, ApplyOptions options, CancellationToken token)
     {
-        if (!dryRun && !OwnFiles.HasData(directories.Of(request.Name)) && EventActors.Current is not { IsLimited: true })
+        if (!options.IsDryRun && !OwnFiles.HasData(directories.Of(request.Name)) && EventActors.Current is not { IsLimited: true })
         {
             return;
         }
 
         await CheckIsosAsync(request.Name, request.Isos, token);
-        if (!isDiskPlanned && !request.Image.IsNone && !disks.Continues(request.Name, request.Image, request.DiskBytes)
+        if (!options.IsDiskPlanned && !request.Image.IsNone && !disks.Continues(request.Name, request.Image, request.DiskBytes)
             && await images.CheckAsync(ImageRequest.Of(request.Image), request.DiskBytes, token) is true)
         {
             throw IsoDrives.NoDisk(request.Image, body);
         }
 
-        foreach (VmNic nic in dryRun && !isDiskPlanned ? request.Nics : [])
+        // A restore and a clone take other addresses if these are in use.
+        foreach (VmNic nic in options.IsDryRun && (!options.IsDiskPlanned || options.AreAddressesPlanned) ? request.Nics : [])
         {
-            CheckAddresses(request.Name, nic);
+            CheckAddresses(nic.NameIn(request.Name), nic);
         }
     }
 
@@ -63,10 +64,10 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
             }
         }
 
-        foreach (VmNic nic in nics.ExceptBy(vm.Nics.Select(n => n.Network), n => n.Network))
+        foreach (VmNic nic in nics.ExceptBy(vm.Nics.Select(n => n.Key), n => n.Key))
         {
-            admission.CheckNic(vm, nic.Network);
-            CheckAddresses(vm.Name, nic);
+            admission.CheckNic(vm, nic);
+            CheckAddresses(nic.NameIn(vm.Name), nic);
         }
 
         return CheckIsosAsync(vm.Name, request.Isos.ExceptBy(vm.Isos.Select(i => i.Asked), i => i.Asked), token);
@@ -89,18 +90,29 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
         : network.Spec.IsTranslated
             && GuestRange.Of(network.Spec).Free(view.NicsOf(network.Uid).Select(n => n.Fact.Address).OfType<IPAddress>().ToHashSet()) is null;
 
-    private void CheckAddresses(string vm, VmNic nic)
+    private void CheckAddresses(string name, VmNic nic)
     {
         CatalogView view = catalog.Current.Current.View;
         Network network = view.Find(nic.Network, self.Id);
         NicService.CheckAddress(nic.Address, network, view);
-        if (nic.Address is null && view.ReservationOf(network.Uid, vm) is null && IsFull(network, view))
+        NicService.CheckReserved(
+            new NicRequest(name, nic.Network, null, null, nic.Address, nic.Mac, AllowSpoofing: false), view.ReservationOf(network.Uid, name), network);
+        if (view.Leases.Values.FirstOrDefault(l => l.IsReserved && l.Network == network.Uid && l.NicName != name && l.Address.Equals(nic.Address)) is { } kept)
+        {
+            throw new RefusedException(
+                ErrorCode.AlreadyExists,
+                $"address {nic.Address} of network '{network.Name}' is reserved for NIC '{kept.NicName}'",
+                next: $"kctl get ips --network {network.Name}");
+        }
+
+        if (nic.Address is null && view.ReservationOf(network.Uid, name) is null && IsFull(network, view))
         {
             throw new RefusedException(
                 ErrorCode.ResourceExhausted, $"network '{network.Name}' has no address left", next: $"kctl get ips --network {network.Name}");
         }
 
-        if (view.NicsOf(network.Uid).Select(n => n.Fact).FirstOrDefault(n => n.Name != vm && (n.Mac.Equals(nic.Mac) || nic.Address?.Equals(n.Address) == true)) is { } holder)
+        if (view.NicsOf(network.Uid).Select(n => n.Fact)
+            .FirstOrDefault(n => n.Name != name && (n.Mac.Equals(nic.Mac) || nic.Address?.Equals(n.Address) == true)) is { } holder)
         {
             throw new RefusedException(
                 ErrorCode.AlreadyExists,

@@ -60,7 +60,7 @@ internal sealed class VmRename(
         await runner.RemoveAsync(vm, table.Current.Current.Records.Values, token);
         foreach (VmNic nic in vm.Nics)
         {
-            await nics.RenameAsync(nic.Network, vm.Name, newName, token);
+            await nics.RenameAsync(nic.Network, nic.NameIn(vm.Name), nic.NameIn(newName), token);
         }
 
         _folders.Rename(vm, newName);

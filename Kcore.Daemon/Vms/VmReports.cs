@@ -74,7 +74,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             Ipv6Address = first?.Ipv6Address?.Split('/')[0],
             DrainedFrom = vm.DrainedFrom is { } node ? catalog.Current.Current.NameOf(node) : null,
             CreatedAt = vm.CreatedAt,
-            Networks = [.. vm.Nics.Select(n => n.Network)],
+            Networks = [.. vm.Nics.Select(n => n.Network).Distinct(StringComparer.Ordinal)],
             UntilRestart = status.SizeUntilRestart(vm),
             Description = vm.Description,
             Labels = VmNotes.LabelsIn(vm.Labels),
@@ -96,6 +96,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             Restart = VmRequest.NameOf(vm.Restart),
             Hypervisor = NameOf(RunningKind(vm, status)) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
             CpuType = vm.Hypervisor == HypervisorKind.QemuTcg ? null : vm.Processor?.Model ?? VmProcessor.OfHost,
+            CpuLevel = vm.Hypervisor == HypervisorKind.QemuTcg ? null : vm.Processor?.LevelName(),
             Restarts = status.Restarts,
             StartedAt = status.StartedAt,
             CreatedAt = vm.CreatedAt,
@@ -105,6 +106,8 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
                     ? new VmNicInfo(nic.Network, "", null, "", "", nameof(ObjectState.Pending), "not attached yet")
                     : new VmNicInfo(nic.Network, info.Mac, info.Address, info.Device, nics.AssignmentOf(info), info.State, info.Reason)
                     {
+                        Name = nic.Number == 0 ? null : info.Name,
+                        Link = nic.IsLinkDown == true ? "down" : null,
                         Ipv6Address = info.Ipv6Address,
                         AllowSpoofing = nic.AllowSpoofing ? true : null,
                         Vlans = nic.Vlans.Text,
@@ -136,7 +139,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
     public ImmutableArray<NicInfo?> NicsOf(VmRecord vm)
     {
         NicReadings? guest = locals.Of(vm).Status.Current.Nics;
-        return [.. vm.Nics.Zip(nics.Of(vm), (nic, info) => (nic.Stage, guest?.Waiting.GetValueOrDefault(nic.Network)) switch
+        return [.. vm.Nics.Zip(nics.Of(vm), (nic, info) => (nic.Stage, guest?.Waiting.GetValueOrDefault(nic.Key)) switch
         {
             (VmNicStage.Leaving, var reason) => info is null ? null : info with { State = "Detaching", Reason = reason },
             (_, { } reason) => info is null ? null : info with { State = "Waiting", Reason = reason },
@@ -250,8 +253,9 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
         from network in now.View.AllNetworks
         where (network.Home ?? self.Id) == self.Id && vm.Nics.Any(n => n.Network == network.Name)
         from rule in PortChecks.Named(network.Spec, now).Ports.Rules
-        where (rule.Nic ?? (now.View.NicsOf(network.Uid) is [var only] ? only.Fact.Name : null)) == vm.Name
-        select new VmPortInfo(network.Name, (rule with { Nic = vm.Name }).ToString()) { Urls = PortUrls.Of(rule, network, now) };
+        let nic = rule.Nic ?? (now.View.NicsOf(network.Uid) is [var only] ? only.Fact.Name : null)
+        where GuestPattern.IsNicOf(nic, vm.Name)
+        select new VmPortInfo(network.Name, (rule with { Nic = nic }).ToString()) { Urls = PortUrls.Of(rule, network, now) };
 
     /// <summary>Returns the nodes that have a VM with this name, starting with this node.</summary>
     private (NodeId Node, UInt128 Id)[] Places(string name)
@@ -269,8 +273,8 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
     /// If several nodes have the same VM, returns the one to which the log has given its addresses. The others have an old copy: a move to them had failed while they could
     /// not be reached, and the VM has moved on since then. Null if there is only one node, or if the log does not tell.
     /// </summary>
-    private static NodeId? OwnerOf(string name, NodeId[] nodes, CatalogView view) =>
-        nodes.Length > 1 && nodes.Where(n => view.Leases.Values.Any(l => l.NicName == name && l.Node == n)).ToArray() is [var owner] ? owner : null;
+    private static NodeId? OwnerOf(string name, NodeId[] nodes, CatalogView view) => nodes.Length > 1
+        && nodes.Where(n => view.Leases.Values.Any(l => l.Node == n && GuestPattern.IsNicOf(l.NicName, name))).ToArray() is [var owner] ? owner : null;
 
     /// <summary>
     /// Removes duplicates at the end of a move, when both nodes briefly publish the VM. It belongs to the node where its state is not <c>Moving </c>.
@@ -291,7 +295,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
             Ipv6Address = nics is [{ HasIpv6: true, Address: { } own } nic, ..] && now.View.NetworksByUid.GetValueOrDefault(nic.Network)?.Prefix6 is { } prefix ? Ipv6.AddressOf(prefix, own).ToString() : null,
             DrainedFrom = vm.Fact.DrainedFrom is { } node ? now.NameOf(node) : null,
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(vm.Fact.CreatedAt),
-            Networks = [.. nics.Select(n => n is null ? null : now.View.NetworksByUid.GetValueOrDefault(n.Network)?.Name).OfType<string>()],
+            Networks = [.. nics.OfType<NicFact>().Select(n => now.View.NetworksByUid.GetValueOrDefault(n.Network)?.Name).OfType<string>().Distinct()],
             UntilRestart = vm.Fact.UntilRestart,
             InstanceId = vm.Fact.Instance,
             Description = vm.Fact.Description,

@@ -28,10 +28,9 @@ internal sealed class VmService(
     public async Task CreateAsync(VmRequest request, bool dryRun, Func<VmProgress, Task> report, CancellationToken token)
     {
         HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(request.Hardware?.Fixed);
-
-        // Only QEMU has a screen, CD drives, BIOS and Secure Boot.
-        HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor ?? (request is { Os: null, Firmware: null or VmFirmware.Uefi } ? null : HypervisorChoice.Qemu));
+        HypervisorChoice choice = HypervisorChoice.Choose(host, request.Hypervisor);
         HardwareChoice.Check(request, choice.Kind, host);
+        await TpmVersions.CheckAsync(request.Name, request.Hardware?.TpmStateVersion, host, time, token);
         await admission.RefreshAsync(request.Name, token);
         admission.Check(request);
         disks.CheckMounted(table.Current.Current);
@@ -43,7 +42,7 @@ internal sealed class VmService(
         };
         asked = asked with { Processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host) };
         admission.CheckOrder(asked, present: null);
-        ImportedVmRules.Check(asked);
+        ImportedVmRules.Check(NicChoice.CheckLinks(asked));
         admission.CheckVersions(asked, present: null);
         VmAdmission.CheckProtected(asked);
         if (!asked.Disks.IsEmpty)
@@ -116,7 +115,9 @@ internal sealed class VmService(
         {
             await table.Current.WhenAsync(s => s.Find(vm.Name)?.Id != vm.Id, t);
             await catalog.Current.WhenAsync(
-                c => !c.View.Nics.Any(n => n.Node == self.Id && n.Fact.Name == vm.Name && vm.Nics.Any(v => c.View.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == v.Network)), t);
+                c => !c.View.Nics.Any(n => n.Node == self.Id
+                    && vm.Nics.Any(v => n.Fact.Name == v.NameIn(vm.Name) && c.View.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == v.Network)),
+                t);
         },
         LongestRemoval,
         time,

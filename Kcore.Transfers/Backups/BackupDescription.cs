@@ -30,10 +30,12 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
 
         manifest[BackupRecord.Keys.HasGroupsAndSchedules] = true;
         manifest[BackupRecord.Keys.ClusterVms] = BackupRecord.TextOf(ClusterVms(client));
+        List<VmNicInfo> unused = [.. detail.Nics.OrderBy(n => n.State == "Detaching")];
         foreach (JsonNode? nic in manifest["spec"]?["nics"]?.AsArray() ?? [])
         {
             // The VM gets its addresses again, also those that it did not request.
-            VmNicInfo? present = detail.Nics.FirstOrDefault(n => n.Network == (string?)nic!["network"]);
+            VmNicInfo? present = unused.Find(n => n.Network == (string?)nic!["network"]);
+            unused.Remove(present!);
             nic!["macAddress"] = present?.Mac;
             nic["ip"] = present is { Address: { } address, Assignment: "static" } ? address.Split('/')[0] : nic["ip"]?.DeepClone();
         }

@@ -17,6 +17,7 @@ internal static class HardwareManifest
         TpmVersion = hardware.Text("tpmVersion"),
         Bridges = hardware.Each("bridges", bridge => new PciBridge(bridge.Text("model") ?? "", bridge.Text("pciAddress") ?? "")),
         Disks = hardware.Each("disks", Disk),
+        BootDisk = hardware.Text("bootDisk"),
     };
 
     private static SmbiosSystem Smbios(Fields system) => new()

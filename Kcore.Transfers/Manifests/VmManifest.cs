@@ -84,6 +84,7 @@ internal static class VmManifest
         AllowSpoofing = nic.Flag("allowSpoofing"),
         Vlans = nic.JoinedTexts("vlans"),
         PciAddress = nic.Text("pciAddress"),
+        Link = nic.Text("link"),
     };
 
     /// <summary>

@@ -131,6 +131,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
                 Images(set.Isos);
                 OnlyAdmins(set.AllowSpoofing == true, "allow spoofing");
                 OnlyAdmins(GivesVlans(set.Vlans), "give VLANs to a NIC");
+                OnlyAdmins(set is not { Controller: null, BootDisk: null, Tpm: null }, "choose the emulated hardware");
                 break;
             case VmNicRequest nic:
                 OnlyAdmins(nic.AllowSpoofing == true, "allow spoofing");
@@ -175,20 +176,23 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
         Images(request.Disks, present?.Spec?.Disks);
         Images(request.Isos, present?.Spec?.Isos);
         OnlyAdmins(request.Hardware is not null && HardwareOf(request) != HardwareOf(present?.Spec), "choose the emulated hardware");
-        foreach (VmNicRequest nic in request.Nics ?? [])
+        foreach ((int position, VmNicRequest nic) in (request.Nics ?? []).GroupBy(NetworkOf, StringComparer.Ordinal).SelectMany(same => same.Index()))
         {
-            Check(ChangesOf(nic));
+            Check(ChangesOf(nic, position));
         }
     }
 
     private static string HardwareOf(CreateVmRequest? request) =>
         JsonSerializer.Serialize(new CreateVmRequest { Name = "", Hardware = request?.Hardware }, ApiJson.Default.CreateVmRequest);
 
+    private static string NetworkOf(VmNicRequest nic) => string.IsNullOrWhiteSpace(nic.Network) ? "default" : nic.Network.Trim();
+
     /// <summary>Leaves out what the present NIC on this network has already.</summary>
-    private VmNicRequest ChangesOf(VmNicRequest nic)
+    /// <param name="position">Among the NICs on the network. An entry with the MAC of another position needs an admin.</param>
+    private VmNicRequest ChangesOf(VmNicRequest nic, int position)
     {
-        VmNicRequest? before = present?.Spec?.Nics?.FirstOrDefault(n => n.Network == nic.Network);
-        string? mac = present?.Nics.FirstOrDefault(n => n.Network == nic.Network)?.Mac;
+        VmNicRequest? before = present?.Spec?.Nics?.Where(n => n.Network == nic.Network).ElementAtOrDefault(position);
+        string? mac = present?.Nics.Where(n => n.Network == nic.Network && n.State != "Detaching").ElementAtOrDefault(position)?.Mac;
         return nic with
         {
             AllowSpoofing = before?.AllowSpoofing == true ? null : nic.AllowSpoofing,

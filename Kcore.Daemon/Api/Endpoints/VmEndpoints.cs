@@ -21,17 +21,18 @@ internal sealed class VmEndpoints(
             "Lists the VMs of the cluster by name. `untilRestart` has the size of a running guest if that of the VM was changed. `protected` is false if "
             + "the VM should be protected, but is not now.")
             .Answers(_ => reports.List()).Shows(Shown.Guests),
-        Post<CreateVmRequest, VmProgress>(Operator, "/v1/vms?dryRun!&update!&plannedNetwork*&plannedDisk!&plannedBytes", "createVm",
+        Post<CreateVmRequest, VmProgress>(Operator, "/v1/vms?dryRun!&update!&plannedNetwork*&plannedDisk!&plannedAddresses!&plannedBytes", "createVm",
             "Creates a VM. `update` changes an existing VM to match, and moves it if `targetNode` is another node. With `anyNode`, Kcore chooses the "
             + "node. A `password` is stored as `passwordHash`. A dry run does not check NICs on a `plannedNetwork`, nor the image with `plannedDisk`. "
-            + "`plannedBytes` lists the data on each disk, separated by commas.")
-            .Writes(CreateAsync).OnlyWith("dryRun", "plannedNetwork", "plannedDisk", "plannedBytes").Shows(Shown.All),
+            + "It then checks addresses only with `plannedAddresses`. `plannedBytes` lists the data on each disk, separated by commas.")
+            .Writes(CreateAsync).OnlyWith("dryRun", "plannedNetwork", "plannedDisk", "plannedAddresses", "plannedBytes").Shows(Shown.All),
         Get<VmDetail>(Viewer, "/v1/vms/{name}", "getVm",
             "Describes a VM. `NAME@NODE` selects one of two VMs with the same name. Viewers get no `userData` and no `passwordHash`.")
             .Answers(call => reports.Describe(locals.Find(call.Name))).Through(vmRoutes.OwnerAsync).Shows(Shown.Vm),
         Patch<SetVmRequest, VmReceipt>(Operator, "/v1/vms/{name}", "setVm",
             "Changes the given settings of a VM. `isos` sets the content of the CD drives. `allowSpoofing` changes all NICs, or with `network` one. "
-            + "`vlans` changes the NIC on `network`, or the only one that can be a trunk. "
+            + "`vlans` changes the NIC on `network`, or the only one that can be a trunk. `link` changes at once. "
+            + "`controller`, `bootDisk`, `nicModel` and `tpm` need a stopped imported VM. "
             + "`labels` adds or changes labels. `sshKeys` and `password` count from the next start. An empty `description` or `password` removes it.")
             .Answers((call, request) => settings.SetAsync(call.Name, request, call.Caller?.ForPaths, call.Token)).Through(vmRoutes.OwnerAsync),
         Delete<VmReceipt>(Operator, "/v1/vms/{name}?force!&keepDisk!", "deleteVm", "Deletes a VM. `force` also deletes a running one.")
@@ -42,7 +43,8 @@ internal sealed class VmEndpoints(
         Get<VmPing>(Viewer, "/v1/vms/{name}/ping", "pingVm", "Tells whether the guest answers an echo request within 1 s.")
             .Answers(call => reports.PingAsync(locals.Find(call.Name), call.Token)).Through(vmRoutes.OwnerAsync),
         Post<VmNicRequest, NicInfo>(Operator, "/v1/vms/{name}/nics", "attachVmNic",
-            "Attaches a NIC to a VM. Its state is `Waiting` while the guest does not have it. A repeated request returns the same NIC.")
+            "Attaches a NIC to a VM. Its state is `Waiting` while the guest does not have it. A repeated request returns the same NIC. "
+            + "A new `macAddress` gives the VM a further NIC on a network.")
             .Answers((call, request) => nics.AttachAsync(call.Name, request, call.Token)).Through(vmRoutes.OwnerAsync).Causes("VmNicAttached"),
         Delete<NicInfo>(Operator, "/v1/vms/{name}/nics/{nic}", "detachVmNic",
             "Detaches the NIC with this network, MAC, address or device. Its state is `Detaching` while the guest still has it.")
@@ -54,6 +56,7 @@ internal sealed class VmEndpoints(
         IsDryRun = call.Flag("dryRun"),
         Updates = call.Flag("update"),
         IsDiskPlanned = call.Flag("plannedDisk"),
+        AreAddressesPlanned = call.Flag("plannedAddresses"),
         PlannedNetworks = [.. call.Query["plannedNetwork"].OfType<string>()],
         PlannedBytes = [.. (call.Text("plannedBytes") ?? "").Split(',').Select(text => ApiQuery.Bytes("plannedBytes", text))],
     });

@@ -16,6 +16,12 @@ internal static class GuestName
             name.All(char.IsAsciiDigit) ? "other programs read a number as an IPv4 address"
             : !(char.IsAsciiLetterOrDigit(name[0]) && char.IsAsciiLetterOrDigit(name[^1])) ? "a host name begins and ends with a letter or digit"
             : null;
+        if (GuestPattern.OwnerOf(name).Length < name.Length)
+        {
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"VM name '{name}' is reserved for a NIC of a VM '{GuestPattern.OwnerOf(name)}'", ["another name is possible"]);
+        }
+
         if (cause is not null)
         {
             throw new RefusedException(ErrorCode.InvalidArgument, $"VM name '{name}' cannot be used as a host name: {cause}", [$"vm-{name.Trim('-', '_')} is possible"], "kctl create vm --help");

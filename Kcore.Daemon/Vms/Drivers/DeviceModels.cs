@@ -13,6 +13,7 @@ internal static class DeviceModels
 {
     public const string VirtioBlock = "virtio-blk";
     public const string VirtioScsi = "virtio-scsi";
+    public const string Sas = "mptsas";
     public const string Ide = "ide";
     public const string Ahci = "ahci";
     public const string VirtioNic = "virtio";
@@ -30,7 +31,7 @@ internal static class DeviceModels
         new("lsi53c810", "lsi53c810", Targets: 7),
         new("megasas", "megasas", Targets: 64, Units: 256),
         new("pvscsi", "pvscsi", Targets: 64),
-        new("mptsas", "mptsas1068", Targets: 8, Units: 2),
+        new(Sas, "mptsas1068", Targets: 8, Units: 2),
     ];
 
     public static ImmutableArray<DeviceModel> Nics { get; } =

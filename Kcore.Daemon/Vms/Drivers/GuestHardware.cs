@@ -56,9 +56,6 @@ internal static class GuestHardware
         launch.Hardware is { } hardware ? HotPlug.Option(hardware.Device(hardware.Find(VmDisk.Boot, isReadOnly: false)!))
         : HasVirtio(launch.Os) ? "virtio-blk-pci" : "ide-hd,bus=ide.0";
 
-    /// <summary>Returns the place of the boot disk in the order in which the firmware tries all devices.</summary>
-    public static int DiskOrder(VmLaunch launch) => launch is { Os: not null, BootsFromIso: true } ? Drives + 1 : 1;
-
     /// <summary>Returns the model of the seed. An installer must not offer it as a disk for the new system.</summary>
     public static string Seed(VmLaunch launch) => launch.HasSeedInDrive ? $"ide-cd,bus=ide.{SeedPort}" : "virtio-blk-pci";
 
@@ -78,7 +75,7 @@ internal static class GuestHardware
     /// </summary>
     public static string Processor(VmLaunch launch) =>
         // Kcore checks the model itself. With "enforce", QEMU 10 also demands features that only describe the number of cores, such as cmp-legacy.
-        QemuCommand.Escape(launch.Processor ?? VmProcessor.OfHost)
+        (launch.Processor ?? VmProcessor.OfHost)
         + (launch.Os == GuestSystem.Windows ? ",hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-vpindex,hv-runtime,hv-time,hv-synic,hv-stimer" : "");
 
     /// <summary>Windows 11 requires a TPM. An imported VM has one only if it had one before.</summary>
@@ -106,7 +103,7 @@ internal static class GuestHardware
             .. launch.Isos.ElementAtOrDefault(i) is { } iso ? blockDevice(Node + i, iso) : [],
             "-device",
             $"ide-cd,bus={launch.Hardware?.Drive(i) ?? $"ide.{i + 1}"},id={Drive(i)}"
-                + $"{(launch.Isos.ElementAtOrDefault(i) is null ? "" : $",drive={Node}{i}")},bootindex={i + (launch.BootsFromIso ? 1 : 2)}",
+                + $"{(launch.Isos.ElementAtOrDefault(i) is null ? "" : $",drive={Node}{i}")},bootindex={BootOrder.OfDrive(launch, i)}",
         ]),
     ];
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Netlink;
@@ -26,7 +27,8 @@ internal static class GuestTaps
             return;
         }
 
-        foreach (string device in devices.Where(d => Read(d, "ifalias").Split(' ').Contains($"nic={vm}", StringComparer.OrdinalIgnoreCase)))
+        bool NamesVm(string word) => word.Split('=') is ["nic", var nic] && GuestPattern.Matches(vm, nic);
+        foreach (string device in devices.Where(d => Read(d, "ifalias").Split(' ').Any(NamesVm)))
         {
             uint owner = user().UserId;
             try

@@ -52,15 +52,14 @@ internal sealed record HostCapabilities
 
     public bool HasKvm => KvmFault is null;
 
+    /// <summary>Whether a firmware is one of the 2 MB builds.</summary>
+    public bool IsSmall(UefiFirmware firmware) => firmware == SmallUefi || firmware == SmallSecureUefi;
+
     /// <summary>Returns the host with the machine types and the firmware that suit <see cref="Records.VmRecord.Hardware"/>.</summary>
     public HostCapabilities For(VmHardware? hardware)
     {
-        HostCapabilities host = hardware?.UefiLayout is null ? this : this with
-        {
-            Uefi = SmallUefi,
-            SecureUefi = SmallSecureUefi,
-            Faults = SmallUefi is null ? Faults.Add("the VM needs the 2 MB build, /usr/share/OVMF/OVMF_CODE.fd, which newer packages lack") : Faults,
-        };
+        // Without the 2 MB build, the variables are converted before the start.
+        HostCapabilities host = hardware?.UefiLayout is null ? this : this with { Uefi = SmallUefi ?? Uefi, SecureUefi = SmallSecureUefi ?? SecureUefi };
         return !hardware.IsI440fx() ? host : host with
         {
             Machines = Machines is null ? null

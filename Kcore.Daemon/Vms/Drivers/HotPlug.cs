@@ -20,7 +20,7 @@ internal sealed record PluggedDisk(string Id, int Port, string Path, string Seri
 /// </summary>
 internal static class HotPlug
 {
-    /// <summary>Precedes the name of the network in the name of a NIC's device and of its backend.</summary>
+    /// <summary>Precedes <see cref="VmNic.Key"/> in the name of a NIC's device and of its backend.</summary>
     public const string NicPrefix = "nic-";
 
     private const string Vhost = "vhost=on";
@@ -152,6 +152,11 @@ internal static class HotPlug
         if (imported is null)
         {
             device["serial"] = disk.Serial;
+        }
+
+        if (BootOrder.Of(disk) is { } index)
+        {
+            device["bootindex"] = index;
         }
 
         // As for the boot disk.

@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Vms.Records;
@@ -40,6 +42,19 @@ internal static class ImportedDevices
             PciAddress.Parse(text) is { Function: 0 } address && (hardware.IsI440fx() || address.Bridge is not null),
         _ => false,
     };
+
+    /// <summary>
+    /// Gives the disks on mptsas a WWN if they have none. QEMU reports it as the SAS address, and Linux ignores a disk without one. The digit 3 marks a
+    /// locally assigned name (NAA in SPC-4).
+    /// </summary>
+    public static VmHardware WithWwns(this VmHardware hardware)
+    {
+        static bool LacksWwn(DiskHardware disk) => disk is { Controller: DeviceModels.Sas, Wwn: null };
+        static string WwnOf(DiskHardware disk) => "0x3" + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(disk.Name)))[..15];
+        return hardware.Disks is { } disks && disks.Any(LacksWwn)
+            ? hardware with { Disks = [.. disks.Select(d => LacksWwn(d) ? d with { Wwn = WwnOf(d) } : d)] }
+            : hardware;
+    }
 
     /// <summary>Returns the bridges and controllers. They must precede the devices on their buses.</summary>
     public static IEnumerable<string> Buses(VmLaunch launch)

@@ -113,7 +113,7 @@ internal static class QemuCommand
 
         // QEMU gives each virtio disk one queue for each processor, from the machine types of version 5.2 on.
         // If the disk of the host is full, pause the guest until there is space. Report other errors to the guest.
-        "-device", $"{GuestHardware.Disk(launch)},drive={DiskNode},id={DiskNode},bootindex={GuestHardware.DiskOrder(launch)},werror=enospc,rerror=report",
+        "-device", $"{GuestHardware.Disk(launch)},drive={DiskNode},id={DiskNode},bootindex={BootOrder.OfFirstDisk(launch)},werror=enospc,rerror=report",
         .. launch.Hardware is null
             ? (string[])[.. BlockDevice("seed", launch.Seed, isReadOnly: true), "-device", $"{GuestHardware.Seed(launch)},drive=seed,id=seed"]
             : [],

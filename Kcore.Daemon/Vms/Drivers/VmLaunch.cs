@@ -82,6 +82,9 @@ internal sealed record VmLaunchNic(string Device, PhysicalAddress Mac, int Mtu)
     /// <inheritdoc cref="VmNic.PciAddress"/>
     public string? PciAddress { get; init; }
 
+    /// <inheritdoc cref="VmNic.IsLinkDown"/>
+    public bool? IsLinkDown { get; init; }
+
     /// <summary>Number of queue pairs. QEMU cannot open a TAP device that was made for several queues with one, nor the reverse.</summary>
     public int Queues { get; init; } = 1;
 

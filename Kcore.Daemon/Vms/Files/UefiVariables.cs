@@ -47,6 +47,18 @@ internal static class UefiVariables
         }
     }
 
+    /// <summary>Whether the variables are from the 2 MB build of the firmware, and the template from the 4 MB build.</summary>
+    public static bool AreSmaller(string path, string template) => Host.Files.Exists(path)
+        && Measure(path) is { Volume: VariableStores.SmallBytes, Length: >= VariableStores.SmallBytes and <= FirmwareContent.MaxBytes }
+        && Measure(template).Volume == VariableStores.LargeBytes;
+
+    /// <summary>Converts variables that <see cref="AreSmaller"/>. No guest may use them.</summary>
+    /// <exception cref="IOException">A file cannot be read or written, or is damaged.</exception>
+    public static void Enlarge(string path, string template) => Host.Files.WriteDurably(
+        path,
+        VariableStores.Enlarge(Host.Files.ReadAllBytes(path), Host.Files.ReadAllBytes(template))
+            ?? throw new IOException($"the UEFI variables in {path} are damaged, so they cannot be converted for the 4 MB firmware"));
+
     private static bool IsWhole(string path, string template)
     {
         (long length, long volume) = Measure(path);

@@ -43,6 +43,11 @@ internal sealed class GuestDevices(TimeProvider time)
     public static async Task PlugAsync(QmpMonitor guest, VmLaunchNic nic, bool hasVhost, CancellationToken token)
     {
         await guest.ExecuteAsync("netdev_add", HotPlug.Backend(nic, hasVhost), token);
+        if (nic.IsLinkDown == true)
+        {
+            await GuestLinks.SetAsync(guest, nic.Id, isUp: false, token);
+        }
+
         await guest.ExecuteAsync("device_add", HotPlug.Device(nic), token);
     }
 

@@ -62,6 +62,8 @@ internal sealed class GuestReceiver(
                 guest.Check(vm, self.Name, host, HostProcessor.Read() with { GuestFeatures = await GuestProcessor.FeaturesAsync(monitor, token) });
             }
 
+            // QEMU announces the NICs as soon as the memory has arrived.
+            await GuestLinks.SetAsync(monitor, start.Arguments, nics.LaunchOf(vm).Where(n => n.IsLinkDown == true), token);
             await monitor.Migration.ListenAsync(_store.Of(vm), files.SocketOf(PeerConnection.Disk), files.SocketOf(PeerConnection.Memory), token);
             return (await runner.LookAsync(vm, files, token)).Process is { } process && guest.BootedAt is { } booted ? new ContinuedGuest(process.Pid, process.StartTime, booted) : null;
         }

@@ -46,8 +46,10 @@ internal static partial class LiveGuests
             : host.Machines?.Known.Contains(guest.Machine) == false ? $"its QEMU {qemu.Version} does not provide the machine type {guest.Machine}"
             : Tpm.IsIn(guest.Arguments) && host.Tpm is null ? "it has no swtpm (apt-get install swtpm)"
             : FirmwareOn(guest, host) is null && guest.Arguments.Any(a => a.Contains(FirmwareCode, StringComparison.Ordinal)) ? $"it has no UEFI firmware ({HypervisorChoice.InstallQemu(host.Architecture)})"
+            : vm is { Hardware.UefiLayout: not null, Firmware: not VmFirmware.Bios } && FirmwareOn(guest, host) is { } uefi && !host.IsSmall(uefi)
+                ? "it lacks the 2 MB build of the UEFI firmware"
             : HotPlug.HasVhost(guest.Arguments) && !host.HasVhostNet ? "it lacks /dev/vhost-net (modprobe vhost_net)"
-            : guest.HasKvm ? ProcessorObstacle(guest, host, processor)
+            : guest.HasKvm ? ProcessorOption.Obstacle(guest, host.Processors, processor)
             : null;
         if (obstacle is not null)
         {
@@ -100,14 +102,6 @@ internal static partial class LiveGuests
             command.Program,
             command.Arguments);
     }
-
-    private static string? ProcessorObstacle(LiveGuest guest, HostCapabilities host, HostProcessor processor) =>
-        guest.Arguments.SkipWhile(a => a != "-cpu").ElementAtOrDefault(1)?.Split(',')[0] switch
-        {
-            null or VmProcessor.OfHost => guest.Processor!.Obstacle(processor),
-            _ when guest.Processor!.Vendor() != processor.Vendor() => $"its CPU is from another vendor ({processor.Vendor()})",
-            var model => host.Processors?.Find(model) is null ? $"it cannot run the CPU type {model}" : null,
-        };
 
     private static UefiFirmware? FirmwareOn(LiveGuest guest, HostCapabilities host) =>
         guest.Arguments.Contains(GuestHardware.ProtectsVariables) ? host.SecureUefi : host.Uefi;

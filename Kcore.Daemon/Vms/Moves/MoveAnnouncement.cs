@@ -96,7 +96,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
                 $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
         }
 
-        if (vm.Nics.FirstOrDefault(n => n.Stage == VmNicStage.Leaving && devices.Contains(HotPlug.NicPrefix + n.Network)) is { } leaving)
+        if (vm.Nics.FirstOrDefault(n => n.Stage == VmNicStage.Leaving && devices.Contains(HotPlug.NicPrefix + n.Key)) is { } leaving)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,

@@ -96,9 +96,7 @@ internal sealed class VmArrivals(
     /// <inheritdoc cref="CheckAsync"/>
     public HypervisorKind CheckHardware(VmRecord vm, bool hasTpm, HostCapabilities host)
     {
-        // Keep the kind of hypervisor if this node has it, because the user may have selected it.
-        HypervisorKind kind = HypervisorChoice.Choose(
-            host, vm.Hypervisor == HypervisorKind.CloudHypervisor || host.Qemu is null ? null : HypervisorChoice.Qemu).Kind;
+        HypervisorKind kind = HypervisorChoice.ForArrival(vm.Hypervisor, host);
         HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, $"kctl set vm {vm.Name} --machine {host.Machines?.Newest}");
         HardwareChoice.CheckRequested(vm, hasTpm, kind, self.Name, host);
         ProcessorChoice.CheckUsable(vm, self.Name, host);
@@ -386,11 +384,15 @@ internal sealed class VmArrivals(
     private bool MayReplace(VmRecord vm) => ArrivalRules.MayReplace(vm, catalog.Current.Current.View, self.Id, NicOf(vm));
 
     /// <summary>This node's record of the first NIC, or null if there is none.</summary>
-    private AttachmentRecord? NicOf(VmRecord vm) => attachments.Current.Current.All.FirstOrDefault(a => a.Name == vm.Name && a.NetworkName == vm.Nics[0].Network);
+    private AttachmentRecord? NicOf(VmRecord vm) =>
+        attachments.Current.Current.All.FirstOrDefault(a => vm.Nics.Take(1).Any(n => a.Name == n.NameIn(vm.Name) && a.NetworkName == n.Network));
 
     /// <summary>The moves for which this node has prepared the NICs of a VM.</summary>
     private ImmutableArray<MoveId> PreparedFor(VmRecord vm) =>
-        [.. attachments.Current.Current.All.Where(a => a.Name == vm.Name && vm.Nics.Any(n => n.Network == a.NetworkName)).Select(a => a.PreparedFor).OfType<MoveId>()];
+    [
+        .. attachments.Current.Current.All
+            .Where(a => vm.Nics.Any(n => n.Network == a.NetworkName && n.NameIn(vm.Name) == a.Name)).Select(a => a.PreparedFor).OfType<MoveId>(),
+    ];
 
     private async Task<VmRecord> MakeReadyAsync(VmRecord vm, CancellationToken token)
     {

@@ -58,7 +58,8 @@ internal sealed class VmDeparture(
                     Advance(vm, MoveNews.Failed);
                     break;
                 case MoveStage.Asking:
-                    Advance(vm, await nics.AbortAsync(move.Decision!.Value, vm.Name, vm.Nics[0].Network, token) ? MoveNews.Aborted : MoveNews.HandedOver);
+                    bool stays = await nics.AbortAsync(move.Decision!.Value, vm.Nics[0].NameIn(vm.Name), vm.Nics[0].Network, token);
+                    Advance(vm, stays ? MoveNews.Aborted : MoveNews.HandedOver);
                     break;
                 case MoveStage.TakingBack:
                     await TakeBackAsync(vm, local, move, token);
@@ -184,7 +185,7 @@ internal sealed class VmDeparture(
         {
             foreach (VmNic nic in vm.Nics)
             {
-                await nics.MoveAsync(nic.Network, vm.Name, new MoveNicRequest { To = move.Peer.ToString(), Step = step }, token);
+                await nics.MoveAsync(nic.Network, nic.NameIn(vm.Name), new MoveNicRequest { To = move.Peer.ToString(), Step = step }, token);
             }
         }
     }
@@ -212,7 +213,7 @@ internal sealed class VmDeparture(
         await BeginAsync(vm, local, move, token);
         IReadOnlyList<string> commandLine = MoveAnnouncement.CommandLineOf(await runner.LookAsync(vm, files, token));
         var passes = MemoryPasses.For(LiveGuest.KindOf(commandLine), guest.Version, move.Limits);
-        ImmutableArray<MoveId> moves = await nics.PrepareAsync(vm.Name, vm.Nics.Select(n => n.Network), move.Peer, force: false, token);
+        ImmutableArray<MoveId> moves = await nics.PrepareAsync(vm.Nics.Select(n => (n.NameIn(vm.Name), n.Network)), move.Peer, force: false, token);
 
         // A guest that has suspended itself cannot be paused for the last changes.
         CopyBases? copy = await guest.RunStateAsync(token) == "suspended" ? null : await _target.FindAsync(vm, move, token);
@@ -312,15 +313,17 @@ internal sealed class VmDeparture(
         foreach (VmNic nic in vm.Nics)
         {
             CatalogSnapshot now = catalog.Current.Current;
-            if (now.View.Moves.Any(m => m.IsPending && m.Nic.From == self.Id && m.Nic.Name == vm.Name && now.View.NetworksByUid.GetValueOrDefault(m.Nic.Network)?.Name == nic.Network))
+            string name = nic.NameIn(vm.Name);
+            bool IsMeant(string other, NetworkUid network) => other == name && now.View.NetworksByUid.GetValueOrDefault(network)?.Name == nic.Network;
+            if (now.View.Moves.Any(m => m.IsPending && m.Nic.From == self.Id && IsMeant(m.Nic.Name, m.Nic.Network)))
             {
-                await nics.MoveAsync(nic.Network, vm.Name, new MoveNicRequest { Step = "abort" }, token);
+                await nics.MoveAsync(nic.Network, name, new MoveNicRequest { Step = "abort" }, token);
             }
             else if (now.View.Vms.All(v => v.Node != move.Peer || v.Fact.Id != vm.Id)
-                && now.View.Nics.Any(n => n.Node == move.Peer && n.Fact.Name == vm.Name && now.View.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == nic.Network))
+                && now.View.Nics.Any(n => n.Node == move.Peer && IsMeant(n.Fact.Name, n.Fact.Network)))
             {
                 // Use force, because the other node may not answer. This is safe, because the VM has never run there.
-                await nics.MoveAsync(nic.Network, vm.Name, new MoveNicRequest { To = self.Id.ToString(), Force = true }, token);
+                await nics.MoveAsync(nic.Network, name, new MoveNicRequest { To = self.Id.ToString(), Force = true }, token);
             }
         }
     }

@@ -83,6 +83,15 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 "kctl get nodes -o wide");
         }
 
+        if (now.View.Nodes.GetValueOrDefault(to) is { } target && UnknownTo(target.Level, vm) is { } unknown)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"node {now.NameOf(to)} runs version {target.Version} of Kcore, which does not know the {unknown} of VM '{vm.Name}'",
+                [$"it can take the VM after an upgrade of kcored on {now.NameOf(to)}"],
+                "kctl get nodes -o wide");
+        }
+
         if (!vm.Isos.IsEmpty)
         {
             throw new RefusedException(
@@ -110,7 +119,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                     $"kctl describe vm {vm.Name}");
             }
 
-            HostedNic attached = MoveCheck.Find(vm.Name, nic.Network, now, self);
+            HostedNic attached = MoveCheck.Find(nic.NameIn(vm.Name), nic.Network, now, self);
             if (now.View.NetworksByUid[attached.Fact.Network] is { Spec.Type: NetworkType.Nat } network)
             {
                 throw new RefusedException(
@@ -158,4 +167,12 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
 
     /// <summary>Adds the name of the node to a message that lacks it.</summary>
     private static string ReasonOf(RefusingNode node) => node.Problem.Message.Contains(node.Name, StringComparison.Ordinal) ? node.Problem.Message : $"node {node.Name}: {node.Problem.Message}";
+
+    /// <summary>Returns what a node of this level would drop from the record of a VM, or null.</summary>
+    private static string? UnknownTo(int level, VmRecord vm) =>
+        level < VmProcessor.FeaturesLevel && vm.Processor?.Features is not null ? "CPU features"
+        : level >= VmRecord.WiringLevel ? null
+        : vm.Nics.Any(n => n.Number > 0 || n.IsLinkDown == true) ? "NICs"
+        : vm.Hardware?.BootDisk is not null ? "boot disk"
+        : null;
 }

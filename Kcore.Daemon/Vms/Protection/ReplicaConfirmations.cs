@@ -61,7 +61,7 @@ internal sealed class ReplicaConfirmations(
         {
             foreach (VmNic nic in vm.Nics.Where(n => n.Stage == VmNicStage.Attached))
             {
-                MoveCheck.Check(MoveCheck.Find(vm.Name, nic.Network, now, self.Id), self.Id, leadsIntoNamespace: false, force: true, now);
+                MoveCheck.Check(MoveCheck.Find(nic.NameIn(vm.Name), nic.Network, now, self.Id), self.Id, leadsIntoNamespace: false, force: true, now);
             }
 
             await CheckHardwareAsync(vm, token);

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
@@ -145,7 +146,7 @@ internal sealed class VmStandby(
     private async Task<ImmutableArray<MoveId>> PrepareNicsAsync(VmRecord vm, ProtectionFact row, CancellationToken token)
     {
         // An earlier claim of another node, or an interrupted move, must not block the takeover.
-        bool Blocks(MoveFact m) => m.IsPending && (m.Nic.Name, m.Nic.From) == (vm.Name, row.Owner) && m.Nic.To != self.Id;
+        bool Blocks(MoveFact m) => m.IsPending && GuestPattern.IsNicOf(m.Nic.Name, vm.Name) && m.Nic.From == row.Owner && m.Nic.To != self.Id;
         foreach (MoveFact other in catalog.Current.Current.View.Moves.Where(Blocks))
         {
             await ProposeAsync(new LedgerCommand.AbortMove(other.Move), token);
@@ -153,8 +154,10 @@ internal sealed class VmStandby(
 
         // The other node may have failed before it sent the last change of the list, and no command may name a NIC that does not exist.
         CatalogView view = catalog.Current.Current.View;
-        bool Exists(VmNic nic) => view.Nics.Any(n => n.Fact.Name == vm.Name && view.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == nic.Network);
-        return await nics.PrepareAsync(vm.Name, (vm.Nics.Any(Exists) ? vm.Nics.Where(Exists) : vm.Nics).Select(n => n.Network), self.Id, force: true, token);
+        bool Exists(VmNic nic) =>
+            view.Nics.Any(n => n.Fact.Name == nic.NameIn(vm.Name) && view.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Name == nic.Network);
+        IEnumerable<VmNic> wanted = vm.Nics.Any(Exists) ? vm.Nics.Where(Exists) : vm.Nics;
+        return await nics.PrepareAsync(wanted.Select(n => (n.NameIn(vm.Name), n.Network)), self.Id, force: true, token);
     }
 
     private async Task<TimeSpan> PromoteAsync(VmRecord vm, LocalVm local, CancellationToken token)

@@ -18,7 +18,8 @@ internal static class VmJson
             r.Id.ToString("x32", CultureInfo.InvariantCulture), r.Name, r.Cpus, r.MemoryBytes, r.DiskBytes, (int)r.Hypervisor,
             RowOf(r.Image),
             [.. r.Nics.Select(n => new NicRow(
-                n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage, n.AllowSpoofing, n.Model, n.PciAddress, n.Vlans.Text))],
+                n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage, n.AllowSpoofing, n.Model, n.PciAddress, n.Vlans.Text,
+                n.Number, n.IsLinkDown))],
             [.. r.SshKeys], r.UserData, (int)r.Restart, r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
             r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
                 m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits) : null,
@@ -61,6 +62,8 @@ internal static class VmJson
                         Vlans = VlanList.Read(n.Vlans).List,
                         Model = n.Model,
                         PciAddress = n.PciAddress,
+                        Number = n.Number,
+                        IsLinkDown = n.IsLinkDown,
                     }),
                 ],
                 Disks = [.. row.Disks ?? []],
@@ -199,7 +202,9 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool AllowSpoofing = false,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Model = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? PciAddress = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Vlans = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] int Number = 0,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool? IsLinkDown = null);
 }
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

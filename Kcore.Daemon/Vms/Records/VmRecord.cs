@@ -63,6 +63,12 @@ internal sealed record VmRecord
     /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="Hardware"/>.</summary>
     public const int HardwareLevel = 13;
 
+    /// <summary>
+    /// Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="VmNic.Number"/>, <see cref="VmNic.IsLinkDown"/> and
+    /// <see cref="VmHardware.BootDisk"/>.
+    /// </summary>
+    public const int WiringLevel = 18;
+
     public required UInt128 Id { get; init; }
 
     public required string Name { get; init; }
@@ -155,7 +161,7 @@ internal sealed record VmRecord
     public MachineIdentity? Identity { get; init; }
 
     /// <summary>
-    /// The hardware of an imported VM, which never changes. It names only the family of <see cref="Machine"/>, and its ids are in <see cref="Identity"/>.
+    /// The hardware of an imported VM. It names only the family of <see cref="Machine"/>, and its ids are in <see cref="Identity"/>.
     /// </summary>
     public VmHardware? Hardware { get; init; }
 
@@ -234,7 +240,7 @@ internal sealed record VmImage(string Asked, string? Format, PathCaller? Caller,
     public bool IsNone => Asked.Length == 0;
 }
 
-/// <summary>A NIC as the user requested it. The attachment with the VM's name on this network has all other data.</summary>
+/// <summary>A NIC as the user requested it. The attachment on this network (<see cref="NameIn"/>) has all other data.</summary>
 internal sealed record VmNic(string Network, PhysicalAddress? Mac, IPAddress? Address)
 {
     /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="AllowSpoofing"/> in the record of a VM.</summary>
@@ -256,6 +262,23 @@ internal sealed record VmNic(string Network, PhysicalAddress? Mac, IPAddress? Ad
     public string? PciAddress { get; init; }
 
     public VmNicStage Stage { get; init; }
+
+    /// <summary>Distinguishes the NICs of a VM on one network. It starts at 0, and stays when another NIC is detached.</summary>
+    public int Number { get; init; }
+
+    /// <summary>Null if the link was never down. The hypervisor then needs no command, which some models would report to the guest as a change.</summary>
+    public bool? IsLinkDown { get; init; }
+
+    /// <summary>Unique in the VM. It is part of the names in QEMU. Names of networks have no dots.</summary>
+    public string Key => Number == 0 ? Network : Numbered;
+
+    /// <summary>Selects the NIC in commands also if the VM has another one on its network.</summary>
+    public string Numbered => string.Create(CultureInfo.InvariantCulture, $"{Network}.{Number + 1}");
+
+    /// <summary>Returns the name of the attachment.</summary>
+    public string NameIn(string vm) => GuestPattern.NicName(vm, Number);
+
+    public VmNic WithLink(bool isDown) => isDown == (IsLinkDown == true) ? this : this with { IsLinkDown = isDown };
 
     /// <summary>Whether the NIC has the model and the PCI address of a request. What the request omits does not count as different.</summary>
     public bool HasCardOf(VmNic asked) => (asked.Model ?? Model) == Model && (asked.PciAddress ?? PciAddress) == PciAddress;

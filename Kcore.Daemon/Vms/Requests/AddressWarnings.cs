@@ -14,7 +14,7 @@ internal static class AddressWarnings
     /// </summary>
     public static ImmutableArray<string> Of(VmRecord vm, IEnumerable<VmNic> nics, CatalogView view) =>
     [
-        .. from nic in nics
+        .. from nic in nics.DistinctBy(n => n.Network)
            where vm.Os is not null || vm.Hardware is not null
            where view.Networks.GetValueOrDefault(nic.Network)?.Spec is { Type: NetworkType.Vxlan, Dhcp: false }
            select $"VM '{vm.Name}' gets no address on network '{nic.Network}' unless you configure it in the guest, because the network has no DHCP server; "

@@ -22,7 +22,7 @@ internal static class ChangedSettings
         ChangedValue? ChangeOf(string field) => field switch
         {
             "cpu" => Change("CPUs", v => $"{v.Cpus}"),
-            "cpuType" => Change("CPU type", v => v.Processor?.Model ?? VmProcessor.OfHost),
+            "cpuType" => Change("CPU type", v => v.Processor?.Describe() ?? VmProcessor.OfHost),
             "after" => Change("starts after", v => v.After is { } order ? $"{order.Vm} or {order.Seconds} s" : null),
             "memoryBytes" => Change("memory", v => ByteSize.Text(v.MemoryBytes)),
             "storageSizeBytes" => Change("disk", v => ByteSize.Text(v.DiskBytes ?? 0)),
@@ -31,8 +31,12 @@ internal static class ChangedSettings
             "machine" => Change("machine", v => v.Machine + (v.Identity is not null && before.Identity is null ? " with a UUID" : "")),
             "isos" => Change("ISO files", v => string.Join(", ", v.Isos.Select(i => i.Asked)), isRenewed: !before.Isos.SequenceEqual(after.Isos)),
             "boot" => Change("boot", v => v.BootsFromIso ? "iso" : "disk"),
-            "allowSpoofing" => Change("spoofing allowed on", v => string.Join(", ", v.Nics.Where(n => n.AllowSpoofing).Select(n => n.Network))),
-            "vlans" => Change("VLANs", v => string.Join(", ", v.Nics.Where(n => !n.Vlans.IsEmpty).Select(n => $"{n.Vlans} on {n.Network}"))),
+            "allowSpoofing" => Change("spoofing allowed on", v => string.Join(", ", v.Nics.Where(n => n.AllowSpoofing).Select(n => n.Key))),
+            "vlans" => Change("VLANs", v => string.Join(", ", v.Nics.Where(n => !n.Vlans.IsEmpty).Select(n => $"{n.Vlans} on {n.Key}"))),
+            "link" => Change("link down on", v => string.Join(", ", v.Nics.Where(n => n.IsLinkDown == true).Select(n => n.Key))),
+            HardwareChanges.NicModel => Change("NIC models", v => string.Join(", ", v.Nics.Select(n => $"{n.Model} on {n.Key}"))),
+            HardwareChanges.Field => Change("hardware", HardwareOf, isRenewed: true),
+            HardwareChanges.NewTpm => new ChangedValue("TPM state", "old", "new"),
             "protect" or "copyOn" => Change("high availability", ProtectionOf),
             "description" => Change("description", v => v.Description is null ? null : $"\"{v.Description}\""),
             "labels" => Change("labels", v => v.Labels),
@@ -54,6 +58,10 @@ internal static class ChangedSettings
             _ => "on",
         };
     }
+
+    private static string? HardwareOf(VmRecord vm) => vm.Hardware is not { } hardware ? null : string.Join(
+        ", ",
+        [.. (hardware.Disks ?? []).Select(d => $"{d.Name} on {d.Controller}"), $"boots {hardware.BootDisk ?? VmDisk.Boot}", $"TPM {hardware.Tpm ?? "none"}"]);
 
     private static string KeysOf(VmRecord vm) => vm is { SshKeys.IsEmpty: true, UserData: not null }
         ? "those of the user data"

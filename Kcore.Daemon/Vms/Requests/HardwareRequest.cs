@@ -20,6 +20,9 @@ internal sealed partial record HardwareRequest(VmHardware Fixed, string? Machine
     /// <summary>MAX_SERIAL_LEN in hw/scsi/scsi-disk.c of QEMU.</summary>
     private const int MaxSerial = 36;
 
+    /// <inheritdoc cref="VmHardware.TpmStateVersion"/>
+    public int? TpmStateVersion { get; private init; }
+
     /// <exception cref="RefusedException">InvalidArgument. The error names the field.</exception>
     public static HardwareRequest Check(VmHardware asked)
     {
@@ -37,6 +40,7 @@ internal sealed partial record HardwareRequest(VmHardware Fixed, string? Machine
             UefiLayout = VmRequest.Word(asked.UefiLayout, "hardware.uefiLayout", "2m", "4m") is "2m" ? "2m" : null,
             Tpm = VmRequest.Word(asked.Tpm, "hardware.tpm", "tis", "crb"),
             TpmVersion = VmRequest.Word(asked.TpmVersion, "hardware.tpmVersion", "1.2", "2.0") is "1.2" ? "1.2" : null,
+            BootDisk = Given(asked.BootDisk) is { } boot and not VmDisk.Boot ? ObjectName.CheckNew(boot, "disk") : null,
         };
         if (hardware is { TpmVersion: not null, Tpm: not "tis" })
         {
@@ -44,10 +48,13 @@ internal sealed partial record HardwareRequest(VmHardware Fixed, string? Machine
         }
 
         return new HardwareRequest(
-            hardware with { Bridges = CheckBridges(hardware, asked.Bridges ?? []), Disks = CheckDisks(hardware, asked.Disks ?? []) },
+            (hardware with { Bridges = CheckBridges(hardware, asked.Bridges ?? []), Disks = CheckDisks(hardware, asked.Disks ?? []) }).WithWwns(),
             machine.StartsWith("pc-", StringComparison.Ordinal) ? machine : null,
             CheckId(asked.Uuid, "hardware.uuid"),
-            CheckId(asked.GenerationId, "hardware.generationId"));
+            CheckId(asked.GenerationId, "hardware.generationId"))
+        {
+            TpmStateVersion = hardware.Tpm is null ? null : asked.TpmStateVersion,
+        };
     }
 
     /// <summary>Returns a NIC with the requested model and address.</summary>
@@ -65,8 +72,11 @@ internal sealed partial record HardwareRequest(VmHardware Fixed, string? Machine
     /// <summary>Returns the ids of a new VM.</summary>
     public MachineIdentity IdentityOr(MachineIdentity random) => new(Uuid ?? random.Uuid, Generation ?? random.Generation);
 
-    /// <summary>Whether a VM has this hardware. The generation id and the version of the machine type do not count, because they can change.</summary>
-    public bool Matches(VmRecord vm) => (vm with { Hardware = Fixed }).Equals(vm) && (Uuid is null || Uuid == vm.Identity?.Uuid);
+    /// <summary>Whether a VM has the parts of this hardware that cannot change. Its UEFI variables may have been converted to the 4 MB layout.</summary>
+    public bool Matches(VmRecord vm) => vm.Hardware is { } present
+        && (Uuid is null || Uuid == vm.Identity?.Uuid)
+        && HardwareChanges.With(vm with { Hardware = present.WithWwns() }, Fixed)
+            .Equals(vm with { Hardware = present.UefiLayout is null ? Fixed with { UefiLayout = null } : Fixed });
 
     private static SmbiosSystem? CheckSmbios(SmbiosSystem asked)
     {
@@ -153,7 +163,8 @@ internal sealed partial record HardwareRequest(VmHardware Fixed, string? Machine
         return fault is null ? disk : throw Invalid($"{field}.{fault}");
     }
 
-    private static DeviceModel CheckModel(string? text, string field, ImmutableArray<DeviceModel> models) =>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
+    public static DeviceModel CheckModel(string? text, string field, ImmutableArray<DeviceModel> models) =>
         models.Named(VmRequest.Word(text, field, [.. models.Select(m => m.Name)]) ?? throw Invalid($"{field} is required"));
 
     private static string? CheckAddress(string? asked, string field) => Given(asked) is not { } text ? null

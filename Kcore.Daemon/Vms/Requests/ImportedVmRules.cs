@@ -25,14 +25,21 @@ internal static class ImportedVmRules
                 ["they can be changed in the guest"]);
         }
 
+        return FaultOf(vm, hardware) is { } fault
+            ? throw new RefusedException(ErrorCode.InvalidArgument, $"the hardware of VM '{vm.Name}' is not possible: {fault}")
+            : vm;
+    }
+
+    /// <summary>Returns why the VM could not have this hardware, or null.</summary>
+    public static string? FaultOf(VmRecord vm, VmHardware hardware)
+    {
         var layout = new PciLayout(hardware, vm.Nics.Select(n => n.PciAddress));
-        string? fault =
+        return
             layout.All.FirstOrDefault(d => FaultOf(d, layout) is not null) is { } device ? $"the {device.Model} at {device.Address} {FaultOf(device, layout)}"
             : layout.Screen is null || layout.OwnBridge is null ? "Kcore needs a free slot on the root bus, and a free address after its last bridge"
             : vm.Disks.Length + vm.Nics.Count(n => n.PciAddress is null) > VmRecord.Ports
                 ? $"it has more than {VmRecord.Ports} data disks and NICs without a PCI address"
             : null;
-        return fault is null ? vm : throw new RefusedException(ErrorCode.InvalidArgument, $"the hardware of VM '{vm.Name}' is not possible: {fault}");
     }
 
     private static string? FaultOf(PciDevice device, PciLayout layout)

@@ -12,13 +12,13 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
 {
     /// <param name="isos">The ISO files for the CD drives. Files without a digest equal those that were requested in the same way.</param>
     /// <param name="identity">For a VM that has none yet.</param>
-    /// <param name="spoofing">Values of <see cref="VmNic.AllowSpoofing"/> by network.</param>
+    /// <param name="spoofing">Values of <see cref="VmNic.AllowSpoofing"/> by <see cref="VmNic.Key"/>.</param>
     public static VmComparison Of(
         VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null,
         ImmutableArray<VmImage>? isos = null,
         bool? bootsFromIso = null, MachineIdentity? identity = null, ImmutableDictionary<string, bool>? spoofing = null)
     {
-        VmNic Wanted(VmNic nic) => spoofing is not null && spoofing.TryGetValue(nic.Network, out bool allow) ? nic with { AllowSpoofing = allow } : nic;
+        VmNic Wanted(VmNic nic) => spoofing is not null && spoofing.TryGetValue(nic.Key, out bool allow) ? nic with { AllowSpoofing = allow } : nic;
         ImmutableArray<string> changed = Differing(
             ("cpu", cpus is not null && cpus != vm.Cpus),
             ("memoryBytes", memory is not null && memory != vm.MemoryBytes),
@@ -63,18 +63,21 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             isos: asked.Isos is null ? null : request.Isos,
             bootsFromIso: asked.Boot is null ? null : request.BootsFromIso,
             spoofing: (asked.Nics is { IsDefault: false } nics ? nics : []).Zip(request.Nics).Where(n => n.First.AllowSpoofing is not null)
-                .ToImmutableDictionary(n => n.Second.Network, n => n.Second.AllowSpoofing, StringComparer.Ordinal))
+                .ToImmutableDictionary(n => n.Second.Key, n => n.Second.AllowSpoofing, StringComparer.Ordinal))
             .AndVlans(vm, [.. (asked.Nics is { IsDefault: false } listed ? listed : []).Zip(request.Nics)
                 .Where(n => n.First.Vlans is not null).Select(n => n.Second)])
+            .AndLinks(vm, [.. (asked.Nics is { IsDefault: false } wired ? wired : []).Zip(request.Nics)
+                .Where(n => n.First.Link is not null).Select(n => n.Second)])
+            .AndHardware(vm, request.Hardware?.Fixed, vm.Hardware is null ? [] : request.Nics)
             .And(vm, "description", v => asked.Description is null ? v : v with { Description = request.Description })
             .And(vm, "labels", v => asked.Labels is null ? v : v with { Labels = request.Labels })
             .AndLogin(vm, hasOtherKeys ? request.SshKeys : null, request.PasswordHash);
         ImmutableArray<string> different = Differing(
 
             // The list itself can change (Networking.VmNicService).
-            ("nics", request.Nics.Join(vm.Nics, n => n.Network, n => n.Network, (wanted, present) => (wanted, present), StringComparer.Ordinal)
+            ("nics", request.Nics.Join(vm.Nics, n => n.Key, n => n.Key, (wanted, present) => (wanted, present), StringComparer.Ordinal)
                 .Any(p => (p.wanted.Mac is { } mac && !mac.Equals(p.present.Mac)) || (p.wanted.Address is { } ip && !ip.Equals(p.present.Address))
-                    || !p.present.HasCardOf(p.wanted))),
+                    || !p.present.HasCardOf(vm.Hardware is null ? p.wanted : p.wanted with { Model = null }))),
             ("hardware", request.Hardware?.Matches(vm) == false),
             ("disks", request.Image.Asked != vm.Image.Asked || (request.Image.Sha256 is { } sha256 && sha256 != vm.Image.Sha256)),
             ("os", asked.Os is not null && request.Os != vm.Os),
@@ -99,12 +102,32 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
     /// <summary>Adds the changes of the VLANs of these NICs.</summary>
     public VmComparison AndVlans(VmRecord vm, ImmutableArray<VmNic> wanted) => And(vm, "vlans", v => VmTrunks.With(v, wanted));
 
+    /// <summary>Adds the changes of the links of these NICs.</summary>
+    public VmComparison AndLinks(VmRecord vm, ImmutableArray<VmNic> wanted) =>
+        And(vm, "link", v => WithNics(v, wanted, (nic, asked) => nic.WithLink(isDown: asked.IsLinkDown == true)));
+
+    /// <summary>Adds the changes that need a stopped VM.</summary>
+    /// <param name="nics">NICs with their wanted models. A missing model is no change.</param>
+    public VmComparison AndHardware(VmRecord vm, VmHardware? hardware, ImmutableArray<VmNic> nics, bool asksNewTpm = false)
+    {
+        VmComparison all = And(vm, HardwareChanges.Field, v => HardwareChanges.With(v, hardware))
+            .And(vm, HardwareChanges.NicModel, v => WithNics(v, nics, (nic, asked) => nic with { Model = asked.Model ?? nic.Model }));
+
+        // A TPM cannot read the state of another version.
+        return asksNewTpm || all.Apply(vm).Hardware?.TpmVersion != vm.Hardware?.TpmVersion
+            ? all with { Changed = all.Changed.Add(HardwareChanges.NewTpm) }
+            : all;
+    }
+
     /// <summary>Adds the changes of the processor and of the start order.</summary>
     public VmComparison AndStart(VmRecord vm, VmProcessor? processor, StartOrder? after) =>
         And(vm, "cpuType", v => v with { Processor = processor }).And(vm, "after", v => v with { After = after });
 
     private VmComparison And(VmRecord vm, string field, Func<VmRecord, VmRecord> change) =>
         change(vm).Equals(vm) ? this : this with { Changed = Changed.Add(field), Apply = v => change(Apply(v)) };
+
+    private static VmRecord WithNics(VmRecord vm, ImmutableArray<VmNic> wanted, Func<VmNic, VmNic, VmNic> change) =>
+        vm with { Nics = [.. vm.Nics.Select(nic => wanted.FirstOrDefault(w => w.Key == nic.Key) is { } asked ? change(nic, asked) : nic)] };
 
     private static ImmutableArray<string> Differing(params (string Field, bool IsDifferent)[] fields) => [.. fields.Where(f => f.IsDifferent).Select(f => f.Field)];
 }

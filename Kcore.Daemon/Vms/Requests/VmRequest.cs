@@ -66,7 +66,7 @@ internal sealed record VmRequest
 
     public required VmRestart Restart { get; init; }
 
-    /// <summary><c>cloud-hypervisor</c>, <c>qemu</c>, or null for the best available one.</summary>
+    /// <summary><c>cloud-hypervisor</c>, <c>qemu</c>, or null for QEMU.</summary>
     public required string? Hypervisor { get; init; }
 
     /// <inheritdoc cref="VmRecord.Os"/>
@@ -208,23 +208,26 @@ internal sealed record VmRequest
         Ip = nic.Address?.ToString(),
         AllowSpoofing = nic.AllowSpoofing ? true : null,
         Vlans = nic.Vlans.Text,
+        Link = nic.IsLinkDown == true ? "down" : null,
     };
 
-    /// <summary>Returns the requested values of <see cref="VmNic.AllowSpoofing"/> by network.</summary>
+    /// <summary>Returns whether a link is down. Null if nothing was given.</summary>
+    public static bool? CheckLink(string? text) => Word(text, "link", "up", "down") is { } word ? word == "down" : null;
+
+    /// <summary>Returns the requested values of <see cref="VmNic.AllowSpoofing"/> by <see cref="VmNic.Key"/>.</summary>
     /// <exception cref="RefusedException">The request names a network without a value, or one on which the VM has no NIC.</exception>
     public static ImmutableDictionary<string, bool>? CheckSpoofing(VmRecord vm, SetVmRequest request)
     {
         string? network = request.Network?.Trim();
         if (request.AllowSpoofing is not { } isAllowed)
         {
-            return network is null || request.Vlans is not null ? null : throw Invalid(
-                "network only selects the NIC for allowSpoofing and vlans", $"kctl describe vm {vm.Name}", "kctl attach nic --vm gives a VM another network");
+            return network is null || request is not { Vlans: null, Link: null, NicModel: null } ? null : throw Invalid(
+                "network only selects the NIC for allowSpoofing, vlans, link and nicModel",
+                $"kctl describe vm {vm.Name}",
+                "kctl attach nic --vm gives a VM another network");
         }
 
-        VmNic[] nics = [.. vm.Nics.Where(n => network is null || n.Network == network)];
-        return nics.Length > 0 || network is null
-            ? nics.ToImmutableDictionary(n => n.Network, _ => isAllowed, StringComparer.Ordinal)
-            : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no NIC on network '{network}'", next: $"kctl describe vm {vm.Name}");
+        return NicChoice.WithKey(vm, network).ToImmutableDictionary(n => n.Key, _ => isAllowed, StringComparer.Ordinal);
     }
 
     // Only a URL needs a digest. An alias stands for the newest image, which has another digest.
@@ -306,10 +309,7 @@ internal sealed record VmRequest
             throw Invalid($"a VM has at most {MaxNics} NICs, not {nics.Length}");
         }
 
-        ImmutableArray<VmNic> checkedNics = [.. nics.Select(nic => CheckNic(nic, isImported))];
-        return checkedNics.GroupBy(n => n.Network, StringComparer.Ordinal).FirstOrDefault(g => g.Count() > 1) is { } twice
-            ? throw Invalid($"network '{twice.Key}' is given twice; a VM has one NIC on each network")
-            : checkedNics;
+        return NicChoice.Numbered(nics.Select(nic => CheckNic(nic, isImported)));
     }
 
     /// <exception cref="RefusedException">InvalidArgument.</exception>
@@ -318,7 +318,7 @@ internal sealed record VmRequest
         string network = string.IsNullOrWhiteSpace(asked.Network) ? DefaultNetwork : asked.Network;
         NicRequest nic = NicRequest.Check(new AttachNicRequest { Name = "vm", Network = network, Mac = asked.MacAddress, Ip = asked.Ip });
         var plain = new VmNic(nic.Network, nic.Mac, nic.Address) { AllowSpoofing = asked.AllowSpoofing == true, Vlans = TrunkRules.Read(asked.Vlans) };
-        return HardwareRequest.CheckCard(plain, asked, isImported);
+        return HardwareRequest.CheckCard(plain.WithLink(isDown: CheckLink(asked.Link) == true), asked, isImported);
     }
 
     private static VmImage CheckImage(string vm, ImmutableArray<VmDiskRequest>? asked, PathCaller? caller)

@@ -21,12 +21,7 @@ internal static class VmTrunks
         }
 
         VlanList vlans = TrunkRules.Read(request.Vlans);
-        string? network = request.Network?.Trim();
-        VmNic[] named = [.. vm.Nics.Where(n => network is null || n.Network == network)];
-        if (named.Length == 0)
-        {
-            throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no NIC on network '{network}'", next: $"kctl describe vm {vm.Name}");
-        }
+        VmNic[] named = NicChoice.WithKey(vm, request.Network?.Trim());
 
         // If no network carries trunks, Check refuses the first NIC with the cause.
         VmNic[] able = [.. named.Where(n => view.AllNetworks.Any(lan => lan.Name == n.Network && TrunkRules.CarriesTrunks(lan.Spec)))];
@@ -34,15 +29,15 @@ internal static class VmTrunks
             : able.Length <= 1 ? [(able.FirstOrDefault() ?? named[0]) with { Vlans = vlans }]
             : throw new RefusedException(
                 ErrorCode.InvalidArgument,
-                $"several NICs of VM '{vm.Name}' can have VLANs: those on {string.Join(" and ", able.Select(n => n.Network))}",
+                $"several NICs of VM '{vm.Name}' can have VLANs: those on {string.Join(" and ", able.Select(n => NicChoice.LabelOf(vm, n)))}",
                 ["--network selects one"],
-                $"kctl set vm {vm.Name} --vlans {vlans.Text} --network {able[0].Network}");
+                $"kctl set vm {vm.Name} --vlans {vlans.Text} --network {NicChoice.LabelOf(vm, able[0])}");
     }
 
-    /// <summary>Returns the record with the VLANs of these NICs. NICs on other networks keep theirs.</summary>
+    /// <summary>Returns the record with the VLANs of these NICs. Other NICs keep theirs.</summary>
     public static VmRecord With(VmRecord vm, ImmutableArray<VmNic> wanted)
     {
-        ImmutableArray<VmNic> nics = [.. vm.Nics.Select(n => wanted.FirstOrDefault(w => w.Network == n.Network) is { } w ? n with { Vlans = w.Vlans } : n)];
+        ImmutableArray<VmNic> nics = [.. vm.Nics.Select(n => wanted.FirstOrDefault(w => w.Key == n.Key) is { } w ? n with { Vlans = w.Vlans } : n)];
         return nics.SequenceEqual(vm.Nics) ? vm : vm with { Nics = nics };
     }
 
@@ -50,7 +45,7 @@ internal static class VmTrunks
     /// <inheritdoc cref="TrunkRules.Check" path="/exception"/>
     public static void Check(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present, NodeId self, CatalogSnapshot now)
     {
-        foreach (VmNic nic in wanted.Where(w => !w.Vlans.IsEmpty && !present.Any(n => n.Network == w.Network && n.Vlans == w.Vlans)))
+        foreach (VmNic nic in wanted.Where(w => !w.Vlans.IsEmpty && !present.Any(n => n.Key == w.Key && n.Vlans == w.Vlans)))
         {
             if (now.View.AllNetworks.FirstOrDefault(n => n.Name == nic.Network && (n.Home is null || n.Home == self)) is { } network)
             {

@@ -13,10 +13,10 @@ namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>What a guest has of the NICs of its VM.</summary>
 /// <param name="Wanted">The NICs of the record that was compared with the guest.</param>
-/// <param name="Waiting">By network, why a NIC is not attached or detached yet.</param>
+/// <param name="Waiting">By <see cref="VmNic.Key"/>, why a NIC is not attached or detached yet.</param>
 internal sealed record NicReadings(ImmutableArray<VmNic> Wanted, ImmutableDictionary<string, string> Waiting)
 {
-    /// <summary>By network, why the VM did not get its last NIC there.</summary>
+    /// <summary>By <see cref="VmNic.Key"/>, why the VM did not get the last such NIC.</summary>
     public ImmutableDictionary<string, Problem> Refused { get; init; } = ImmutableDictionary<string, Problem>.Empty;
 }
 
@@ -68,11 +68,11 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
                 await CompareAsync(process, vm, waiting, token);
             }
 
-            foreach (VmNic nic in vm.Nics.Where(n => n.Stage == VmNicStage.Leaving && !waiting.ContainsKey(n.Network)))
+            foreach (VmNic nic in vm.Nics.Where(n => n.Stage == VmNicStage.Leaving && !waiting.ContainsKey(n.Key)))
             {
                 await nics.DetachAsync(vm, nic, token);
                 await runner.LeaveAsync(vm, nic, table.Current.Current.Records.Values, token);
-                table.Change(vm, v => v with { Nics = [.. v.Nics.Where(n => n.Network != nic.Network || n.Stage != VmNicStage.Leaving)] });
+                table.Change(vm, v => v with { Nics = [.. v.Nics.Where(n => n.Key != nic.Key || n.Stage != VmNicStage.Leaving)] });
                 local.Event("VmNicDetached", $" has lost its NIC on network {nic.Network}");
             }
         }
@@ -81,7 +81,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
             // The hypervisor has just ended, or the address cannot be released. The VM itself is not affected, and the next turn tries again.
             foreach (VmNic nic in vm.Nics.Where(n => n.Stage != VmNicStage.Attached || known?.Wanted.Contains(n) != true))
             {
-                waiting[nic.Network] = e.Message;
+                waiting[nic.Key] = e.Message;
             }
 
             _process = null;
@@ -89,6 +89,10 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
 
         local.Report(s => s with { Nics = new NicReadings(vm.Nics, waiting.ToImmutable()) { Refused = s.Nics?.Refused ?? ImmutableDictionary<string, Problem>.Empty } });
     }
+
+    /// <summary>Gives the guest the links of the record. A guest with a link that is down starts paused, and must not continue before this call.</summary>
+    public Task SetLinksAsync(VmRecord vm, QmpMonitor guest, RunningProcess? process, CancellationToken token) =>
+        vm.Nics.All(n => n.IsLinkDown is null) ? Task.CompletedTask : GuestLinks.SetAsync(guest, process?.CommandLine(), nics.LaunchOf(vm), token);
 
     /// <summary>Creates the device on the host and gets the address.</summary>
     private async Task JoinAsync(VmRecord vm, VmNic nic, ImmutableDictionary<string, string>.Builder waiting, CancellationToken token)
@@ -102,13 +106,13 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
             }
             else
             {
-                waiting[nic.Network] = "it has no address and no device yet";
+                waiting[nic.Key] = "it has no address and no device yet";
             }
         }
-        catch (RefusedException e) when (e.Problem.Code == ErrorCode.FailedPrecondition && nics.Of(vm).FirstOrDefault(n => n?.Network == nic.Network) is { } made)
+        catch (RefusedException e) when (e.Problem.Code == ErrorCode.FailedPrecondition && nics.Of(vm, nic) is { } made)
         {
             // The NIC has its address already, and gets its device when the network is ready on this node. Without the record, nobody would release the address.
-            waiting[nic.Network] = Later(made);
+            waiting[nic.Key] = Later(made);
         }
         catch (RefusedException e) when (e.Problem.Code != ErrorCode.Unavailable)
         {
@@ -116,7 +120,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
             local.Report(s =>
             {
                 NicReadings now = s.Nics ?? new NicReadings([], ImmutableDictionary<string, string>.Empty);
-                return s with { Nics = now with { Refused = now.Refused.SetItem(nic.Network, e.Problem) } };
+                return s with { Nics = now with { Refused = now.Refused.SetItem(nic.Key, e.Problem) } };
             });
         }
     }
@@ -129,7 +133,7 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
         foreach ((VmNic nic, NicInfo? info) in vm.Nics.Zip(nics.Of(vm)).Where(n => n.First.Stage != VmNicStage.Joining))
         {
             bool isLeaving = nic.Stage == VmNicStage.Leaving;
-            string id = HotPlug.NicPrefix + nic.Network;
+            string id = HotPlug.NicPrefix + nic.Key;
             string? reason = guest is null || nic.Port is not { } port
                 ? (info is not null && arguments.Any(a => a.Contains(info.Device, StringComparison.Ordinal)), isLeaving) switch
                 {
@@ -145,8 +149,13 @@ internal sealed class GuestNics(LocalVm local, VmTable table, VmFiles files, VmN
                 : await PlugAsync(guest, nics.LaunchOf(nic, info), HotPlug.HasVhost(arguments), token);
             if (reason is not null)
             {
-                waiting[nic.Network] = reason;
+                waiting[nic.Key] = reason;
             }
+        }
+
+        if (guest is not null)
+        {
+            await SetLinksAsync(vm, guest, process, token);
         }
     }
 

@@ -76,12 +76,19 @@ internal sealed class VmBuilder(
         if (isStarting)
         {
             nics.NoteStart(vm);
+
+            // Older versions stored no derived WWNs. A running guest keeps its disks as they are, also in a live migration.
+            if (vm.Hardware is { } old && !ReferenceEquals(old.WithWwns(), old))
+            {
+                vm = table.Change(vm, v => v with { Hardware = v.Hardware?.WithWwns() }) ?? vm;
+            }
         }
 
         (VmNic Nic, NicInfo? Info)[] wanted = [.. vm.Nics.Zip(nics.Of(vm)).Where(n => n.First.Stage == VmNicStage.Attached)];
         if (wanted.FirstOrDefault(n => n.Info is null) is { Nic: { } missing })
         {
-            throw new VmStartException($"its NIC on network '{missing.Network}' is missing (kctl attach nic {vm.Name} --network {missing.Network})");
+            throw new VmStartException(
+                $"its NIC on network '{missing.Network}' is missing (kctl attach nic {missing.NameIn(vm.Name)} --network {missing.Network})");
         }
 
         NicInfo[] ordered = [.. wanted.Select(n => n.Info!)];
@@ -131,7 +138,7 @@ internal sealed class VmBuilder(
             ErrorCode.FailedPrecondition, $"VM '{vm.Name}' boots by UEFI, and its firmware is not installed", [.. host.Faults], HypervisorChoice.InstallQemu(host.Architecture));
         if (uefi is not null)
         {
-            UefiVariables.Ensure(files.FirmwareVariables, uefi.Variables);
+            vm = await WithVariablesAsync(vm, files, uefi, host.IsSmall(uefi), token);
         }
 
         if (host.Tpm is null && (files.Firmware.HasTpm || GuestHardware.HasTpm(vm, host)))
@@ -146,7 +153,7 @@ internal sealed class VmBuilder(
             [.. wanted.Select(n => nics.LaunchOf(n.Nic, n.Info!))])
         {
             Machine = vm.Machine,
-            Processor = vm.Processor is { Model: not VmProcessor.OfHost and var model } ? host.Processors?.Find(model) ?? model : null,
+            Processor = ProcessorOption.For(vm.Processor, host.Processors),
             Identity = vm.Identity,
             Hardware = vm.Hardware,
             HasDirectIo = Host.Files.HasDirectIo(files.Disk),
@@ -160,7 +167,8 @@ internal sealed class VmBuilder(
             HasSeedInDrive = vm.Os is not null && vm.Image.IsNone,
 
             // systemd may start the VM without the daemon, which must ask the log first whether another node has it.
-            IsPaused = vm.Protection is not null,
+            // Only the daemon can unplug a cable.
+            IsPaused = vm.Protection is not null || wanted.Any(n => n.Nic.IsLinkDown == true),
         };
         VmCommand command = vm.Hypervisor == HypervisorKind.CloudHypervisor ? CloudHypervisorCommand.For(launch, host) : QemuCommand.For(launch, host);
         if (launch.HasTpm)
@@ -180,6 +188,34 @@ internal sealed class VmBuilder(
 
         return new VmStart(
             vm.Name, vm.Hypervisor, vm.MemoryBytes, [.. launch.Nics.Select(n => n.Device)], [files.Disk, files.Seed, .. data.Select(d => d.Path), .. launch.Isos.OfType<string>()], files.Sockets, command.Program, command.Arguments);
+    }
+
+    /// <summary>Gives a VM variables that suit the firmware. Those of the 2 MB build can come from an import, a snapshot or a backup.</summary>
+    /// <exception cref="RefusedException">The variables must be converted, and the guest still uses them.</exception>
+    private async Task<VmRecord> WithVariablesAsync(VmRecord vm, VmFiles files, UefiFirmware uefi, bool isSmall, CancellationToken token)
+    {
+        bool converts = UefiVariables.AreSmaller(files.FirmwareVariables, uefi.Variables);
+        if (converts && await RunningMachineAsync(vm, files, token) is not null)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"the UEFI variables of VM '{vm.Name}' are converted for the 4 MB firmware when it has stopped",
+                next: $"kctl restart vm {vm.Name}");
+        }
+
+        // Store the layout first, so that no node starts the 2 MB firmware with converted variables.
+        if (!isSmall && vm.Hardware?.UefiLayout is not null)
+        {
+            vm = table.Change(vm, v => v with { Hardware = v.Hardware! with { UefiLayout = null } }) ?? vm;
+        }
+
+        if (converts)
+        {
+            UefiVariables.Enlarge(files.FirmwareVariables, uefi.Variables);
+        }
+
+        UefiVariables.Ensure(files.FirmwareVariables, uefi.Variables);
+        return vm;
     }
 
     /// <summary>Chooses the hardware of a VM that has none yet, and stores the choice.</summary>

@@ -27,27 +27,28 @@ internal static class VmNicRules
         }
 
         VmNic added = Placed(vm, nic) with { Stage = VmNicStage.Joining };
-        return ImportedVmRules.Check(vm with { Nics = vm.Nics.Add(added), HasPorts = vm.HasPorts || added.Port is not null });
+        return ImportedVmRules.Check(NicChoice.CheckLinks(vm with { Nics = vm.Nics.Add(added), HasPorts = vm.HasPorts || added.Port is not null }));
     }
 
     /// <summary>Returns the record of a VM that loses a NIC.</summary>
+    /// <param name="key">As <see cref="VmNic.Key"/>.</param>
     /// <param name="instanceId">The id by which cloud-init recognises the VM at present.</param>
     /// <exception cref="RefusedException">The VM has no other NIC.</exception>
-    public static VmRecord Remove(VmRecord vm, string network, string? instanceId) => vm.Nics.Any(n => n.Network != network && n.Stage == VmNicStage.Attached)
+    public static VmRecord Remove(VmRecord vm, string key, string? instanceId) => vm.Nics.Any(n => n.Key != key && n.Stage == VmNicStage.Attached)
         ? vm with
         {
-            Nics = [.. vm.Nics.Select(n => n.Network == network ? n with { Stage = VmNicStage.Leaving } : n)],
-            InstanceId = vm.Nics[0].Network == network ? vm.InstanceId ?? instanceId : vm.InstanceId,
+            Nics = [.. vm.Nics.Select(n => n.Key == key ? n with { Stage = VmNicStage.Leaving } : n)],
+            InstanceId = vm.Nics[0].Key == key ? vm.InstanceId ?? instanceId : vm.InstanceId,
         }
         : throw new RefusedException(
             ErrorCode.FailedPrecondition,
-            $"VM '{vm.Name}' needs a NIC, and has only the one on network '{network}'",
+            $"VM '{vm.Name}' needs a NIC, and has only the one on network '{key.Split('.')[0]}'",
             ["kctl attach nic --vm first gives it another one"],
             "kctl get networks");
 
     /// <summary>Whether a VM has the requested NIC already. What the request omits does not count as different.</summary>
     public static bool IsSame(VmNic present, VmNic asked) =>
-        present.Network == asked.Network
+        present.Key == asked.Key
         && present.Stage != VmNicStage.Leaving
         && present.HasCardOf(asked)
         && (asked.Mac is null || asked.Mac.Equals(present.Mac))
@@ -60,8 +61,8 @@ internal static class VmNicRules
     /// <param name="instanceId">As for <see cref="Remove"/>.</param>
     public static VmRecord Order(VmRecord vm, ImmutableArray<VmNic> wanted, string? instanceId)
     {
-        string[] order = [.. wanted.Select(n => n.Network)];
-        ImmutableArray<VmNic> ordered = [.. vm.Nics.OrderBy(n => order.Contains(n.Network) ? 0 : 1).ThenBy(n => Array.IndexOf(order, n.Network))];
+        string[] order = [.. wanted.Select(n => n.Key)];
+        ImmutableArray<VmNic> ordered = [.. vm.Nics.OrderBy(n => order.Contains(n.Key) ? 0 : 1).ThenBy(n => Array.IndexOf(order, n.Key))];
         return vm.Os is not null || ordered.SequenceEqual(vm.Nics) ? vm : vm with { Nics = ordered, InstanceId = vm.InstanceId ?? instanceId };
     }
 

@@ -14,7 +14,7 @@ using Kcore.Daemon.Vms.Records;
 namespace Kcore.Daemon.Vms.Running;
 
 /// <summary>
-/// Attaches and detaches the NICs of VMs. They are ordinary attachments with the name of the VM, one on each of its networks. MAC address and device name are
+/// Attaches and detaches the NICs of VMs. They are ordinary attachments, named after the VM (<see cref="VmNic.NameIn"/>). MAC address and device name are
 /// therefore the same as with <c>kctl attach nic</c>.
 /// </summary>
 internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuorum quorum)
@@ -43,7 +43,7 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
     {
         var request = new AttachNicRequest
         {
-            Name = vm.Name,
+            Name = nic.NameIn(vm.Name),
             Network = nic.Network,
             Mac = nic.Mac is null ? null : DerivedNames.MacText(nic.Mac),
             Ip = nic.Address?.ToString(),
@@ -59,8 +59,8 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
     {
         foreach (VmNic nic in vm.Nics)
         {
-            nics.SetSpoofing(nic.Network, vm.Name, nic.AllowSpoofing);
-            nics.SetVlans(nic.Network, vm.Name, nic.Vlans);
+            nics.SetSpoofing(nic.Network, nic.NameIn(vm.Name), nic.AllowSpoofing);
+            nics.SetVlans(nic.Network, nic.NameIn(vm.Name), nic.Vlans);
         }
     }
 
@@ -75,7 +75,8 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
         quorum.NoQuorum($"VM '{vm}' was not {verb}, because it needs an address on network '{network}'", "");
 
     /// <inheritdoc cref="NicService.OpenedAsync"/>
-    public Task OpenedAsync(VmRecord vm, TimeSpan limit, CancellationToken token) => nics.OpenedAsync(vm.Name, limit, token);
+    public Task OpenedAsync(VmRecord vm, TimeSpan limit, CancellationToken token) =>
+        Task.WhenAll(NamesOf(vm).Select(name => nics.OpenedAsync(name, limit, token)));
 
     public async Task DetachAsync(VmRecord vm, CancellationToken token)
     {
@@ -88,21 +89,24 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
     /// <summary>Detaches one NIC and releases its address. Idempotent.</summary>
     public async Task DetachAsync(VmRecord vm, VmNic nic, CancellationToken token)
     {
-        if (Of(vm).Any(n => n?.Network == nic.Network))
+        if (Of(vm, nic) is { } present)
         {
-            await nics.DetachAsync(nic.Network, vm.Name, keep: false, token);
+            await nics.DetachAsync(nic.Network, present.Name, keep: false, token);
         }
     }
 
     /// <inheritdoc cref="NicService.NoteStart"/>
-    public void NoteStart(VmRecord vm) => nics.NoteStart(vm.Name);
+    public void NoteStart(VmRecord vm) => Array.ForEach([.. NamesOf(vm)], nics.NoteStart);
 
     /// <summary>Returns the NICs in the order of the record, with null for each NIC that is not attached.</summary>
     public ImmutableArray<NicInfo?> Of(VmRecord vm)
     {
-        ImmutableArray<NicInfo> present = nics.Own(vm.Name);
-        return [.. vm.Nics.Select(n => present.FirstOrDefault(p => p.Network == n.Network))];
+        ImmutableArray<NicInfo> present = [.. NamesOf(vm).SelectMany(name => nics.Own(name))];
+        return [.. vm.Nics.Select(n => present.FirstOrDefault(p => p.Network == n.Network && p.Name == n.NameIn(vm.Name)))];
     }
+
+    /// <summary>Returns null if the NIC is not attached.</summary>
+    public NicInfo? Of(VmRecord vm, VmNic nic) => nics.Own(nic.NameIn(vm.Name)).FirstOrDefault(n => n.Network == nic.Network);
 
     /// <inheritdoc cref="VmDetail.InstanceId"/>
     public string? InstanceOf(VmRecord vm) => vm.InstanceId ?? Of(vm).FirstOrDefault()?.AttachmentId;
@@ -115,7 +119,8 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
         Port = nic.Port,
         Model = nic.Model,
         PciAddress = nic.PciAddress,
-        Id = HotPlug.NicPrefix + nic.Network,
+        IsLinkDown = nic.IsLinkDown,
+        Id = HotPlug.NicPrefix + nic.Key,
         Queues = nics.QueuesOf(info.Device),
     };
 
@@ -134,6 +139,8 @@ internal sealed class VmNics(LocalNode self, ICatalog catalog, INics nics, IQuor
 
     /// <summary>Returns the DNS domain of the guests, or null if Kcore does not provide the DNS server.</summary>
     public string? DomainOf(NicInfo nic) => NetworkOf(nic) is { Spec.Type: not NetworkType.Bridge } network ? DerivedNames.Domain(network.Name) : null;
+
+    private static IEnumerable<string> NamesOf(VmRecord vm) => vm.Nics.Select(n => n.NameIn(vm.Name)).Distinct(StringComparer.Ordinal);
 
     private Network? NetworkOf(NicInfo nic) =>
         catalog.Current.Current.View.AllNetworks.FirstOrDefault(n => n.Name == nic.Network && (n.Home is null || n.Home == self.Id));

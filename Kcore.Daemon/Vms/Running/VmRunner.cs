@@ -67,7 +67,8 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
 
         if (Restarts)
         {
-            Check(await supervisor.InstallAsync([.. vm.Nics.Where(n => n.Stage == VmNicStage.Attached).Select(n => units.Bridge(n.Network)), units.Tap(vm), units.Vm(vm)], token));
+            IEnumerable<VmNic> attached = vm.Nics.Where(n => n.Stage == VmNicStage.Attached).DistinctBy(n => n.Network);
+            Check(await supervisor.InstallAsync([.. attached.Select(n => units.Bridge(n.Network)), units.Tap(vm), units.Vm(vm)], token));
         }
     }
 
@@ -177,16 +178,17 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
     public async Task RemoveAsync(VmRecord vm, IEnumerable<VmRecord> others, CancellationToken token)
     {
         ImmutableHashSet<string> used = [.. others.Where(o => o.Id != vm.Id).SelectMany(o => o.Nics).Select(n => n.Network)];
+        IEnumerable<string> unused = vm.Nics.Select(n => n.Network).Except(used, StringComparer.Ordinal);
 
         // Without systemd, the supervisor would take the end of this hypervisor for that of the next VM with the same name.
         await supervisor.RemoveAsync(
-            Restarts ? [units.Vm(vm), units.Tap(vm), .. vm.Nics.Where(n => !used.Contains(n.Network)).Select(n => units.Bridge(n.Network))] : [ProgramOf(vm, null)], TimeSpan.FromSeconds(10), token);
+            Restarts ? [units.Vm(vm), units.Tap(vm), .. unused.Select(units.Bridge)] : [ProgramOf(vm, null)], TimeSpan.FromSeconds(10), token);
         VmEnds.Clear(units.Directories.Of(vm.Name));
     }
 
-    /// <summary>Removes the unit of a network that a VM leaves, unless another VM uses the network.</summary>
+    /// <summary>Removes the unit of a network that a VM leaves, unless another NIC uses the network.</summary>
     public Task LeaveAsync(VmRecord vm, VmNic nic, IEnumerable<VmRecord> others, CancellationToken token) =>
-        Restarts && others.All(o => o.Id == vm.Id || o.Nics.All(n => n.Network != nic.Network))
+        Restarts && others.All(o => o.Nics.All(n => n.Network != nic.Network || (o.Id == vm.Id && n.Key == nic.Key)))
             ? supervisor.RemoveAsync([units.Bridge(nic.Network)], TimeSpan.FromSeconds(10), token)
             : Task.CompletedTask;
 

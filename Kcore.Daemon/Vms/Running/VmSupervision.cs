@@ -413,6 +413,7 @@ internal sealed partial class VmSupervision(
             {
                 if (report.State == GuestState.Waiting && monitor is QmpMonitor qemu)
                 {
+                    await _nics.SetLinksAsync(vm, qemu, before.Process, token);
                     await DiskStamp.BeginAsync(qemu, _store.Of(vm).Reachable, time.GetUtcNow(), token);
                 }
 

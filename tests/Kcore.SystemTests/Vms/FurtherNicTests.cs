@@ -34,10 +34,18 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
         await SeesAsync(vm, nic.Mac, isThere: true);
         await AnswersAsync(visitor, nic);
 
+        // A second NIC on the same overlay moves too, and its link stays down.
+        NicInfo spare = await ChangeAsync(Nodes.A, "attach", "nic", "--vm", vm.Name, "--network", network.Name, "--mac", "02:00:00:00:68:02");
+        (await Nodes.A.KctlAsync("set", "vm", vm.Name, "--link", "down", "--network", spare.Mac)).OrThrow();
         (await Nodes.A.KctlAsync(["move", "vm", vm.Name, "--to", Nodes.C.Name], MovePatience)).OrThrow();
         await AnswersAsync(visitor, nic);
         VmDetail there = await Nodes.A.VmAsync(vm.Name);
-        Assert.Equal([(VmNodes.Network, "Ready"), (network.Name, "Ready")], there.Nics.Select(n => (n.Network, n.State)));
+        Assert.Equal(
+            [(VmNodes.Network, "Ready", null), (network.Name, "Ready", null), (network.Name, "Ready", "down")],
+            there.Nics.Select(n => (n.Network, n.State, n.Link)));
+        Assert.NotEqual(0, (await visitor.ExecAsync("ping", "-n", "-c", "1", "-W", "1", AddressOf(spare))).ExitCode);
+        await ChangeAsync(Nodes.A, "detach", "nic", "--vm", vm.Name, spare.Mac);
+        await Until.SeenAsync(Patience, "the second NIC is detached", async () => (await Nodes.A.VmAsync(vm.Name)).Nics.Length == 2 ? null : "it is not");
 
         // The address is released only after the guest has released the device. The daemon ends in between.
         Task<KctlResult> detaching = Nodes.C.KctlAsync("detach", "nic", "--vm", vm.Name, network.Name);

@@ -195,7 +195,7 @@ internal sealed class SimulatedQemu
     {
         switch (command)
         {
-            case "qmp_capabilities" or "netdev_add" or "netdev_del":
+            case "qmp_capabilities" or "netdev_add" or "netdev_del" or "set_link":
                 break;
             case "system_wakeup":
                 throw new IOException("the guest is not suspended");

@@ -44,8 +44,10 @@ public sealed class HardwareCommandTests
         await bench.RestartAsync();
         Has("unchanged", (await ApplyAsync(bench, Manifest)).Stdout);
         Has("unchanged", (await ApplyAsync(bench, (await bench.RunAsync("get vm db -o yaml")).Stdout)).Stdout);
-        Has("cannot change: hardware", (await ApplyAsync(bench, With("unit: 1", "unit: 2"))).Stderr);
-        Has("cannot change: nics", (await ApplyAsync(bench, With("vmxnet3", "e1000"))).Stderr);
+        Has("cannot change: hardware", (await ApplyAsync(bench, With("localtime", "utc"))).Stderr);
+        Has("cannot change: nics", (await ApplyAsync(bench, With("12.0", "13.0"))).Stderr);
+        Has("must be stopped", (await ApplyAsync(bench, With("unit: 1", "unit: 2"))).Stderr);
+        Has("must be stopped", (await ApplyAsync(bench, With("vmxnet3", "e1000"))).Stderr);
         Has("no cloud-init seed", (await ApplyAsync(bench, With("cpu: 1", "passwordHash: '!'"))).Stderr);
 
         await bench.RunAsync($"backup vm db --new --to {Directory.CreateDirectory(bench.PathOf("backups")).FullName}");
@@ -105,6 +107,53 @@ public sealed class HardwareCommandTests
         Has("tpm-tis", CommandLine(bench));
         Has("OVMF_CODE.fd", CommandLine(bench));
         Assert.Equal(131072, new FileInfo(bench.Directories.Of("db").FirmwareVariables).Length);
+    }
+
+    [SkippableFact]
+    public async Task A_stopped_VM_changes_its_controller_boot_disk_NIC_model_and_TPM()
+    {
+        Skip.IfNot(File.Exists("/usr/bin/swtpm"), "needs swtpm");
+        await using VmBench bench = await VmBench.StartAsync();
+        (await ApplyAsync(bench, Manifest + "\n    tpm: tis")).OrThrow();
+        Has("kctl stop vm db", (await bench.TryAsync("set vm db --controller ahci")).Stderr);
+        await bench.RunAsync("stop vm db --force");
+        byte[] state = await File.ReadAllBytesAsync(bench.Directories.Of("db").Tpm);
+
+        Has("db.1.tpm", (await bench.RunAsync("set vm db --boot-disk old --controller mptsas --nic-model e1000 --link down --tpm new")).Stderr);
+        await bench.RunAsync("set vm db --controller ahci --for-disk disk0 --tpm crb");
+        await bench.RunAsync("start vm db");
+
+        string line = CommandLine(bench);
+        string[] parts = ["mptsas1068", "wwn=", "id=disk-old,bootindex=10", "id=disk0,bootindex=20", "id=disk-data,bootindex=21", "e1000,", "tpm-crb", " -S"];
+        Assert.All(parts, part => Has(part, line));
+        Assert.Equal("Running", (await bench.DescribeAsync("db")).Summary.State);
+        Assert.Equal(state, await File.ReadAllBytesAsync(Path.Combine(bench.Directories.Kept, "db.1.tpm")));
+        Assert.NotEqual(state, await File.ReadAllBytesAsync(bench.Directories.Of("db").Tpm));
+        Has("unchanged", (await ApplyAsync(bench, (await bench.RunAsync("get vm db -o yaml")).Stdout)).Stdout);
+
+        await bench.RunAsync("stop vm db --force");
+        (await ApplyAsync(bench, Manifest)).OrThrow();
+        await bench.RunAsync("start vm db");
+        HasHardware(bench);
+        Assert.DoesNotContain("-tpmdev", CommandLine(bench), StringComparison.Ordinal);
+        Assert.True(File.Exists(bench.Directories.Of("db").Tpm));
+    }
+
+    [SkippableFact]
+    public async Task Variables_of_the_small_firmware_are_converted_before_a_start_with_the_large_one()
+    {
+        const string Small = "/usr/share/OVMF/OVMF_VARS.ms.fd";
+        Skip.IfNot(File.Exists(Small) && File.Exists("/usr/share/OVMF/OVMF_VARS_4M.fd"), "needs both builds of OVMF");
+        await using VmBench bench = await VmBench.StartAsync();
+        (await ApplyAsync(bench, With("firmware: bios", "firmware: uefi\n  desiredState: stopped"))).OrThrow();
+        Has("UEFI has no driver for pvscsi", (await bench.TryAsync("set vm db --controller pvscsi")).Stderr);
+        File.Copy(Small, bench.Directories.Of("db").FirmwareVariables, overwrite: true);
+
+        await bench.RunAsync("start vm db");
+
+        byte[] variables = await File.ReadAllBytesAsync(bench.Directories.Of("db").FirmwareVariables);
+        Assert.Equal(540672, variables.Length);
+        Assert.True(variables.AsSpan().IndexOf("Microsoft Corporation"u8) > 0, "the keys are lost");
     }
 
     [SkippableFact]

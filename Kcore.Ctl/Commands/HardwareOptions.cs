@@ -1,0 +1,41 @@
+using System.CommandLine;
+using Kcore.Contracts;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>The options of <c>kctl set vm</c> for the hardware of a stopped imported VM. The daemon validates the values.</summary>
+internal sealed class HardwareOptions
+{
+    private readonly Option<string?> _controller = new("--controller")
+    {
+        Description = "controller of the boot disk: virtio-blk, virtio-scsi, ahci, ide, lsi, lsi53c810, megasas, pvscsi or mptsas",
+        HelpName = "MODEL",
+    };
+
+    private readonly Option<string?> _forDisk = new("--for-disk") { Description = "change --controller for this disk instead", HelpName = "DISK" };
+
+    private readonly Option<string?> _bootDisk = new("--boot-disk") { Description = "the disk that the firmware tries first", HelpName = "DISK" };
+
+    private readonly Option<string?> _nicModel = new("--nic-model")
+    {
+        Description = "virtio, e1000, e1000e, rtl8139, vmxnet3, pcnet or ne2k_pci",
+        HelpName = "MODEL",
+    };
+
+    private readonly Option<string?> _tpm = new("--tpm")
+    {
+        Description = "none, tis or crb, which keep the state of the TPM; new gives it an empty state, and saves the old one",
+        HelpName = "TPM",
+    };
+
+    public Option[] All => [_controller, _forDisk, _bootDisk, _nicModel, _tpm];
+
+    public SetVmRequest Read(ParseResult parsed) => new()
+    {
+        Controller = parsed.GetValue(_controller),
+        ForDisk = parsed.GetValue(_forDisk),
+        BootDisk = parsed.GetValue(_bootDisk),
+        NicModel = parsed.GetValue(_nicModel),
+        Tpm = parsed.GetValue(_tpm),
+    };
+}
