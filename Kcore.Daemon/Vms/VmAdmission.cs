@@ -232,9 +232,9 @@ internal sealed class VmAdmission(
     }
 
     /// <summary>Refuses to change a NIC that belongs to a VM, because such NICs are changed through the VM.</summary>
-    /// <param name="option">The option of <c>kctl set vm</c> to use. Null for the verbs <c>detach</c> and <c>move</c>.</param>
+    /// <param name="vlans">The requested VLANs. Null for the verbs <c>detach</c> and <c>move</c>.</param>
     /// <exception cref="RefusedException">FailedPrecondition. The error names the command to use.</exception>
-    public void CheckFree(string network, string nic, string verb, string? option = null)
+    public void CheckFree(string network, string nic, string verb, VlanList? vlans = null)
     {
         CatalogSnapshot now = catalog.Current.Current;
         bool IsOfVm(HostedVm vm) => GuestPattern.IsNicOf(nic, vm.Fact.Name) && now.View.Nics.Any(n => n.Node == vm.Node && n.Fact.Name == nic
@@ -249,7 +249,7 @@ internal sealed class VmAdmission(
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"NIC '{nic}' on network '{network}' belongs to VM '{owner}'",
-                next: option is not null ? $"kctl set vm {owner} {option} --network {label}"
+                next: vlans is not null ? $"kctl set vm {owner} --vlans {vlans} --network {label}"
                     : verb == "detach" ? $"kctl detach nic --vm {owner} --network {label}"
                     : other is not null ? $"kctl move vm {owner} --to {other}" : $"kctl describe vm {owner}");
         }

@@ -45,7 +45,7 @@ internal sealed class VmChanges(
 
         if (request.Hardware?.Fixed.BootDisk is { } boot && boot != vm.Hardware?.BootDisk)
         {
-            HardwareChanges.CheckDisk(vm with { Disks = [.. vm.Disks, .. request.Disks] }, boot);
+            HardwareChanges.CheckPresent(vm with { Disks = [.. vm.Disks, .. request.Disks] }, boot);
         }
 
         VmProcessor? processor = await ProcessorAsync(vm, asked.CpuType, token);

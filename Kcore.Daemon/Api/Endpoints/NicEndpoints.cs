@@ -38,7 +38,7 @@ internal sealed class NicEndpoints(NicService nics, MoveService moves, VmAdmissi
 
     private async Task SetAsync(ApiCall call, string network, SetNicRequest request)
     {
-        vms.CheckFree(network, call.Name, "set", $"--vlans {TrunkRules.Read(request.Vlans)}");
+        vms.CheckFree(network, call.Name, "set", TrunkRules.Read(request.Vlans));
         await (target.Other(NodeOf(network, call.Name)) is { } other
             ? proxy.ForwardAsync(call.Http, other, $"NIC '{call.Name}'", request, ApiJson.Default.SetNicRequest)
             : call.ReplyAsync(await nics.SetAsync(network, call.Name, request, call.Token)));

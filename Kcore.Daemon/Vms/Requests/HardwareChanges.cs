@@ -39,10 +39,10 @@ internal static class HardwareChanges
             "new" => hardware with { Tpm = hardware.Tpm ?? "crb" },
             var model => hardware with { Tpm = model },
         };
-        hardware = request.BootDisk is null ? hardware : hardware with { BootDisk = CheckDisk(vm, request.BootDisk.Trim()) };
+        hardware = request.BootDisk is null ? hardware : hardware with { BootDisk = CheckPresent(vm, request.BootDisk.Trim()) };
         if (request.Controller is not null)
         {
-            string disk = CheckDisk(vm, request.ForDisk?.Trim() ?? hardware.BootDisk ?? VmDisk.Boot);
+            string disk = CheckPresent(vm, request.ForDisk?.Trim() ?? hardware.BootDisk ?? VmDisk.Boot);
             hardware = WithController(vm, hardware, disk, HardwareRequest.CheckModel(request.Controller, "controller", DeviceModels.Controllers));
         }
 
@@ -78,15 +78,15 @@ internal static class HardwareChanges
             string[] possible = [.. DeviceModels.Controllers.Select(c => c.Name).Where(c => BootControllers.Boots(firmware, c))];
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
-                $"VM '{wanted.Name}' would not boot, because UEFI has no driver for {controller}, the controller of its boot disk {disk}",
-                [$"UEFI boots from {string.Join(", ", possible)}"],
+                $"VM '{wanted.Name}' would not boot, because its firmware has no driver for {controller}, the controller of its boot disk {disk}",
+                [$"{firmware} boots from {string.Join(", ", possible)}"],
                 $"kctl set vm {wanted.Name} --boot-disk {disk} --controller {DeviceModels.Ahci}");
         }
     }
 
     /// <summary>Returns the name if the VM has such a disk.</summary>
     /// <exception cref="RefusedException">NotFound.</exception>
-    public static string CheckDisk(VmRecord vm, string name) => vm.AllDisks.Any(d => d is { IsLeaving: false, IsReadOnly: false } && d.Name == name)
+    public static string CheckPresent(VmRecord vm, string name) => vm.AllDisks.Any(d => d is { IsLeaving: false, IsReadOnly: false } && d.Name == name)
         ? name
         : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no writable disk '{name}'", next: $"kctl get disks {vm.Name}");
 

@@ -146,7 +146,7 @@ public sealed class HardwareCommandTests
         Skip.IfNot(File.Exists(Small) && File.Exists("/usr/share/OVMF/OVMF_VARS_4M.fd"), "needs both builds of OVMF");
         await using VmBench bench = await VmBench.StartAsync();
         (await ApplyAsync(bench, With("firmware: bios", "firmware: uefi\n  desiredState: stopped"))).OrThrow();
-        Has("UEFI has no driver for pvscsi", (await bench.TryAsync("set vm db --controller pvscsi")).Stderr);
+        Has("has no driver for pvscsi", (await bench.TryAsync("set vm db --controller pvscsi")).Stderr);
         File.Copy(Small, bench.Directories.Of("db").FirmwareVariables, overwrite: true);
 
         await bench.RunAsync("start vm db");
