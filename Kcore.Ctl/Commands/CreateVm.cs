@@ -48,7 +48,8 @@ internal sealed class CreateVm
     private readonly Option<string?> _restart = new("--restart") { Description = "on-failure (default): start the VM again after a crash of the hypervisor; always: also after its guest has shut itself down; never: do not start it again", HelpName = "WHEN" };
     private readonly StartOptions _start = new();
     private readonly Option<bool> _stopped = new("--stopped") { Description = "create the VM without starting it" };
-    private readonly Option<string?> _hypervisor = new("--hypervisor") { Description = "qemu (default) or cloud-hypervisor (experimental)", HelpName = "NAME" };
+    private readonly Option<string?> _hypervisor =
+        new("--hypervisor") { Description = "qemu (default) or cloud-hypervisor (experimental)", HelpName = "NAME" };
     private readonly Option<bool?> _protect = ProtectOptions.Protect();
     private readonly Option<string?> _copyOn = ProtectOptions.CopyOn();
     private readonly Option<bool> _wait = new("--wait") { Description = "wait until the guest answers a ping" };
