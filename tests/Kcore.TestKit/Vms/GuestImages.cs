@@ -22,6 +22,7 @@ public static class GuestImages
     private static readonly Lazy<Task<GuestImage>> _tiny = new(() => BuildAsync("tiny"));
     private static readonly Lazy<Task<GuestImage>> _debian = new(() => BuildAsync("debian"));
     private static readonly Lazy<Task<GuestImage>> _settled = new(() => BuildAsync("settled"));
+    private static readonly Lazy<Task<GuestImage>> _generic = new(() => BuildAsync("generic"));
     private static readonly Lazy<Task<GuestImage>> _installer = new(() => BuildAsync("installer"));
 
     /// <summary>
@@ -35,6 +36,12 @@ public static class GuestImages
 
     /// <summary>A raw image with udev, whose guest depends on the names of its card and its second disk, and seals a secret in its TPM.</summary>
     public static Task<GuestImage> SettledAsync() => _settled.Value;
+
+    /// <summary>
+    /// A raw image with Debian's generic kernel. The guest configures its first virtio NIC by DHCP, and runs the body of a POST to <c>/cgi-bin/run</c> as a
+    /// script. Drivers for other devices than virtio need <c>modprobe</c>.
+    /// </summary>
+    public static Task<GuestImage> GenericAsync() => _generic.Value;
 
     /// <summary>An ISO file that installs Debian 12. Its directory <c>debian</c> is a repository with the kernel and the boot loader.</summary>
     public static Task<GuestImage> InstallerAsync() => _installer.Value;
