@@ -12,6 +12,9 @@ internal sealed record HostQemu(ImmutableArray<string> Words, string Console = "
     public static HostQemu Arm64 { get; } =
         new(["qemu-system-aarch64", "-nodefaults", "-display", "none", "-machine", "virt", "-cpu", "cortex-a72"], "ttyAMA0");
 
+    /// <summary>More words for the command line of the kernel.</summary>
+    public string KernelOptions { get; init; } = "";
+
     /// <summary>Uses the KVM of this machine if it allows nested virtualisation and works. Otherwise emulates a processor with AMD-V.</summary>
     /// <param name="trixie">Provides QEMU 10, because QEMU 7.2 of Debian 12 ends when a guest of its emulated guest starts.</param>
     public static async Task<HostQemu> ChooseAsync(RealImage trixie)

@@ -5,7 +5,7 @@ namespace Kcore.RealTests.Hosts;
 
 /// <summary>
 /// A machine with Debian's kernel, controlled by ssh. All its cards are in the LAN: <c>eth0</c> has the address, and nothing configures <c>eth1</c> to
-/// <c>eth3</c>. <c>/dev/vdb</c> is an empty disk.
+/// <c>eth3</c>. <c>/dev/vdb</c> is an empty disk. The disks of h1 have the serial numbers <c>h1-system</c> and <c>h1-data</c>.
 /// </summary>
 internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int number)
 {
@@ -45,9 +45,9 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
             .. qemu.Words, "-m", "3072", "-serial", $"file:{FileOf("console")}", "-device", "virtio-rng-pci", "-kernel", image.Kernel, "-initrd", image.Initrd,
             "-append",
             $"root=/dev/vda rw console={qemu.Console} quiet mitigations=off net.ifnames=0 systemd.hostname={Name} "
-                + $"address={Address}/24 router={RealLan.Router}",
+                + $"address={Address}/24 router={RealLan.Router} {qemu.KernelOptions}",
             .. ((string[])["system", "data"]).SelectMany(disk => (string[])[
-                "-drive", $"id={disk},file={FileOf(disk)},format=qcow2,if=none,cache=unsafe", "-device", $"virtio-blk-pci,drive={disk}"]),
+                "-drive", $"id={disk},file={FileOf(disk)},format=qcow2,if=none,cache=unsafe", "-device", $"virtio-blk-pci,drive={disk},serial={Name}-{disk}"]),
             .. Enumerable.Range(0, Cards).SelectMany(card => (string[])[
                 "-netdev", $"tap,id=eth{card},ifname={Name}eth{card},script=no,downscript=no",
                 "-device", $"virtio-net-pci,netdev=eth{card},romfile=,mac=52:54:00:69:{card:x2}:{number:x2}"]),

@@ -51,4 +51,29 @@ public static class Confinement
           if [[ $(< $device/owner) == $user || $(< $device/owner) == -1 ]]; then echo "$who TAP device"; fi
         done
         """;
+
+    /// <summary>
+    /// Returns a script of bash that opens device nodes, and prints each permitted attempt, such as <c>hypervisor may write kvm</c>. The attempts of
+    /// <c>hypervisor</c> have its user, groups, mount namespace and control group. Those of <c>root</c> show that the nodes exist.
+    /// </summary>
+    /// <param name="vm">The VM of the hypervisor.</param>
+    /// <param name="nodes">Words of bash in the form <c>NAME=PATH</c>.</param>
+    public static string DeviceScript(string vm, params IEnumerable<string> nodes) => $$"""
+        pid=$(systemctl show --value --property MainPID kcore-vm-{{vm}})
+        field() { awk -v name=$1: '$1 == name { $1 = ""; print }' /proc/$pid/status | xargs; }
+        identity="--reuid $(field Uid | cut -d ' ' -f 1) --regid $(field Gid | cut -d ' ' -f 1) --groups $(field Groups | tr ' ' ,)"
+        group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/$pid/cgroup)
+        root() { "$@"; }
+        hypervisor() { echo $BASHPID > $group/cgroup.procs && exec nsenter --mount --target $pid setpriv $identity "$@"; }
+        for who in root hypervisor; do
+          for node in {{string.Join(' ', nodes)}}; do
+            for access in read=if write=of; do
+              # A VFIO group can be open only once. The kernel reports this after it has checked the permissions.
+              if error=$($who env LC_ALL=C dd ${access#*=}=${node#*=} count=0 conv=nocreat,notrunc 2>&1 < /dev/null) || [[ $error == *busy* ]]; then
+                echo "$who may ${access%=*} ${node%%=*}"
+              fi
+            done
+          done
+        done
+        """;
 }
