@@ -10,4 +10,8 @@ public sealed record DoctorReport(string Node, bool Healthy, ImmutableArray<Doct
 /// <param name="Result"><c>ok</c>, <c>warning</c> or <c>failed</c>.</param>
 /// <param name="Findings">What the check found. Empty if there is no problem.</param>
 /// <param name="Next">One complete command that repairs the problem or shows more about it.</param>
-public sealed record DoctorCheck(string Name, string Result, ImmutableArray<string> Findings, string? Next = null);
+public sealed record DoctorCheck(string Name, string Result, ImmutableArray<string> Findings, string? Next = null)
+{
+    /// <summary>Advice for a check that found no problem. Null if there is none.</summary>
+    public string? Note { get; init; }
+}

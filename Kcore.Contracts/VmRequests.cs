@@ -46,7 +46,8 @@ public sealed record CreateVmRequest
     public ImmutableArray<VmDiskRequest>? Isos { get; init; }
 
     /// <summary>
-    /// <c>linux</c>, <c>windows</c> or <c>other</c>. It selects the hardware, which then includes a screen and two CD drives. Null means <c>linux</c> for a VM with
+    /// <c>linux</c>, <c>windows</c> or <c>other</c>. It selects the hardware, which then includes a screen and two CD drives. Null means <c>linux</c> for a VM
+    /// with
     /// <see cref="Isos"/>, and otherwise the hardware for cloud images, which has neither.
     /// </summary>
     public string? Os { get; init; }
@@ -100,7 +101,9 @@ public sealed record CreateVmRequest
     /// <summary><c>cloud-hypervisor</c> or <c>qemu</c>. Null means <c>qemu</c>.</summary>
     public string? Hypervisor { get; init; }
 
-    /// <summary>Whether another node keeps a copy of all disks, and starts the VM if its node fails. Null means no, unless <see cref="CopyOn"/> is given.</summary>
+    /// <summary>
+    /// Whether another node keeps a copy of all disks, and starts the VM if its node fails. Null means no, unless <see cref="CopyOn"/> is given.
+    /// </summary>
     public bool? Protect { get; init; }
 
     /// <summary>Name or id of the node with the copy. If null, Kcore chooses.</summary>
@@ -149,7 +152,9 @@ public sealed record VmNicRequest
 
 public sealed record VmDiskRequest
 {
-    /// <summary>Name of an image in the node's cache, alias from the image catalogue, https URL, or absolute path on the VM's node. Null for a data disk.</summary>
+    /// <summary>
+    /// Name of an image in the node's cache, alias from the image catalogue, https URL, or absolute path on the VM's node. Null for a data disk.
+    /// </summary>
     public string? Image { get; init; }
 
     /// <summary>SHA-256 digest of the image, 64 hexadecimal digits. Required for a URL.</summary>
@@ -277,7 +282,8 @@ public sealed record MoveVmRequest
     public bool? Offline { get; init; }
 
     /// <summary>
-    /// If true, the VM remembers its present node, so that <c>kctl node drain --undo --move</c> can bring it back. Without it, a move clears what the VM remembers.
+    /// If true, the VM remembers its present node, so that <c>kctl node drain --undo --move</c> can bring it back. Without it, a move clears what the VM
+    /// remembers.
     /// </summary>
     public bool? Draining { get; init; }
 

@@ -106,8 +106,14 @@ internal static class CommandLine
             TrunkCommands.BuildSet(Open), SetCluster.Build(Open), AccountCommands.BuildRenewal(Open),
         });
         root.Add(new Command("pull", "Download an image.") { ImageCommands.BuildPull(Open) });
-        root.Add(new Command("attach", "Attach a NIC (network interface of a guest) to a network, or a disk to a VM.") { NicCommands.BuildAttach(Open), DiskCommands.BuildAttach(Open) });
-        root.Add(new Command("detach", "Detach a NIC from a network, or a disk from a VM.") { NicCommands.BuildDetach(Open), DiskCommands.BuildDetach(Open) });
+        root.Add(new Command("attach", "Attach a NIC (network interface of a guest) to a network, or a disk or a device of the host to a VM.")
+        {
+            NicCommands.BuildAttach(Open), DiskCommands.BuildAttach(Open), DeviceCommands.BuildAttach(Open),
+        });
+        root.Add(new Command("detach", "Detach a NIC from a network, or a disk or a device of the host from a VM.")
+        {
+            NicCommands.BuildDetach(Open), DiskCommands.BuildDetach(Open), DeviceCommands.BuildDetach(Open),
+        });
         root.Add(new Command("reserve", "Reserve an address for a NIC, also before it exists.") { NicCommands.BuildReserve(Open) });
         root.Add(new Command("unreserve", "Release a reserved address.") { NicCommands.BuildUnreserve(Open) });
         root.Add(PublishCommands.BuildPublish(Open));

@@ -15,6 +15,7 @@ internal static class ForeignWords
         ("image", "image images template templates"),
         ("snapshot", "snapshot snapshots snap snaps checkpoint checkpoints"),
         ("disk", "disk disks volume volumes"),
+        ("device", "device devices usb pci gpu gpus hostdev hostdevs"),
         ("ip", "ip ips address addresses addr lease leases"),
         ("schedule", "schedule schedules backup backups"),
         ("alert", "alert alerts notification notifications webhook webhooks"),
@@ -70,6 +71,9 @@ internal static class ForeignWords
         [("delete", "node")] = "node remove",
         [("describe", "image")] = "get images",
         [("describe", "disk")] = "get disks",
+        [("create", "device")] = "attach device",
+        [("delete", "device")] = "detach device",
+        [("describe", "device")] = "get devices",
         [("describe", "ip")] = "get ips",
     };
 

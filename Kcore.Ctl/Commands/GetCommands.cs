@@ -13,11 +13,12 @@ internal static class GetCommands
     public static Command Build(Func<ParseResult, Session> open) =>
         new(
             "get",
-            "List VMs, disks, snapshots, networks, nodes, NICs, addresses, images, firewall groups, backup schedules, users, tokens, alerts, tasks or events.")
+            "List VMs, disks, devices, snapshots, networks, nodes, NICs, addresses, images, firewall groups, backup schedules, users, tokens, alerts, "
+                + "tasks or events.")
         {
             VmViews.BuildGet(open), DiskCommands.BuildGet(open), SnapshotCommands.BuildGet(open), ImageCommands.BuildGet(open), Networks(open), Nodes(open), Nics(open), Ips(open), ScheduleCommands.BuildGet(open), GroupCommands.BuildGet(open),
             AccountCommands.Users.BuildGet(open), AccountCommands.Tokens.BuildGet(open),
-            AlertCommands.BuildGet(open),
+            AlertCommands.BuildGet(open), DeviceCommands.BuildGet(open),
             TaskCommands.BuildGet(open), EventsCommand.Build(open, "kctl get events"), All(open), Watching.Option,
         };
 

@@ -13,7 +13,7 @@ internal static class DoctorText
         foreach (DoctorCheck check in checks)
         {
             output.WriteLine($"{Printable.Of(check.Name).PadRight(width)}  {Highlight.Problem(output, Printable.Of(check.Result))}");
-            foreach (string finding in check.Findings.OrEmpty())
+            foreach (string finding in check.Findings.OrEmpty().Append(check.Note).OfType<string>())
             {
                 output.WriteLine(Printable.Of($"  {finding}"));
             }

@@ -169,6 +169,11 @@ internal static class VmText
         AddAccess(labels, vm);
         ImmutableArray<VmDiskInfo> disks = [.. vm.Disks.OrEmpty().Where(d => d is not null)];
         labels.Add("Disks", $"{disks.Length}").Indent(disks.SelectMany(Lines));
+        if (vm.Devices is { IsDefaultOrEmpty: false } devices)
+        {
+            labels.Add("Devices", $"{devices.Length}").Indent(devices.Select(DeviceText.Line));
+        }
+
         if (vm.Spec is { Os: { } system } spec)
         {
             labels.Add("System", $"{system}, boots by {spec.Firmware switch { "bios" => "BIOS", "secure-boot" => "UEFI with Secure Boot", _ => "UEFI" }}");

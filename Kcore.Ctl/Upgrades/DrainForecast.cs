@@ -32,6 +32,7 @@ internal sealed record DrainForecast(ImmutableArray<NodeOffer> Offers, Immutable
             NodeOffer? target = others.Where(o => Array.TrueForAll(networks, o.Networks.Contains))
                 .MaxBy(o => (o.FreeMemoryBytes >= vm.Summary.MemoryBytes, o.Capacity));
             string? reason = Array.Find(networks, NatNetworks.Contains) is { } nat ? $"its network '{nat}' is of type nat"
+                : vm.Devices is [var device, ..] ? $"it has the device {device.Id} of its host"
                 : vm.Spec?.Isos is { IsDefaultOrEmpty: false } ? "its CD drives have ISO files"
                 : vm.Hypervisor.StartsWith("cloud-hypervisor", StringComparison.Ordinal) ? "it runs with Cloud Hypervisor"
                 : others.Count == 0 ? $"no other {host.Architecture} node takes VMs"

@@ -145,6 +145,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, CloneEndpoints>()
         .AddSingleton<IApiEndpoints, ConsoleEndpoints>()
         .AddSingleton<IApiEndpoints, DiskEndpoints>()
+        .AddSingleton<IApiEndpoints, DeviceEndpoints>()
         .AddSingleton<IApiEndpoints, SnapshotEndpoints>()
         .AddSingleton<IApiEndpoints, ExportEndpoints>()
         .AddSingleton<IApiEndpoints, TransferEndpoints>()

@@ -5,6 +5,7 @@ using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Backups;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -96,6 +97,9 @@ internal static class VmRoom
             .AddSingleton<VmRename>()
             .AddSingleton<DiskService>()
             .AddSingleton<VmNicService>()
+            .AddSingleton(p => new HostDevices(new KernelFiles(""), p.GetRequiredService<VmRunner>().Restarts))
+            .AddSingleton<DeviceService>()
+            .AddSingleton<IFindingSource>(p => p.GetRequiredService<DeviceService>())
             .AddSingleton<SnapshotCopy>()
             .AddSingleton(services =>
             {

@@ -61,7 +61,7 @@ internal sealed class DiskService(
                 VmDisk.CheckReadOnly(v);
             }
 
-            added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.Nics) with { AttachedAt = time.GetUtcNow(), IsReadOnly = isReadOnly };
+            added = VmDisk.New(name, v.Disks, request.Name, bytes, storage, v.OtherPorts) with { AttachedAt = time.GetUtcNow(), IsReadOnly = isReadOnly };
             if (kept is null)
             {
                 _files.Create(name, added);

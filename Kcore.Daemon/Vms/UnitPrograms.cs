@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Kcore.Daemon.Catalog.Naming;
@@ -5,6 +6,7 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -15,8 +17,8 @@ using Kcore.Daemon.Vms.Running;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>
-/// The commands that the systemd units of networks and VMs run: <c>kcored ensure</c>, <c>vm-check </c>, <c>vm-exec </c> and <c>vm-shutdown </c>. None of them
-/// contacts the daemon, so VMs start and stop even if it does not run.
+/// The commands that the systemd units of networks and VMs run: <c>kcored ensure</c>, <c>vm-check</c>, <c>vm-exec</c>, <c>vm-shutdown</c> and
+/// <c>vm-release</c>. None of them contacts the daemon, so VMs start and stop even if it does not run.
 /// </summary>
 internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time, TextWriter output)
 {
@@ -49,6 +51,10 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
                     break;
                 case UnitCommandLine.Check:
                     programs.Check(request.Name, request.Storages);
+                    programs.TakeDevices(request.Name, [.. request.Devices.Select(VmDevice.Read)]);
+                    break;
+                case UnitCommandLine.Release:
+                    programs.ClaimOf(request.Name).Return();
                     break;
                 case UnitCommandLine.Execute:
                     programs.Execute(request.Name);
@@ -68,7 +74,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
 
             return 0;
         }
-        catch (Exception e) when (e is VmStartException or IOException)
+        catch (Exception e) when (e is VmStartException or IOException or UnauthorizedAccessException)
         {
             await Console.Error.WriteLineAsync(e.Message);
             return Failure;
@@ -157,6 +163,16 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
             }
 
             await Task.Delay(Look, time, token);
+        }
+    }
+
+    private DeviceClaim ClaimOf(string vm) => new(new KernelFiles(""), directories.TakenDevices(vm));
+
+    private void TakeDevices(string vm, ImmutableArray<VmDevice> devices)
+    {
+        if (!devices.IsEmpty && ClaimOf(vm).Take(vm, devices, SystemUser.OwnerOf(directories.Of(vm).Sockets)) is { } obstacle)
+        {
+            throw new VmStartException($"VM '{vm}' is not started: {obstacle}");
         }
     }
 

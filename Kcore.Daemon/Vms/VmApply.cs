@@ -31,7 +31,8 @@ internal sealed record ApplyOptions
 
 /// <summary>Creates a VM on this node, or makes one match a request, as for <c>kctl apply</c>.</summary>
 internal sealed class VmApply(
-    LocalNode self, LocalVms locals, VmService vms, VmChanges settings, VmPrechecks prechecks, DiskService disks, VmNicService nics, EventLog events)
+    LocalNode self, LocalVms locals, VmService vms, VmChanges settings, VmPrechecks prechecks, DiskService disks, VmNicService nics, DeviceService devices,
+    EventLog events)
 {
     /// <param name="request">The checked <paramref name="body"/>.</param>
     /// <returns>Null if this node has no such VM.</returns>
@@ -50,7 +51,8 @@ internal sealed class VmApply(
         }
 
         VmReceipt receipt = await disks.AddMissingAsync(request, compared, options.IsDryRun, token);
-        return await nics.ApplyAsync(body, request, receipt, options.IsDryRun, token);
+        receipt = await nics.ApplyAsync(body, request, receipt, options.IsDryRun, token);
+        return await devices.ApplyAsync(body, receipt, options.IsDryRun, token);
     }
 
     /// <param name="request">The checked <paramref name="body"/>.</param>

@@ -21,7 +21,9 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Vms;
 
 /// <summary>Reports VMs for users: the current state of this node's VMs, and the last published state of all others.</summary>
-internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, VmDirectories directories, ProtectionService protection, TimeProvider time)
+internal sealed class VmReports(
+    LocalNode self, ICatalog catalog, VmTable table, LocalVms locals, VmNics nics, VmDirectories directories, ProtectionService protection,
+    DeviceService devices, TimeProvider time)
 {
     private static readonly TimeSpan EchoTimeout = TimeSpan.FromSeconds(1);
 
@@ -123,6 +125,7 @@ internal sealed class VmReports(LocalNode self, ICatalog catalog, VmTable table,
                 .. DisksOf(vm).Skip(1).Select(d => new VmDiskInfo(d.Path, d.SizeBytes, d.UsedBytes, "", "", "") { Name = d.Name, Reason = d.Reason }),
             ],
             Warnings = OrderWarning(vm) is { } order ? WarningsOf(vm).Add(order) : WarningsOf(vm),
+            Devices = devices.Of(vm),
             Progress = status.Progress,
             Spec = vm.Phase == VmPhase.Unreadable ? null : VmRequest.Of(vm, self.Name, vm.Protection is { IsChosen: true, Peer: { } copy } ? catalog.Current.Current.NameOf(copy) : null),
             InstanceId = nics.InstanceOf(vm),

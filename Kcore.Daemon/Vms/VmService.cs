@@ -18,7 +18,7 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Creates and deletes the VMs of this node at the request of users.</summary>
 internal sealed class VmService(
     LocalNode self, ICatalog catalog, VmAdmission admission, VmTable table, LocalVms locals, VmReports reports, VmDisks disks, VmDirectories directories,
-    VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health, TimeProvider time)
+    VmRunner runner, HypervisorHost hypervisors, ProtectionService protection, VmHealth health, DeviceService devices, TimeProvider time)
 {
     private static readonly TimeSpan LongestRemoval = TimeSpan.FromSeconds(30);
 
@@ -51,6 +51,8 @@ internal sealed class VmService(
             Array.ForEach([.. asked.Disks], d => _store.CheckStorage(d.Storage, table.Current.Current));
         }
 
+        Func<VmRecord, VmRecord> withDevices = devices.Assignment(request.Devices);
+        _ = withDevices(asked);
         await runner.CheckUnusedAsync(asked, directories.Of(asked.Name), token);
         ImmutableArray<string> kept = [];
         if (dryRun)
@@ -63,7 +65,7 @@ internal sealed class VmService(
         VmRecord vm = locals.TryAdd(request.Name, () =>
         {
             (VmRecord settled, kept) = disks.Settle(asked);
-            return VmNicRules.WithPorts(settled);
+            return withDevices(VmNicRules.WithPorts(settled));
         }) ?? throw VmAdmission.Exists(request.Name, self.Name);
         ImmutableArray<string> warnings = [.. kept, .. WarningsOf(request, vm, choice)];
         LocalVm local = locals.Of(vm);

@@ -18,6 +18,9 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
     /// <summary>The name of a disk that <c>kctl restore disk</c> has attached. Further ones have a number after a hyphen.</summary>
     public const string RestoredDisk = "restored";
 
+    /// <summary>The whole disks and the disk controllers of the host that the VM has. A backup lacks their data.</summary>
+    public ImmutableArray<DeviceInfo> Omitted { get; private init; } = [];
+
     public static BackupDescription Of(KcoreClient client, string vm)
     {
         JsonObject manifest = ManifestList.OneVm(client, vm);
@@ -54,7 +57,10 @@ internal sealed record BackupDescription(JsonArray Manifests, string? Instance, 
             all.Add(item);
         }
 
-        return new BackupDescription(all, detail.InstanceId, [NbdClient.BootDisk, .. dataDisks.Except(borrowed, StringComparer.Ordinal)], dataDisks);
+        return new BackupDescription(all, detail.InstanceId, [NbdClient.BootDisk, .. dataDisks.Except(borrowed, StringComparer.Ordinal)], dataDisks)
+        {
+            Omitted = [.. (detail.Devices ?? []).Where(device => device.HasData == true)],
+        };
     }
 
     /// <summary>Returns the VMs of the cluster without the temporary ones of checks.</summary>

@@ -44,6 +44,11 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
                 made = WriteAndMerge(chain, series, description);
             }
 
+            foreach (DeviceInfo device in description.Omitted)
+            {
+                context.Report.Warn($"the backup of VM '{vm}' lacks the data on {device.Id} ({device.Name}), because that is a device of the host");
+            }
+
             return made with { Backups = chain.All.Count, TotalBytes = chain.Bytes };
         }
         catch (ProblemException failure) when (chain is not null && failure.Kind != FailureKind.Interrupted)

@@ -29,6 +29,7 @@ internal static class VmManifest
             Nics = spec.Each("nics", Nic),
             Disks = Disks(spec),
             Isos = spec.Each("isos", Disk),
+            Devices = spec.Each("devices", Device),
             Os = spec.Text("os"),
             Boot = spec.Text("boot"),
             Firmware = spec.Text("firmware"),
@@ -74,6 +75,8 @@ internal static class VmManifest
 
     /// <summary>A number without a unit means bytes in a manifest. People who write it for another field mean the unit of the flag.</summary>
     private static string WithUnit(string size, char unit) => size.All(char.IsAsciiDigit) ? $"{size}{unit}" : size;
+
+    private static VmDeviceRequest Device(Fields device) => new(device.Text("id") ?? throw device.Wrong("a device needs an id", "kctl get devices"));
 
     private static VmNicRequest Nic(Fields nic) => new()
     {

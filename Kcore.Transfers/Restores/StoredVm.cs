@@ -17,6 +17,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     /// <summary>The names of the disks, the boot disk first.</summary>
     public ImmutableArray<string> Disks => [NbdClient.BootDisk, .. RemoteDisk.Further(Request).Select(d => d.Name!)];
 
+    /// <summary>The devices of the host that the VM had. A restored VM does not get them.</summary>
+    public ImmutableArray<VmDeviceRequest> Devices { get; private init; } = [];
+
     public VmIdentity Identity => new(Request.Name, Record.Instance);
 
     /// <summary>The command that names the backups which are intact.</summary>
@@ -45,7 +48,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     {
         ImmutableArray<Manifest> manifests = ManifestFile.Read(BackupFolder.ManifestOf(backup), () => Stream.Null);
         return manifests.OfType<Manifest.Vm>().ToArray() is [var vm]
-            ? new StoredVm(backup, vm.Request, manifests, BackupRecord.Of(backup))
+            ? new StoredVm(backup, vm.Request with { Devices = null }, manifests, BackupRecord.Of(backup)) { Devices = vm.Request.Devices ?? [] }
             : throw ProblemException.Invalid($"{BackupFolder.ManifestOf(backup)} does not describe one VM");
     }
 

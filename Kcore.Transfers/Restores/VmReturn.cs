@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Disks;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Restores;
 
@@ -149,6 +150,13 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         foreach (VmDiskRequest iso in was.Isos ?? [])
         {
             notes.Warn($"the CD drives of VM '{request.Name}' are empty, because a backup does not have the file {iso.Image}");
+        }
+
+        foreach (VmDeviceRequest device in stored.Devices)
+        {
+            notes.Warn(
+                $"VM '{request.Name}' lacks the device {device.Id}, and the backup has none of its data; "
+                    + $"if the node has the device: kctl attach device {request.Name} {ShellWord.Of(device.Id)}");
         }
 
         if (lacksGroups)

@@ -38,6 +38,11 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
     /// <param name="changesNetworks">An admin has allowed spoofing only on the networks of the original.</param>
     public static void CheckJob(string user, CreateVmRequest? request, bool changesNetworks)
     {
+        if (request?.Devices is { IsDefaultOrEmpty: false })
+        {
+            throw new RefusedException(ErrorCode.PermissionDenied, $"'{user}' may not assign devices of the host", ["this needs the role admin"]);
+        }
+
         if (changesNetworks && (request?.Nics ?? []).FirstOrDefault(nic => nic.AllowSpoofing == true) is { } spoofing)
         {
             throw new RefusedException(
@@ -176,6 +181,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
         Images(request.Disks, present?.Spec?.Disks);
         Images(request.Isos, present?.Spec?.Isos);
         OnlyAdmins(request.Hardware is not null && HardwareOf(request) != HardwareOf(present?.Spec), "choose the emulated hardware");
+        OnlyAdmins(request.Devices is { IsDefault: false } devices && !devices.SequenceEqual(present?.Spec?.Devices ?? []), "assign devices of the host");
         foreach ((int position, VmNicRequest nic) in (request.Nics ?? []).GroupBy(NetworkOf, StringComparer.Ordinal).SelectMany(same => same.Index()))
         {
             Check(ChangesOf(nic, position));

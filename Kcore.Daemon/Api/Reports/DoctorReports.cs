@@ -4,6 +4,7 @@ using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Api.Networks;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Requests;
 
 namespace Kcore.Daemon.Api.Reports;
@@ -12,14 +13,15 @@ namespace Kcore.Daemon.Api.Reports;
 /// Reports all findings of this node by check, and the current differences of its kernel. It sends no packets, because the paths to other nodes are probed
 /// continuously.
 /// </summary>
-internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanReports plans, ICatalog catalog)
+internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanReports plans, ICatalog catalog, HostDevices devices)
 {
     public async Task<DoctorReport> ReportAsync(CancellationToken token)
     {
         // Unequal processors are no problem to solve, so the status and the alerts do not have them.
         IEnumerable<Finding> laggards = ProcessorChoice.Of(catalog.Current.Current).Laggards();
         ImmutableArray<DoctorCheck> checks = Checks.Of([.. findings.Current, .. laggards, .. await DriftAsync(token)]);
-        return new DoctorReport(self.Name, checks.All(c => c.Result != "failed"), checks);
+        string? iommu = devices.IommuAdvice is { } advice ? $"the IOMMU is off, so no VM can get a PCI device; to switch it on: {advice}" : null;
+        return new DoctorReport(self.Name, checks.All(c => c.Result != "failed"), checks.Add(new DoctorCheck("devices", "ok", []) { Note = iommu }));
     }
 
     private async Task<ImmutableArray<Finding>> DriftAsync(CancellationToken token)

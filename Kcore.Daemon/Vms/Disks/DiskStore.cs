@@ -165,7 +165,11 @@ internal sealed partial class DiskStore(VmDirectories directories)
     public VmRecord WithUnknown(VmRecord vm) => !VmDisk.IsPossible(vm) || vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm.Name), vm.Id) ? vm : Of(vm.Name)
         .Where(f => vm.Disks.All(d => d.Name != f.Name))
         .DistinctBy(f => f.Name)
-        .Aggregate(vm, (v, f) => v.FreePorts.IsEmpty ? v : v with { Disks = v.Disks.Add(VmDisk.New(v.Name, v.Disks, f.Name, Host.Files.LengthOf(f.Path), f.Storage, v.Nics)), HasPorts = true });
+        .Aggregate(vm, (v, f) => v.FreePorts.IsEmpty ? v : v with
+        {
+            Disks = v.Disks.Add(VmDisk.New(v.Name, v.Disks, f.Name, Host.Files.LengthOf(f.Path), f.Storage, v.OtherPorts)),
+            HasPorts = true,
+        });
 
     /// <summary>As <see cref="WithUnknown"/>, and with the sizes of files that the daemon has enlarged before it could store this.</summary>
     public VmRecord AsFound(VmRecord vm) => vm.Protection is { IsAlone: false } || !OwnFiles.Owns(directories.Of(vm.Name), vm.Id) ? vm

@@ -54,7 +54,7 @@ internal static class HotPlug
         nics.Where(n => n.Port is not null).SelectMany(nic => (string[])["-netdev", Option(Backend(nic, hasVhost)), "-device", Option(Device(nic))]);
 
     /// <summary>
-    /// Returns the arguments of a running hypervisor without the disks and NICs on ports with which it was started, because the guest may have lost them meanwhile.
+    /// Returns the arguments of a running hypervisor without the devices on ports with which it was started, because the guest may have lost them meanwhile.
     /// </summary>
     public static ImmutableArray<string> WithoutDevices(ImmutableArray<string> arguments)
     {
@@ -62,6 +62,7 @@ internal static class HotPlug
         {
             "-blockdev" => arguments[i + 1].Contains($"\"node-name\":\"{VmDisk.NodePrefix}", StringComparison.Ordinal),
             "-netdev" => arguments[i + 1].Contains($",id={NicPrefix}", StringComparison.Ordinal),
+            "-device" when arguments[i + 1].Contains($",id={PassedDevices.UsbController},", StringComparison.Ordinal) => true,
             "-device" => arguments[i + 1].Contains($",drive={VmDisk.NodePrefix}", StringComparison.Ordinal) || arguments[i + 1].Contains($",netdev={NicPrefix}", StringComparison.Ordinal),
             _ => false,
         };
@@ -169,7 +170,8 @@ internal static class HotPlug
     public static string Option(JsonObject device) => string.Join(',', device.Select(member =>
         (member.Key is "driver" or "type" ? "" : member.Key + "=") + (member.Value!.GetValueKind() == JsonValueKind.True ? "on" : QemuCommand.Escape(member.Value.ToString()))));
 
-    private static JsonObject OnPort(string driver, int port, bool isImported) =>
+    /// <summary>Returns the first arguments of <c>device_add</c> for a device on a port.</summary>
+    public static JsonObject OnPort(string driver, int port, bool isImported) =>
         isImported ? ImportedDevices.OnPort(driver, port) : new JsonObject { ["driver"] = driver, ["bus"] = Port(port) };
 
     private static bool IsVirtio(VmLaunchNic nic) => nic.Model is null or DeviceModels.VirtioNic;

@@ -14,6 +14,9 @@ internal enum OwnSlot
     Agent,
     Usb,
     Drives,
+
+    /// <summary>The bridge for PCI devices and whole disks of the host.</summary>
+    Host,
 }
 
 /// <summary>

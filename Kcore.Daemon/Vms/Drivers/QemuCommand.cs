@@ -71,6 +71,7 @@ internal static class QemuCommand
                 .. GuestHardware.Screen(launch, (node, path) => BlockDevice(node, path, isReadOnly: true)),
                 .. launch.IsPaused ? (string[])["-S"] : [],
                 .. HotPlug.Arguments(launch, hasVhost),
+                .. PassedDevices.Arguments(launch),
             ]);
     }
 

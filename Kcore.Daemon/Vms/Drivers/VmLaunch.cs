@@ -68,6 +68,9 @@ internal sealed record VmLaunch(
 
     /// <summary>Disks besides <see cref="Disk"/>. They need <see cref="HasPorts"/>.</summary>
     public ImmutableArray<PluggedDisk> PluggedDisks { get; init; } = [];
+
+    /// <summary>The devices of the host that the guest gets. They need <see cref="HasPorts"/>.</summary>
+    public ImmutableArray<VmDevice> Devices { get; init; } = [];
 }
 
 /// <param name="Device">Name of the TAP device on the host.</param>

@@ -214,7 +214,8 @@ internal sealed class QmpMonitor : IVmMonitor
     }
 
     /// <param name="isUrgent">Whether QEMU executes the command even while another one hangs. Few commands allow this.</param>
-    public async Task<JsonElement> ExecuteAsync(string command, JsonObject? arguments, CancellationToken token, bool isUrgent = false)
+    /// <param name="file">QEMU gets a descriptor of this file with the command.</param>
+    public async Task<JsonElement> ExecuteAsync(string command, JsonObject? arguments, CancellationToken token, bool isUrgent = false, string? file = null)
     {
         TaskCompletionSource<JsonElement> answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
         long id;
@@ -236,7 +237,7 @@ internal sealed class QmpMonitor : IVmMonitor
             return await VmMonitors.WithinAsync(
                 async limited =>
                 {
-                    await SendAsync(line, limited);
+                    await SendAsync(line, file, limited);
                     return await answer.Task.WaitAsync(limited);
                 },
                 $"QEMU, {command}",
@@ -256,12 +257,12 @@ internal sealed class QmpMonitor : IVmMonitor
         }
     }
 
-    private async Task SendAsync(byte[] line, CancellationToken token)
+    private async Task SendAsync(byte[] line, string? file, CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_writing, token);
         try
         {
-            await _stream.WriteAsync(line, token);
+            await _stream.WriteAsync(line.AsMemory(file is null ? 0 : FileDescriptors.Send(_stream, line, file)), token);
         }
         catch (OperationCanceledException)
         {

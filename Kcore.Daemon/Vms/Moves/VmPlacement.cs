@@ -63,6 +63,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         }
 
         VmDisk.CheckWritable(vm, "move");
+        VmDevice.CheckNone(vm, "move");
         Witnesses.Exclude(to, now, "VMs", "--to");
         MoveCheck.CheckPresence(to, now);
         if (!vm.Disks.IsEmpty && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.DataDisksLevel } older)

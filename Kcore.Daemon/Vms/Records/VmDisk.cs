@@ -59,9 +59,9 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     /// <param name="vm">Name of the VM.</param>
     /// <param name="present">The data disks that it has already.</param>
     /// <param name="name">Null for the first free one of disk1, disk2 and so on.</param>
-    /// <param name="nics">The NICs of the VM, which can have ports, too.</param>
+    /// <param name="otherPorts">As <see cref="VmRecord.OtherPorts"/>.</param>
     /// <exception cref="RefusedException">The name is invalid or taken, or the VM has too many disks.</exception>
-    public static VmDisk New(string vm, ImmutableArray<VmDisk> present, string? name, long bytes, string? storage, params ImmutableArray<VmNic> nics)
+    public static VmDisk New(string vm, ImmutableArray<VmDisk> present, string? name, long bytes, string? storage, params ImmutableArray<int> otherPorts)
     {
         string chosen = string.IsNullOrWhiteSpace(name) ? Enumerable.Range(1, int.MaxValue).Select(i => $"disk{i}").First(n => present.All(d => d.Name != n)) : ObjectName.CheckNew(name, "disk");
         if (chosen.Length > MaxName)
@@ -74,7 +74,7 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
             throw new RefusedException(ErrorCode.AlreadyExists, $"VM '{vm}' has a disk '{chosen}' already", ["another name is possible (--name)"], $"kctl get disks {vm}");
         }
 
-        int[] free = [.. Enumerable.Range(0, VmRecord.Ports).Except(present.Select(d => d.Port)).Except(nics.Select(n => n.Port).OfType<int>())];
+        int[] free = [.. Enumerable.Range(0, VmRecord.Ports).Except(present.Select(d => d.Port)).Except(otherPorts)];
         return free is [var port, ..] ? new VmDisk(chosen, bytes, port) { Storage = storage } : throw new RefusedException(
             ErrorCode.ResourceExhausted, $"VM '{vm}' has {VmRecord.Ports} data disks and NICs already, which is the limit", next: $"kctl get disks {vm}");
     }

@@ -27,7 +27,8 @@ internal static class VmJson
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
-            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash, r.NewName, r.Hardware, r.Processor, r.After),
+            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash, r.NewName, r.Hardware, r.Processor, r.After,
+            r.Devices.IsEmpty ? null : [.. r.Devices]),
         VmRowContext.Default.Row);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
@@ -67,6 +68,7 @@ internal static class VmJson
                     }),
                 ],
                 Disks = [.. row.Disks ?? []],
+                Devices = [.. row.Devices ?? []],
                 HasPorts = row.HasPorts,
                 SshKeys = [.. row.SshKeys],
                 SshKeysRevision = row.SshKeysRevision,
@@ -185,7 +187,8 @@ internal static class VmJson
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NewName = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmHardware? Hardware = null,
         [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmProcessor? Processor = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] StartOrder? After = null);
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] StartOrder? After = null,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmDevice[]? Devices = null);
 
     internal sealed record ImageRow(string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source);
 

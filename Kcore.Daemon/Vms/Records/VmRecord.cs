@@ -100,6 +100,9 @@ internal sealed record VmRecord
     /// <summary>The data disks, as they are stored.</summary>
     public ImmutableArray<VmDisk> Disks { get; init; } = [];
 
+    /// <summary>The USB devices, PCI devices and whole disks of the host that belong to the VM.</summary>
+    public ImmutableArray<VmDevice> Devices { get; init; } = [];
+
     /// <summary>All disks. The boot disk is the first one.</summary>
     public ImmutableArray<VmDisk> AllDisks => [VmDisk.ForBoot(DiskBytes ?? 0), .. Disks];
 
@@ -201,7 +204,10 @@ internal sealed record VmRecord
     public bool IsHere => Phase is not (VmPhase.Arriving or VmPhase.Standby);
 
     /// <summary>The PCIe ports (<see cref="Drivers.HotPlug"/>) without a device, in ascending order.</summary>
-    public ImmutableArray<int> FreePorts => [.. Enumerable.Range(0, Ports).Except(Disks.Select(d => d.Port)).Except(Nics.Select(n => n.Port).OfType<int>())];
+    public ImmutableArray<int> FreePorts => [.. Enumerable.Range(0, Ports).Except(Disks.Select(d => d.Port)).Except(OtherPorts)];
+
+    /// <summary>The ports of the NICs and of the USB controller.</summary>
+    public ImmutableArray<int> OtherPorts => [.. Nics.Select(n => n.Port).OfType<int>(), .. Devices.Where(d => d.IsUsb).Select(d => d.Port)];
 
     /// <summary>How long the guest may take to shut down before it is killed. A host that shuts down gives all guests the usual time.</summary>
     public TimeSpan StopLimit => StopSeconds is { } seconds && (!IsWanted || IsRestarting) ? TimeSpan.FromSeconds(seconds) : UsualStop;

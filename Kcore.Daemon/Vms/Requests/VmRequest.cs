@@ -78,6 +78,9 @@ internal sealed record VmRequest
     /// <inheritdoc cref="VmRecord.BootsFromIso"/>
     public bool BootsFromIso { get; init; }
 
+    /// <summary>As the user wrote them. <see cref="Devices.DeviceChoice"/> checks them.</summary>
+    public ImmutableArray<VmDeviceRequest>? Devices { get; init; }
+
     /// <summary>Null: it follows from the image.</summary>
     public VmFirmware? Firmware { get; init; }
 
@@ -135,6 +138,7 @@ internal sealed record VmRequest
             Image = isEmpty ? VmImage.None : CheckImage(name, request.Disks, caller),
             Disks = (request.Disks ?? []).Skip(isEmpty ? 0 : 1).ToImmutableArray() is { IsEmpty: false } dataDisks ? CheckDataDisks(name, dataDisks) : [],
             Isos = isos,
+            Devices = request.Devices,
             Os = system,
             BootsFromIso = CheckBoot(request.Boot, system is not null) ?? false,
             Firmware = Word(request.Firmware, "firmware", "uefi", "bios", HardwareChoice.SecureBoot) switch
@@ -180,6 +184,7 @@ internal sealed record VmRequest
             .. vm.Disks.Where(d => !d.IsLeaving).Select(d => new VmDiskRequest { Name = d.Name, SizeBytes = d.Bytes, StorageName = d.Storage }),
         ],
         Isos = vm.Isos.IsEmpty ? null : [.. vm.Isos.Select(RequestFor)],
+        Devices = vm.Devices.All(d => d.IsLeaving) ? null : [.. vm.Devices.Where(d => !d.IsLeaving).Select(d => new VmDeviceRequest(d.Id))],
         Os = vm.Os?.ToString().ToLowerInvariant(),
         Boot = vm.BootsFromIso ? "iso" : null,
         Hardware = vm.Hardware is { } hardware ? hardware with { Machine = vm.Machine ?? hardware.Machine } : null,

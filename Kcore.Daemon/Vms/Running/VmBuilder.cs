@@ -159,6 +159,7 @@ internal sealed class VmBuilder(
             HasDirectIo = Host.Files.HasDirectIo(files.Disk),
             HasPorts = vm.HasPorts,
             PluggedDisks = data,
+            Devices = [.. vm.Devices.Where(d => !d.IsLeaving)],
             Os = vm.Os,
             Isos = drives.PathsOf(vm),
             BootsFromIso = vm.BootsFromIso,

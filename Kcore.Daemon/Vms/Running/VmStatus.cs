@@ -57,6 +57,9 @@ internal sealed record VmStatus(VmState State, string? Reason = null)
     /// <summary>What the guest has of the NICs. Null until it was checked.</summary>
     public NicReadings? Nics { get; init; }
 
+    /// <summary>What the guest has of the devices of the host. Null until it was checked, and if the VM has none.</summary>
+    public DeviceReadings? Devices { get; init; }
+
     /// <summary>What the guest got when it started. Null if none runs.</summary>
     public VmSize? Size { get; init; }
 

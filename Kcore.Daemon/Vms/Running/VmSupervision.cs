@@ -5,6 +5,7 @@ using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Consoles;
+using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
@@ -18,7 +19,7 @@ namespace Kcore.Daemon.Vms.Running;
 internal sealed partial class VmSupervision(
     LocalVm local, VmTable table,
     VmJobs jobs, VmDirectories directories, VmBuilder builder, VmRunner runner, VmNics nics, ConsoleHub consoles,
-    IRunPermit protection, GuestPing ping, HomeNamespace home, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
+    IRunPermit protection, GuestPing ping, HomeNamespace home, HostDevices hostDevices, LocalNode self, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const long ComfortableSpace = 1L << 30;
 
@@ -41,6 +42,7 @@ internal sealed partial class VmSupervision(
     private readonly CrashWatch _crashes = new(local);
     private readonly GuestDisks _disks = new(local, table, new DiskStore(directories), time);
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
+    private readonly GuestHostDevices _devices = new(local, table, hostDevices, time);
 
     /// <summary>Null for a new VM, which must start even if it continues with the files of a guest that has powered itself off.</summary>
     private int? _startsSeen = local.First.Phase == VmPhase.Creating ? null : local.First.Starts;
@@ -94,9 +96,10 @@ internal sealed partial class VmSupervision(
             // Before a start, which may fail because one of these disks is lost.
             await _disks.TurnAsync(vm, process: null, token);
             await (IsPresent() ? _nics.TurnAsync(vm, process: null, token) : Task.CompletedTask);
+            await (IsPresent() && run.End != VmEnd.Pending ? _devices.TurnAsync(vm, process: null, token) : Task.CompletedTask);
             if (!IsPresent())
             {
-                // The VM may have other disks and NICs now, and must start with them.
+                // The VM may have other disks, NICs and devices now, and must start with them.
                 return TimeSpan.Zero;
             }
         }
@@ -142,6 +145,7 @@ internal sealed partial class VmSupervision(
                     await _disks.TurnAsync(vm, process, token);
                     await _disks.ResizeAsync(vm, process, jobs, token);
                     await _nics.TurnAsync(vm, process, token);
+                    await _devices.TurnAsync(vm, process, token);
                 }
 
                 bool isAsking = local.Monitor is QmpMonitor guest && run is { Process.IsStopped: false, Since: { } since }
@@ -190,7 +194,7 @@ internal sealed partial class VmSupervision(
     /// <summary>Whether nothing is left to do or to retry, so that only an event of the hypervisor or a command needs another turn.</summary>
     private bool IsIdle(VmRecord vm, VmRun run) => local is { Monitor: QmpMonitor, IsHeld: false, Agent.IsThawed: true }
         && local.Status.Current is { State: VmState.Running, Reason: null, Disks: null or { Waiting.IsEmpty: true }, Nics.Waiting.IsEmpty: true } status
-        && vm.Equals(status.Prepared) && _disks.IsSized(vm, run.Process);
+        && vm.Equals(status.Prepared) && _disks.IsSized(vm, run.Process) && !vm.Devices.Any(d => d.IsUsb);
 
     private async Task<VmRun> LookAsync(VmRecord vm, CancellationToken token)
     {
@@ -259,7 +263,7 @@ internal sealed partial class VmSupervision(
             return;
         }
 
-        if (start.Obstacle(home) is { } obstacle)
+        if ((start.Obstacle(home) ?? _devices.StartObstacle(vm)) is { } obstacle)
         {
             throw new VmStartException(obstacle);
         }
@@ -367,128 +371,6 @@ internal sealed partial class VmSupervision(
             _ => now with { State = VmState.Failed, Reason = run.LastWords ?? "the hypervisor ended unexpectedly" },
         };
         local.Report(_ => next);
-    }
-
-    /// <summary>Asks the hypervisor for the state of the guest. Resumes a guest that was paused because the disk of the host was full.</summary>
-    /// <param name="before">The status with the previous state of the VM.</param>
-    private async Task<VmStatus> AskAsync(VmRecord vm, VmStatus before, CancellationToken token)
-    {
-        if (before.Process is { IsStopped: true })
-        {
-            return before with { State = VmState.Paused, Reason = protection.Obstacle(vm, before.Process) ?? "its hypervisor was stopped by a signal" };
-        }
-
-        try
-        {
-            if (local.Monitor is not { } monitor)
-            {
-                monitor = await local.ConnectAsync(vm.Hypervisor, _files, token, opened => ClearAsync(vm, opened, token));
-                _lastEnd = GuestEnd.Unknown;
-                consoles.Watch(vm.Name, _files.Console, _files.ConsoleLog, vm.Hypervisor == HypervisorKind.CloudHypervisor);
-            }
-
-            if (monitor is QmpMonitor { Ended.IsCompleted: false } watched)
-            {
-                local.Watch.Read(watched.News);
-                local.Watch.Until(watched.Ended);
-            }
-
-            GuestReport report = await monitor.ReportAsync(token);
-            _silentSince = null;
-            if (local.IsHeld)
-            {
-                return before;
-            }
-
-            string? obstacle = report.State switch
-            {
-                GuestState.Running => null,
-                _ when protection.Obstacle(vm, before.Process) is { } reason => reason,
-                GuestState.Waiting => null,
-                GuestState.DiskFull => _store.Of(vm).Reachable.Select(d => d.Spec.Storage).Distinct().Select(MissingSpace).FirstOrDefault(s => s is not null),
-                GuestState.Panicked => $"the guest's kernel panicked (kctl console vm {vm.Name} --log; kctl restart vm {vm.Name} --force)",
-                _ => report.Detail ?? "its hypervisor has paused it",
-            };
-            if (obstacle is null && report.State != GuestState.Running)
-            {
-                if (report.State == GuestState.Waiting && monitor is QmpMonitor qemu)
-                {
-                    await _nics.SetLinksAsync(vm, qemu, before.Process, token);
-                    await DiskStamp.BeginAsync(qemu, _store.Of(vm).Reachable, time.GetUtcNow(), token);
-                }
-
-                await monitor.ContinueAsync(token);
-            }
-
-            switch (before.State, obstacle)
-            {
-                case (VmState.Paused, null):
-                    local.Event("VmResumed", " continues");
-                    break;
-                case (not VmState.Running, null):
-                    local.Event("VmStarted", " runs");
-                    break;
-                case (not VmState.Paused, not null) when report.State == GuestState.DiskFull:
-                    local.Event("VmPaused", $" is paused: {obstacle}");
-                    break;
-            }
-
-            string? trouble = obstacle ?? (monitor is QmpMonitor guest ? await local.Agent.TurnAsync(guest, _files.Agent, token) : null);
-            return before with { State = obstacle is null ? VmState.Running : VmState.Paused, Reason = trouble, HypervisorVersion = report.Version };
-        }
-        catch (IOException e)
-        {
-            await CloseAsync();
-            _silentSince ??= Now;
-            return Now - _silentSince < Timeout
-                ? before with { State = before.State == VmState.Running ? VmState.Running : VmState.Starting }
-                : before with { State = VmState.Running, Reason = $"its hypervisor does not answer: {e.Message}" };
-        }
-    }
-
-    private async Task ClearAsync(VmRecord vm, IVmMonitor monitor, CancellationToken token)
-    {
-        if (monitor is QmpMonitor qemu && !_isCleared)
-        {
-            // A restart of the daemon may have interrupted a backup. The agent must be asked to thaw, and the temporary file would grow.
-            await local.Agent.ForgetAsync();
-            await new DiskPoint(qemu, _files, local.Agent, _store.Of(vm).Reachable).EndAsync(token);
-
-            // An interrupted copy of a protected VM leaves an export too, which would prevent enlarging the disk.
-            await new DiskExports(qemu, _files).RemoveAllAsync(token);
-            _isCleared = true;
-        }
-    }
-
-    /// <summary>Returns why a guest with a full disk cannot continue, or null if the host has enough space again.</summary>
-    /// <param name="storage">As <see cref="VmDisk.Storage"/>.</param>
-    private string? MissingSpace(string? storage)
-    {
-        string directory = _store.RootOf(storage);
-        var disk = Host.Files.SpaceOf(storage is null ? _files.Directory : directory);
-        long needed = Math.Min(ComfortableSpace, disk.Total / 10);
-        return disk.Free >= needed
-            ? null
-            : $"the disk of node {self.Name} is full; the VM continues when {needed >> 20} MiB are free below {directory}";
-    }
-
-    /// <summary>Closes the connections to a hypervisor that has ended.</summary>
-    private async Task ForgetAsync()
-    {
-        consoles.Forget(local.First.Name);
-        DiskPoint.DeleteOverwritten(_files);
-        await local.Agent.ForgetAsync();
-        await CloseAsync();
-        _silentSince = null;
-    }
-
-    private async ValueTask CloseAsync()
-    {
-        if (local.Monitor is { } monitor)
-        {
-            _lastEnd = monitor.Ended.IsCompleted ? await monitor.Ended : GuestEnd.Unknown;
-            await local.CloseMonitorAsync();
-        }
     }
 
     private static partial class Log

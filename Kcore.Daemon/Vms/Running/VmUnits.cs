@@ -71,6 +71,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         [
             $"Wants={TapOf(vm.Name)}",
             $"After={TapOf(vm.Name)}",
+            .. DeviceUnitLines.Order(vm),
             $"StartLimitIntervalSec={StartsWithinSeconds}",
             $"StartLimitBurst={MaxStarts}",
 
@@ -88,7 +89,8 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             "UMask=0007",
             $"RuntimeDirectory={UnitText.Quote($"kcore-vm/{vm.Name}")}",
             "RuntimeDirectoryMode=0750",
-            $"ExecStartPre=+{Command("vm-check", vm.Name, Directories.Storages.Values.SelectMany(s => (string[])["--vm-storage", s]))}",
+            $"ExecStartPre=+{Command("vm-check", vm.Name, CheckOptions(vm))}",
+            .. vm.Devices.All(d => d.IsUsb) ? (string[])[] : [$"ExecStopPost=+{Command(UnitCommandLine.Release, vm.Name)}"],
             $"ExecStop=+{Command("vm-shutdown", vm.Name)}",
 
             // The daemon kills the guest at that time. This limit counts if the daemon does not run, and 0 would mean no limit.
@@ -122,7 +124,10 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             "DeviceAllow=/dev/kvm rw",
             "DeviceAllow=/dev/net/tun rw",
             "DeviceAllow=/dev/vhost-net rw",
-            "RestrictAddressFamilies=AF_UNIX AF_INET",
+            .. DeviceUnitLines.Access(vm),
+
+            // libusb does not start without netlink, and any running VM can get a USB device.
+            "RestrictAddressFamilies=AF_UNIX AF_INET AF_NETLINK",
             "IPAddressDeny=any",
             "RestrictNamespaces=yes",
             "ProtectKernelTunables=yes",
@@ -158,6 +163,12 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
         Type = "oneshot",
         ServiceLines = ["RemainAfterExit=yes", "TimeoutStartSec=90"],
     };
+
+    private IEnumerable<string> CheckOptions(VmRecord vm) =>
+    [
+        .. Directories.Storages.Values.SelectMany(s => (string[])["--vm-storage", s]),
+        .. DeviceUnitLines.Taken(vm).SelectMany(d => (string[])["--vm-device", d.Write()]),
+    ];
 
     private string Command(string verb, string vm, params IEnumerable<string> options) => UnitText.Command(Daemon, [verb, .. Places, .. options, vm]);
 }

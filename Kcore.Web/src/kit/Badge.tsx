@@ -9,7 +9,7 @@ const ICONS: Record<Tone, LucideIcon> = { good: Circle, warn: TriangleAlert, bad
 const TONES: [Tone, string[]][] = [
   ["good", ["Running", "Ready", "Attached", "alive", "held", "done", "ok"]],
   ["bad", ["Failed", "Invalid", "Lost", "Unknown", "dead", "failed"]],
-  ["warn", ["Paused", "PendingAddress", "suspect", "orphaned", "warning"]],
+  ["warn", ["Paused", "PendingAddress", "Missing", "suspect", "orphaned", "warning"]],
   ["busy", ["Pulling", "Creating", "Starting", "Stopping", "Moving", "Deleting", "Detaching", "Pending", "running"]],
 ];
 

@@ -11,8 +11,8 @@ public sealed class FloorTests
     {
         ["Vms"] =
         [
-            "Records", "Files", "Images", "Seed", "Disks", "Drivers", "Requests", "Monitors", "Consoles", "Running", "Backups", "Snapshots", "Copies", "Moves",
-            "Protection", "Schedules", "Vms",
+            "Records", "Files", "Images", "Seed", "Disks", "Drivers", "Devices", "Requests", "Monitors", "Consoles", "Running", "Backups", "Snapshots",
+            "Copies", "Moves", "Protection", "Schedules", "Vms",
         ],
         ["Api"] =
         [
@@ -31,7 +31,7 @@ public sealed class FloorTests
             "File Directory FileInfo DirectoryInfo DriveInfo FileStream RandomAccess FileSync FileStatus DirectorySync DurableFile DirectIo Socket Process "
                 + "ImageProgram QemuImg UnitCommands ServiceWatchdog SystemUser.Find RunningProcess.Find HomeNamespace.HasDevice HostMemory "
                 + "BootTime HostBoot Stopwatch TimeProvider.get_System RandomNumberGenerator Guid.NewGuid",
-            "Images Drivers UnitPrograms DeviceFiles"
+            "Images Drivers Devices UnitPrograms DeviceFiles"
         },
         { "QmpMonitor.ExecuteAsync QmpMonitor.TryAsync QmpMonitor.UntilAsync QmpMonitor.ExportAsync", "Monitors" },
 

@@ -86,6 +86,10 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
                 ("kctl start vm", "needs the imported VM"),
             ],
         },
+        new("docs/guide/devices.md")
+        {
+            Skipped = [("kctl attach device", "needs a device: DeviceCommandTests"), ("kctl detach device", "needs a device: DeviceCommandTests")],
+        },
         new("docs/guide/vms.md", Private, "kctl create network backend --type vxlan --gateway-ip 10.251.0.1 --wait")
         {
             Skipped = [("ssh ", Interactive), ("kctl ssh", Interactive), ("kctl console vm", Interactive)],

@@ -38,6 +38,11 @@ internal static class MadeUpData
         cluster.Answer(Routes.Tasks, """{"tasks":[],"missing":[]}""");
         cluster.Answer(Routes.RecentEvents, """{"events":[],"missing":[]}""");
         cluster.Answer(Routes.Disks, """{"disks":[],"missing":[]}""");
+        cluster.Answer(Routes.Devices, """
+            {"missing":[],"devices":[
+              {"id":"pci-0000:03:00.0","kind":"pci","node":"node-a","name":"Intel I210","state":"Unavailable","reason":"the host has an address on eth0"},
+              {"id":"disk-ata-WDC_1","kind":"disk","node":"node-a","name":"WDC WD40EFRX","state":"Free","sizeBytes":4000787030016,"hasData":true}]}
+            """);
         cluster.Answer(Routes.UsageHistory, """{"node":"node-a","intervalSeconds":15,"points":[]}""");
     }
 

@@ -41,6 +41,7 @@ function Report({ report: { node, checks } }: { report: Schema<"DoctorReport"> }
       </Card>
       <Card id="passed" icon={CircleCheck} title={`${count(passed.length, "check")} passed`}>
         <ul class="doctor-passed">{passed.map(check => <li key={check.name} class="inline"><Mark tone="good" icon={CircleCheck} />{check.name}</li>)}</ul>
+        {passed.map(check => check.note && <p key={check.name} class="sentence">{check.note}</p>)}
       </Card>
     </>
   );

@@ -14,6 +14,7 @@ import { RecentEvents } from "../activity/Events";
 import { Load } from "../Load";
 import { NicList } from "../networks/Nics";
 import { Incidents } from "../overview/Incidents";
+import { NodeDevices } from "../vms/Devices";
 import { VmList } from "../vms/Vms";
 import { Leftovers, Maintenance } from "./Maintenance";
 import { RemoveNode } from "./RemoveNode";
@@ -70,6 +71,7 @@ function Details({ node }: { node: Summary }) {
       {!witness && <>
         <SectionHead title="Virtual machines" />
         <VmList rows={own} />
+        {isAlive && <NodeDevices node={name} />}
         <SectionHead title="NICs" />
         <Loaded answer={nics}>{rows => <NicList rows={rows.filter(nic => nic.node === name)} />}</Loaded>
       </>}

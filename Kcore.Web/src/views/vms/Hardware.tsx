@@ -12,6 +12,7 @@ import { count, parseSize, size, sizeOf, sizeText, words } from "../../kit/forma
 import { Card, Columns, Fact, Facts, Time } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { DataDisks } from "../storage/DataDisks";
+import { VmDevices } from "./Devices";
 import { ImageField, imageIn } from "./ImageField";
 import { keysIn } from "./newVm";
 import { capacityOf, isOn, labelsOf, parseLabels } from "./vm";
@@ -152,6 +153,7 @@ export function Hardware({ vm, detail }: Props) {
         </Card>
       </Columns>
       <DataDisks vm={vm} />
+      <VmDevices vm={vm} devices={detail.devices} />
     </>
   );
 }

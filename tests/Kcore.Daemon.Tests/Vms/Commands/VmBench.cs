@@ -14,6 +14,8 @@ using Kcore.Daemon.Rooms;
 using Kcore.Daemon.Tasks;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Dataplane;
+using Kcore.Daemon.Tests.Vms.Devices;
+using Kcore.Daemon.Vms.Devices;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Netlink.Namespaces;
 using Kcore.TestKit;
@@ -51,11 +53,15 @@ internal sealed class VmBench : IAsyncDisposable
         _options = LoneNode.OptionsIn(_lab.Folder);
         _options.Node.Name = node ?? _options.Node.Name;
         _options.Dataplane.DefaultNetwork = false;
+        Host = new DeviceTree(PathOf("host"));
         Image = BootSector.WriteImage(PathOf("guest.raw"));
     }
 
     /// <summary>The path of an image with <see cref="BootSector.ObeysPowerButton"/>.</summary>
     public string Image { get; }
+
+    /// <summary>The devices that the node finds, instead of those of this machine.</summary>
+    public DeviceTree Host { get; }
 
     public VmDirectories Directories => VmDirectories.For(_options);
 
@@ -166,6 +172,7 @@ internal sealed class VmBench : IAsyncDisposable
             .AddLoop<DataplaneLoop>((kernel, token) => kernel.RunAsync(token))
             .AddLoop<DataplaneFeed>((feed, token) => feed.RunAsync(token))
             .AddVms(_options)
+            .AddSingleton(new HostDevices(Host.Files, hasUnits: true))
             .AddSingleton(new Published<HostObservations>(HostObservations.None))
             .AddApi(_options)
             .AddSingleton(WorkerProgram.Own with { Path = Path.Combine(AppContext.BaseDirectory, "kcored") });

@@ -27,9 +27,11 @@ public sealed class VmNicRulesTests
     [Fact]
     public void Disks_and_NICs_share_the_ports()
     {
-        VmRecord full = Enumerable.Range(0, 14).Aggregate(New, (vm, _) => vm with { Disks = vm.Disks.Add(VmDisk.New(vm.Name, vm.Disks, null, 1 << 20, null, vm.Nics)) });
+        VmRecord full = Enumerable.Range(0, 14)
+            .Aggregate(New, (vm, _) => vm with { Disks = vm.Disks.Add(VmDisk.New(vm.Name, vm.Disks, null, 1 << 20, null, vm.OtherPorts)) });
         Assert.Empty(full.FreePorts);
-        Assert.Equal(ErrorCode.ResourceExhausted, Assert.Throws<RefusedException>(() => VmDisk.New(full.Name, full.Disks, null, 1 << 20, null, full.Nics)).Problem.Code);
+        Assert.Equal(ErrorCode.ResourceExhausted,
+            Assert.Throws<RefusedException>(() => VmDisk.New(full.Name, full.Disks, null, 1 << 20, null, full.OtherPorts)).Problem.Code);
 
         // The guest gets the NIC at its next start.
         Assert.Null(VmNicRules.Add(full, new VmNic("a", null, null)).Nics[^1].Port);

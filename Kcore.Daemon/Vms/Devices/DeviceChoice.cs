@@ -1,0 +1,138 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Devices;
+
+/// <summary>Decides which devices a request means, and whether a VM may have them. Pure.</summary>
+/// <param name="others">The other VMs of the node.</param>
+/// <param name="node">The name of the node.</param>
+internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, ImmutableArray<VmRecord> others, string node)
+{
+    private const int RequestsMax = 128;
+    private const int TextMax = 300;
+
+    private string List => $"kctl get devices --target-node {node}";
+
+    /// <summary>Gives a VM a device with its whole IOMMU group. Idempotent.</summary>
+    /// <returns>The record, and the device that the text means.</returns>
+    /// <exception cref="RefusedException">The text selects no single device, or the VM cannot have it.</exception>
+    public (VmRecord Vm, VmDevice Device) Attach(VmRecord vm, string? asked)
+    {
+        string text = Checked(asked);
+        DeviceInventory inventory = DeviceInventory.Of(present, others.Add(vm));
+        if (Own(vm, text, inventory) is { } own)
+        {
+            return (With(vm, own, isLeaving: false), own with { IsLeaving = false });
+        }
+
+        HostDevice device = Select(vm, text, inventory);
+        CheckPossible(vm, device.Device);
+        if (inventory.Refusal(device) is { } refusal)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' cannot get device {device.Device.Title}: {refusal}",
+                next: device is { Use: null, Node: null } ? "kctl doctor" : List);
+        }
+
+        // The functions of one card stay in one slot, because drivers of graphics cards expect this.
+        VmRecord changed = inventory.GroupOf(device).Select(member => member.Device).GroupBy(d => d.IsPci ? d.Place.Split('.')[0] : "").Aggregate(
+            vm with { HasPorts = true },
+            (v, card) => PortFor(v, card.First()) is var port ? v with { Devices = [.. v.Devices, .. card.Select(d => d with { Port = port })] } : v);
+        return (changed, changed.Devices.First(d => d.Id == device.Device.Id));
+    }
+
+    /// <summary>Marks a device of a VM as leaving, with its whole IOMMU group. Idempotent until the guest has lost it.</summary>
+    /// <inheritdoc cref="Attach" path="/returns"/>
+    /// <exception cref="RefusedException">The text selects no single device of the VM.</exception>
+    public (VmRecord Vm, VmDevice Device) Detach(VmRecord vm, string? asked)
+    {
+        string text = Checked(asked);
+        VmDevice own = Own(vm, text, DeviceInventory.Of(present, others.Add(vm))) ?? throw new RefusedException(
+            ErrorCode.NotFound, $"VM '{vm.Name}' has no device '{text}'", [.. vm.Devices.Select(d => $"it has {d.Title}")], List);
+        return (With(vm, own, isLeaving: true), own);
+    }
+
+    /// <summary>Gives a VM the devices of a manifest, and marks its others as leaving.</summary>
+    /// <inheritdoc cref="Attach" path="/exception"/>
+    public VmRecord Apply(VmRecord vm, ImmutableArray<VmDeviceRequest> wanted) => wanted.Length > RequestsMax
+        ? throw new RefusedException(ErrorCode.InvalidArgument, $"devices has at most {RequestsMax} entries, not {wanted.Length}")
+        : wanted.Aggregate(vm with { Devices = [.. vm.Devices.Select(d => d with { IsLeaving = true })] }, (v, request) => Attach(v, request?.Id).Vm);
+
+    private static VmRecord With(VmRecord vm, VmDevice device, bool isLeaving) =>
+        vm with { Devices = [.. vm.Devices.Select(d => (d.Group ?? d.Id) == (device.Group ?? device.Id) ? d with { IsLeaving = isLeaving } : d)] };
+
+    private static void CheckPossible(VmRecord vm, VmDevice device)
+    {
+        (string Cause, string Next)? obstacle =
+            vm.Hypervisor == HypervisorKind.CloudHypervisor ? ("it runs with Cloud Hypervisor", $"kctl describe vm {vm.Name}")
+            : vm.Protection is not null ? ("it is protected, and no other host has the device", $"kctl set vm {vm.Name} --protect=false")
+            : null;
+        if (obstacle is { } found)
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get device {device.Title}, because {found.Cause}", next: found.Next);
+        }
+    }
+
+    private static int PortFor(VmRecord vm, VmDevice device)
+    {
+        int[] taken = [.. vm.Devices.Where(d => d.Kind == device.Kind).Select(d => d.Port)];
+        (IEnumerable<int> free, string limit) =
+            device.IsPci ? (Enumerable.Range(0, PassedDevices.PciMax).Except(taken), $"{PassedDevices.PciMax} PCI cards")
+            : device.IsDisk ? (taken.Length < PassedDevices.DisksMax ? [0] : [], $"{PassedDevices.DisksMax} whole disks")
+            : taken is [var controller, ..] ? (taken.Length < PassedDevices.UsbMax ? [controller] : [], $"{PassedDevices.UsbMax} USB devices")
+            : (vm.FreePorts.Reverse(), $"{VmRecord.Ports} data disks and NICs, and the USB controller counts as one");
+        return free.Select(port => (int?)port).FirstOrDefault() ?? throw new RefusedException(
+            ErrorCode.ResourceExhausted, $"VM '{vm.Name}' cannot get device {device.Title}: a VM has at most {limit}", next: $"kctl describe vm {vm.Name}");
+    }
+
+    /// <summary>libvirt and Proxmox also write vendor and product with 0x.</summary>
+    private string Checked(string? asked) => asked?.Trim() switch
+    {
+        null or "" => throw new RefusedException(ErrorCode.InvalidArgument, "the id of a device is required", next: List),
+        { Length: > TextMax } => throw new RefusedException(ErrorCode.InvalidArgument, $"the id of a device has at most {TextMax} characters", next: List),
+        ['0', 'x', ..] text => text.Replace("0x", "", StringComparison.Ordinal),
+        var text => text,
+    };
+
+    private VmDevice? Own(VmRecord vm, string text, DeviceInventory inventory) =>
+        vm.Devices.Where(d => inventory.Describe(vm.Name, d, node, waiting: null).IsNamed(text)).ToArray() switch
+        {
+            [] => null,
+            [var first, ..] found when found.All(d => (d.Group ?? d.Id) == (first.Group ?? first.Id)) => first,
+            var several => throw Ambiguous(text, several),
+        };
+
+    private HostDevice Select(VmRecord vm, string text, DeviceInventory inventory)
+    {
+        HostDevice[] unassigned = [.. inventory.Unassigned.Where(d => inventory.Describe(d, node).IsNamed(text))];
+        (string Vm, VmDevice Device)[] assigned = [.. inventory.Assigned.Where(a => inventory.Describe(a.Vm, a.Device, node, waiting: null).IsNamed(text))];
+        return (unassigned, assigned) switch
+        {
+            ([var first, ..], []) when unassigned.All(inventory.GroupOf(first).Contains) => first,
+            ([], [var (owner, device), ..]) => throw new RefusedException(
+                ErrorCode.AlreadyExists,
+                $"device {device.Title} belongs to VM '{owner}'{(device.IsLeaving ? " until that VM stops" : "")}",
+                ["a device can belong to one VM"],
+                device.IsLeaving ? $"kctl restart vm {owner}" : $"kctl detach device {owner} {device.Id}"),
+
+            // A stored PCI address can have another card by now.
+            ([var only], _) when assigned.All(a => inventory.Find(a.Device) is null) => only,
+            ([], []) => throw (present.FirstOrDefault(d => d.Device.IsDisk && d.Node == text) is { } disk
+                ? new RefusedException(
+                    ErrorCode.InvalidArgument,
+                    $"{text} can be another disk after a reboot",
+                    [$"at the moment it is {disk.Device.Title}"],
+                    $"kctl attach device {vm.Name} {disk.Device.Id}")
+                : new RefusedException(ErrorCode.NotFound, $"node {node}, which has VM '{vm.Name}', has no device '{text}'", next: List)),
+            _ => throw Ambiguous(text, [.. unassigned.Select(d => d.Device), .. assigned.Select(a => a.Device)]),
+        };
+    }
+
+    private RefusedException Ambiguous(string text, VmDevice[] devices) => new(
+        ErrorCode.InvalidArgument, $"'{text}' matches {devices.Length} devices; name one by its id", [.. devices.Select(d => d.Title)], List);
+}

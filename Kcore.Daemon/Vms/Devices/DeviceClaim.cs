@@ -1,0 +1,101 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Netlink.Virtualization;
+
+namespace Kcore.Daemon.Vms.Devices;
+
+/// <summary>
+/// Takes PCI devices and whole disks from the host before a hypervisor starts, and returns them after it has ended. The unit of the VM runs this as root.
+/// </summary>
+/// <param name="note">Lists what was changed. Only root can write to its directory.</param>
+internal sealed class DeviceClaim(KernelFiles files, string note)
+{
+    private const string Pci = "/sys/bus/pci", Vfio = "vfio-pci";
+
+    /// <param name="devices">They must come from the unit, because a hypervisor can change the files of its VM.</param>
+    /// <returns>Why the VM cannot start. Null if the hypervisor can open all devices.</returns>
+    /// <exception cref="IOException">The kernel refused a change. <see cref="Return"/> undoes the others.</exception>
+    public string? Take(string vm, ImmutableArray<VmDevice> devices, SystemUser hypervisor)
+    {
+        Return();
+        var inventory = new DeviceInventory(new HostDevices(files, hasUnits: true).Read(), []);
+        if (inventory.StartObstacle(vm, devices) is { } obstacle)
+        {
+            return obstacle;
+        }
+
+        HostDevice[] present = [.. devices.Select(d => inventory.Find(d)!)];
+        if (Array.Find(present, d => d.Device.IsDisk && DeviceNode.IsClaimed(files.PathOf(d.Node!))) is { } busy)
+        {
+            return $"its device {busy.Device.Title} cannot be used: the host uses {busy.Node} (lsblk {busy.Node})";
+        }
+
+        // A card that the owner has given to vfio-pci stays there afterwards.
+        foreach (VmDevice card in devices.Where(d => d.IsPci && DriverOf(d.Place) != Vfio))
+        {
+            File.AppendAllLines(note, [card.Place]);
+            Bind(card.Place, Vfio);
+            if (DriverOf(card.Place) != Vfio)
+            {
+                return $"its device {card.Title} cannot be used: the driver {Vfio} does not take it (journalctl --dmesg)";
+            }
+        }
+
+        foreach (string node in present.Select(d => d.Node!).Distinct(StringComparer.Ordinal))
+        {
+            File.AppendAllLines(note, [node]);
+            SetOwner(node, hypervisor);
+        }
+
+        return null;
+    }
+
+    /// <summary>Undoes <see cref="Take"/>. Idempotent.</summary>
+    /// <exception cref="IOException">The kernel refused a change.</exception>
+    public void Return()
+    {
+        if (!File.Exists(note))
+        {
+            return;
+        }
+
+        // A device can be unplugged while its VM runs.
+        foreach (string entry in File.ReadAllLines(note).Reverse())
+        {
+            if (entry.StartsWith('/') && files.Exists(entry))
+            {
+                SetOwner(entry, SystemUser.Root);
+            }
+            else if (files.Exists($"{Pci}/devices/{entry}"))
+            {
+                Bind(entry, driver: "");
+            }
+        }
+
+        File.Delete(note);
+    }
+
+    private string? DriverOf(string address) => Path.GetFileName(files.Target($"{Pci}/devices/{address}/driver"));
+
+    /// <summary>Unlike <c>new_id</c>, <c>driver_override</c> leaves other cards of the same model alone (Documentation/ABI/testing/sysfs-bus-pci).</summary>
+    /// <param name="driver">If empty, the kernel chooses.</param>
+    private void Bind(string address, string driver)
+    {
+        Write($"{Pci}/devices/{address}/driver_override", driver);
+        if (DriverOf(address) is not null)
+        {
+            Write($"{Pci}/devices/{address}/driver/unbind", address);
+        }
+
+        Write($"{Pci}/drivers_probe", address);
+    }
+
+    private void Write(string path, string line)
+    {
+        using var file = new FileStream(files.PathOf(path), FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+        file.Write(System.Text.Encoding.ASCII.GetBytes(line + "\n"));
+    }
+
+    private void SetOwner(string node, SystemUser user) => (SystemUser.OwnerOf(files.PathOf(node)) with { UserId = user.UserId }).Give(files.PathOf(node));
+}

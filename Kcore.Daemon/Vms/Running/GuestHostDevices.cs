@@ -1,0 +1,134 @@
+using System.Collections.Immutable;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Devices;
+using Kcore.Daemon.Vms.Drivers;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Running;
+
+/// <summary>What a guest has of the devices of its VM.</summary>
+/// <param name="Wanted">The devices of the record that was compared with the guest.</param>
+/// <param name="Waiting">By id, why the guest does not have a device, or still has it.</param>
+internal sealed record DeviceReadings(ImmutableArray<VmDevice> Wanted, ImmutableDictionary<string, string> Waiting)
+{
+    public bool IsSameAs(DeviceReadings? other) =>
+        other is not null && Wanted.SequenceEqual(other.Wanted) && Waiting.Count == other.Waiting.Count && Waiting.All(other.Waiting.Contains);
+}
+
+/// <summary>
+/// Gives a running guest the USB devices that its record names, and removes detached devices from the record when the guest has lost them. Each turn compares
+/// the host with the hypervisor, so a device that was replugged returns, also after a restart of the daemon.
+/// </summary>
+internal sealed class GuestHostDevices(LocalVm local, VmTable table, HostDevices host, TimeProvider time)
+{
+    private readonly GuestDevices _devices = new(time);
+
+    /// <summary>Returns why the VM cannot start, or null. Its unit checks this again.</summary>
+    public string? StartObstacle(VmRecord vm) => vm.Devices.All(d => d.IsUsb) ? null : Inventory(host.Read()).StartObstacle(vm.Name, vm.Devices);
+
+    /// <param name="process">Null if the VM is off, and its unit has returned the devices.</param>
+    public async Task TurnAsync(VmRecord vm, RunningProcess? process, CancellationToken token)
+    {
+        var waiting = ImmutableDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
+        if (process is not null && !vm.Devices.IsEmpty)
+        {
+            if (local.Monitor is not QmpMonitor guest || process.IsStopped || process.CommandLine() is not [_, ..] arguments)
+            {
+                return;
+            }
+
+            foreach (VmDevice device in vm.Devices.Where(d => !d.IsUsb && PassedDevices.IsIn(arguments, d) == d.IsLeaving))
+            {
+                string when = device.IsLeaving ? "loses it when the VM stops" : "gets it at its next start";
+                waiting[device.Id] = $"the guest {when} (kctl restart vm {vm.Name})";
+            }
+
+            await CompareUsbAsync(guest, vm, waiting, token);
+        }
+
+        foreach (VmDevice lost in vm.Devices.Where(d => d.IsLeaving && !waiting.ContainsKey(d.Id)))
+        {
+            table.Change(vm, v => v with { Devices = v.Devices.Remove(lost) });
+            local.Event("VmDeviceDetached", $" has returned the device {lost.Title} to its host");
+        }
+
+        DeviceReadings? readings = vm.Devices.IsEmpty ? null : new(vm.Devices, waiting.ToImmutable());
+        if (!(readings?.IsSameAs(local.Status.Current.Devices) ?? local.Status.Current.Devices is null))
+        {
+            local.Report(s => s with { Devices = readings });
+        }
+    }
+
+    private DeviceInventory Inventory(ImmutableArray<HostDevice> present) => DeviceInventory.Of(present, table.Current.Current.Records.Values);
+
+    private async Task CompareUsbAsync(QmpMonitor guest, VmRecord vm, ImmutableDictionary<string, string>.Builder waiting, CancellationToken token)
+    {
+        VmDevice[] all = [.. vm.Devices.Where(d => d.IsUsb)];
+        if (all.Length == 0)
+        {
+            return;
+        }
+
+        DeviceInventory inventory = Inventory(host.ReadUsb());
+        (VmDevice Device, string? Node)[] wanted = [.. all.Where(d => !d.IsLeaving).Select(d => (d, inventory.Find(d)?.Node))];
+        try
+        {
+            ImmutableHashSet<string> names = await GuestDevices.ListAsync(guest, token);
+            foreach (string id in names.Where(n => n.StartsWith(PassedDevices.UsbPrefix, StringComparison.Ordinal))
+                .Except(wanted.Select(w => w.Node).OfType<string>().Select(GuestUsb.IdOf), StringComparer.Ordinal))
+            {
+                await GuestUsb.UnplugAsync(guest, id, token);
+            }
+
+            // The VM cannot move while its guest has the controller.
+            bool hasController = names.Contains(PassedDevices.UsbController);
+            string? reason = wanted.Length == 0 ? await _devices.ReleaseAsync(guest, PassedDevices.UsbController, hasController, token)
+                : !hasController && vm.Hardware is null && !names.Contains(HotPlug.Port(all[0].Port)) ? NeedsRestart(vm)
+                : null;
+            if (reason is not null)
+            {
+                Array.ForEach(all, device => waiting[device.Id] = reason);
+                return;
+            }
+
+            await (wanted.Length == 0 || hasController ? Task.CompletedTask : GuestUsb.AddControllerAsync(guest, all[0].Port, vm.Hardware is not null, token));
+            foreach ((VmDevice device, string? node) in wanted.Where(w => w.Node is null || !names.Contains(GuestUsb.IdOf(w.Node))))
+            {
+                if ((node is null ? inventory.Absence(device) : await PlugAsync(guest, vm, device, token)) is { } obstacle)
+                {
+                    waiting[device.Id] = obstacle;
+                }
+            }
+        }
+        catch (IOException e)
+        {
+            // The VM itself is not affected, and the next turn tries again.
+            Array.ForEach(all, device => waiting[device.Id] = e.Message);
+        }
+    }
+
+    /// <returns>Why the guest does not have the device. Null if it has.</returns>
+    private async Task<string?> PlugAsync(QmpMonitor guest, VmRecord vm, VmDevice device, CancellationToken token)
+    {
+        DeviceInventory inventory = Inventory(host.Read());
+        if (inventory.Find(device) is not { Use: null } present)
+        {
+            return inventory.Find(device)?.Use ?? inventory.Absence(device);
+        }
+
+        try
+        {
+            await GuestUsb.PlugAsync(guest, present.Node!, token);
+            return null;
+        }
+        catch (IOException e)
+        {
+            // libusb needs a netlink socket, which the units of older versions forbid.
+            return e.Message.Contains("init libusb", StringComparison.Ordinal) ? NeedsRestart(vm) : e.Message;
+        }
+    }
+
+    private static string NeedsRestart(VmRecord vm) =>
+        $"an older version of Kcore has started the VM, so it gets USB devices from its next start on (kctl restart vm {vm.Name})";
+}
