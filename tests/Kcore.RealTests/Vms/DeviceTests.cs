@@ -139,7 +139,7 @@ public sealed class DeviceTests(ITestOutputHelper output)
     }
 
     private Task<string> HasKvmAsync(string vm) =>
-        _host.UntilAsync($"ls -l /proc/$(systemctl show --value --property MainPID kcore-vm-{vm})/fd | grep kvm-vcpu", Change);
+        _host.UntilAsync($"ls -l /proc/$(systemctl show --value --property MainPID kcore-vm-{vm})/fd | grep kvm-vcpu", Boot);
 
     private async Task ReachLanAsync() => Assert.Equal($"lan {InLan}", await InGuestAsync(
         $"""
