@@ -48,6 +48,8 @@ public sealed class RoleTests
         POST /v1/vms {'name':'shop-2','isos':[{'image':'https://images.invalid/a.iso'}]}
         POST /v1/vms {'name':'shop-2','nics':[{'allowSpoofing':true}]}
         POST /v1/vms {'name':'shop-2','hardware':{}}
+        POST /v1/vms {'name':'shop-2','devices':[{'id':'10c4:ea60'}]}
+        POST /v1/vms/shop-1/copy {'name':'shop-2','settings':{'name':'shop-2','devices':[{'id':'10c4:ea60'}]}}
         PATCH /v1/vms/shop-1 {'after':'bank'}
         PATCH /v1/vms/shop-1 {'allowSpoofing':true}
         POST /v1/vms {'name':'shop-2','nics':[{'vlans':'10'}]}

@@ -23,6 +23,27 @@ public sealed class VmPlacementTests
     public void The_node_with_the_most_free_memory_comes_first() => Assert.Equal([C, B], Place(Free, Now([])).Nodes.ToArray());
 
     [Fact]
+    public void A_VM_with_a_device_stays_on_its_host_until_the_guest_has_lost_the_device()
+    {
+        var stick = new VmDevice(DeviceInfo.Usb, "usb-10c4:ea60-A", "Zigbee stick", "1-1");
+        Problem Refusal(VmDevice device) => Assert.Throws<RefusedException>(() => VmPlacement.Check(Vm with { Devices = [device] }, A, C, Now([]))).Problem;
+
+        Assert.Equal("VM 'web-01' cannot move, because it has the device usb-10c4:ea60-A (Zigbee stick) of its host", Refusal(stick).Message);
+        Assert.Equal("kctl detach device web-01 usb-10c4:ea60-A", Refusal(stick).Next);
+        Assert.Equal("kctl restart vm web-01", Refusal(stick with { IsLeaving = true }).Next);
+    }
+
+    [Fact]
+    public void A_node_that_would_drop_a_link_or_CPU_features_does_not_get_the_VM()
+    {
+        NodeFact newer = Now([]).View.Nodes[C] with { Level = VmRecord.WiringLevel };
+        CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
+        VmRecord[] vms = [Vm with { Nics = [Vm.Nics[0].WithLink(isDown: true)] }, Vm with { Processor = new("Nehalem-v2", false) { Features = "avx2" } }];
+
+        Assert.All(vms, vm => Assert.Equal([C], VmPlacement.Of(vm, A, UsageOf(Free), now).Nodes.ToArray()));
+    }
+
+    [Fact]
     public void Memory_that_guests_have_not_used_yet_does_not_count() => Assert.Equal(
         [B, C], VmPlacement.Of(Vm, A, UsageOf(Free).Select(n => n.Node == "node-c" ? n with { VmMemoryBytes = 6 * GiB } : n), Now([])).Nodes.ToArray());
 
