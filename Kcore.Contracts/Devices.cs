@@ -36,6 +36,9 @@ public sealed record DeviceInfo(string Id, string Kind, string Node, string Name
     /// </summary>
     public ImmutableArray<string> Aliases { get; init; } = [];
 
+    /// <summary>What the host calls a disk or a PCI NIC at the moment, such as <c>sdb</c> or <c>eth1</c>.</summary>
+    public string? KernelName { get; init; }
+
     /// <summary>The size of a whole disk.</summary>
     public long? SizeBytes { get; init; }
 

@@ -50,9 +50,10 @@ internal static class DeviceCommands
         command.Arguments.Add(id);
         return command.Does(open, (parsed, session) =>
         {
-            string Required(Argument<string?> argument, string what, string next) =>
-                parsed.GetValue(argument)?.Trim() is { Length: > 0 } text ? text : throw CommandFailure.Invalid($"a {what} is required", next);
-            Reply<DeviceInfo> reply = send(session.Client, Required(vm, "VM", "kctl get vms"), Required(id, "device", "kctl get devices"));
+            Reply<DeviceInfo> reply = send(
+                session.Client,
+                parsed.GetValue(vm)?.Trim() is { Length: > 0 } name ? name : throw CommandFailure.Invalid("a VM is required", "kctl get vms"),
+                parsed.GetValue(id)?.Trim() is { Length: > 0 } text ? text : throw CommandFailure.Invalid("a device is required", "kctl get devices"));
             session.Print(reply, DeviceText.WriteChanged, device => device.Id);
         });
     }

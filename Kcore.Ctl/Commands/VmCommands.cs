@@ -69,7 +69,8 @@ internal static class VmCommands
         Option<string[]> vlans = TrunkCommands.Vlans(", at once. none removes all");
         var network = new Option<string?>("--network")
         {
-            Description = "change --allow-spoofing, --vlans, --link or --nic-model only for the NIC on this network, or with this MAC",
+            Description = "change --allow-spoofing, --vlans, --link or --nic-model only for the NIC on this network, or with this MAC; "
+                + "lan.2 is the second NIC on lan",
             HelpName = "NETWORK",
         };
         var link = new Option<string?>("--link") { Description = "down unplugs the cable of the NICs at once, and up plugs it in", HelpName = "STATE" };

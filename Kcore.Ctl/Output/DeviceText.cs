@@ -55,5 +55,7 @@ internal static class DeviceText
     private static string NameOf(DeviceInfo device) => device.SizeBytes is { } bytes ? $"{device.Name}, {ByteSize.Text(bytes)}" : device.Name;
 
     private static string? NoteOf(DeviceInfo device) =>
-        device.Reason ?? (device.Group is { IsDefaultOrEmpty: false } group ? $"only together with {string.Join(", ", group)}" : null);
+        device.Reason ?? (device.Group is { IsDefaultOrEmpty: false } group ? $"only together with {string.Join(", ", group)}"
+            : device.KernelName is { } name ? $"the host calls it {name}"
+            : null);
 }

@@ -9,7 +9,7 @@ namespace Kcore.Ctl.Output;
 /// </summary>
 internal static partial class FlagNames
 {
-    /// <summary>The fields whose flag has another name.</summary>
+    /// <summary>The fields whose flag has another name. Several flags change the hardware.</summary>
     private static readonly FrozenDictionary<string, string> Others = new Dictionary<string, string>
     {
         ["cpu"] = "--cpus",
@@ -22,6 +22,8 @@ internal static partial class FlagNames
         ["macAddress"] = "--mac",
         ["nodeUplinks"] = "--uplink",
         ["desiredState"] = "--stopped",
+        ["hardware"] = "hardware",
+        ["tpmState"] = "--tpm",
         ["retireAfterSeconds"] = "--retire-after",
     }.ToFrozenDictionary(StringComparer.Ordinal);
 

@@ -56,12 +56,16 @@ internal sealed class MoveService(
     /// <exception cref="RefusedException">A NIC cannot move. Those before it stay prepared.</exception>
     public async Task<ImmutableArray<MoveId>> PrepareAsync(IEnumerable<(string Name, string Network)> wanted, NodeId to, bool force, CancellationToken token)
     {
-        (string Name, string Network)[] all = [.. wanted];
-        MoveCheck.CheckLevel(all.Length, catalog.Current.Current);
+        CatalogSnapshot now = catalog.Current.Current;
+        (string Name, string Network)[] names = [.. wanted];
+        MoveCheck.CheckLevel(names.Length, now);
+
+        // Check all first. The first NIC of a network on a node starts the DHCP server there, and the network is pending meanwhile.
+        Movable[] all = [.. names.Select(n => MoveCheck.Check(MoveCheck.Find(n.Name, n.Network, now, self.Id), to, leadsIntoNamespace: false, force, now))];
         var moves = ImmutableArray.CreateBuilder<MoveId>(all.Length);
-        foreach ((string nic, string network) in all)
+        foreach (Movable nic in all)
         {
-            moves.Add((await PrepareAsync(MoveCheck.Find(nic, network, catalog.Current.Current, self.Id), to, (null, null), force, token)).Move);
+            moves.Add((await PrepareAsync(nic, (null, null), token)).Move);
         }
 
         return moves.MoveToImmutable();
@@ -105,17 +109,17 @@ internal sealed class MoveService(
             return Report("unchanged", nic, nic.Node, to, now);
         }
 
-        (MoveId move, HostedNic prepared) = await PrepareAsync(nic, to, place, force, token);
+        (MoveId move, HostedNic prepared) = await PrepareAsync(MoveCheck.Check(nic, to, place.Netns is not null, force, now), place, token);
         return isWhole
             ? await CompleteAsync(Found(move, name, network), force, token)
             : Report("prepared", prepared, nic.Node, to, catalog.Current.Current);
     }
 
     /// <summary>Begins the move of a NIC, or continues a pending one, and waits until the target node has created the device.</summary>
-    private async Task<(MoveId Move, HostedNic Prepared)> PrepareAsync(HostedNic nic, NodeId to, (string? Netns, string? Ifname) place, bool force, CancellationToken token)
+    private async Task<(MoveId Move, HostedNic Prepared)> PrepareAsync(Movable movable, (string? Netns, string? Ifname) place, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        Movable movable = MoveCheck.Check(nic, to, place.Netns is not null, force, now);
+        (HostedNic nic, NodeId to) = (movable.Nic, movable.To);
         MoveFact? begun = now.View.Moves.FirstOrDefault(m => m.IsPending && m.Nic.Attachment == nic.Fact.AttachmentId);
         if (begun is not null && (begun.Nic.To != to || begun.Nic.Netns != place.Netns || begun.Nic.Ifname != place.Ifname))
         {

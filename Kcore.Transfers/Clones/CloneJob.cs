@@ -72,6 +72,11 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
         // The disks may be encrypted with a key in the TPM.
         disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)) };
         var warnings = new ReceiptWarnings(context.Report);
+        foreach (VmDeviceRequest device in SpecOf(context.Client, Source.Split('/')[0]).Devices ?? [])
+        {
+            warnings.Warn($"the clone '{request.Name}' lacks the device {device.Id} of its original, and any data on it");
+        }
+
         return warnings.AddTo(disks.Create(context with { Report = warnings }, request));
     }
 }

@@ -43,7 +43,7 @@ internal sealed class DeviceMapping
         if (missing.Count > 0)
         {
             Advice.Add(new ImportAdvice(
-                $"The VM lacks {string.Join(", ", missing.Select(d => d.Key))}. Find these devices on its node, and attach each one by its id:",
+                $"The VM lacks {string.Join(", ", missing.Select(d => d.Title))}. Find these devices on its node, and attach each one by its id:",
                 ["kctl get devices", .. missing.Select(AttachCommand).Distinct(StringComparer.Ordinal)]));
         }
     }

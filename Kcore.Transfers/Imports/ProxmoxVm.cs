@@ -212,5 +212,9 @@ internal sealed class ProxmoxVm(Setting config)
             Link = IsOn(nic["link_down"]) ? "down" : null,
         });
         _vm.Replace(ForeignVm.OwnTuning, nic, "queues");
+        if (IsOn(nic["firewall"]))
+        {
+            _vm.Lost.Add($"{nic.Name}: the firewall of Proxmox; a firewall group can replace its rules (kctl create group)");
+        }
     }
 }

@@ -14,8 +14,6 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
     private const int RequestsMax = 128;
     private const int TextMax = 300;
 
-    private string List => $"kctl get devices --target-node {node}";
-
     /// <summary>Gives a VM a device with its whole IOMMU group. Idempotent.</summary>
     /// <returns>The record, and the device that the text means.</returns>
     /// <exception cref="RefusedException">The text selects no single device, or the VM cannot have it.</exception>
@@ -35,7 +33,7 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot get device {device.Device.Title}: {refusal}",
-                next: device is { Use: null, Node: null } ? "kctl doctor" : List);
+                next: device is { Use: null, Node: null } ? "kctl doctor" : $"kctl get devices --target-node {node}");
         }
 
         // The functions of one card stay in one slot, because drivers of graphics cards expect this.
@@ -51,8 +49,8 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
     public (VmRecord Vm, VmDevice Device) Detach(VmRecord vm, string? asked)
     {
         string text = Checked(asked);
-        VmDevice own = Own(vm, text, DeviceInventory.Of(present, others.Add(vm))) ?? throw new RefusedException(
-            ErrorCode.NotFound, $"VM '{vm.Name}' has no device '{text}'", [.. vm.Devices.Select(d => $"it has {d.Title}")], List);
+        VmDevice own = Own(vm, text, DeviceInventory.Of(present, others.Add(vm)))
+            ?? throw Unknown(ErrorCode.NotFound, $"VM '{vm.Name}' has no device '{text}'", [.. vm.Devices.Select(d => $"it has {d.Title}")]);
         return (With(vm, own, isLeaving: true), own);
     }
 
@@ -67,14 +65,16 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
 
     private static void CheckPossible(VmRecord vm, VmDevice device)
     {
-        (string Cause, string Next)? obstacle =
-            vm.Hypervisor == HypervisorKind.CloudHypervisor ? ("it runs with Cloud Hypervisor", $"kctl describe vm {vm.Name}")
-            : vm.Protection is not null ? ("it is protected, and no other host has the device", $"kctl set vm {vm.Name} --protect=false")
-            : null;
-        if (obstacle is { } found)
+        string refusal = $"VM '{vm.Name}' cannot get device {device.Title}, because";
+        if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
+        {
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"{refusal} it runs with Cloud Hypervisor", next: $"kctl describe vm {vm.Name}");
+        }
+
+        if (vm.Protection is not null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get device {device.Title}, because {found.Cause}", next: found.Next);
+                ErrorCode.FailedPrecondition, $"{refusal} it is protected, and no other host has the device", next: $"kctl set vm {vm.Name} --protect=false");
         }
     }
 
@@ -93,8 +93,8 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
     /// <summary>libvirt and Proxmox also write vendor and product with 0x.</summary>
     private string Checked(string? asked) => asked?.Trim() switch
     {
-        null or "" => throw new RefusedException(ErrorCode.InvalidArgument, "the id of a device is required", next: List),
-        { Length: > TextMax } => throw new RefusedException(ErrorCode.InvalidArgument, $"the id of a device has at most {TextMax} characters", next: List),
+        null or "" => throw Unknown(ErrorCode.InvalidArgument, "the id of a device is required"),
+        { Length: > TextMax } => throw Unknown(ErrorCode.InvalidArgument, $"the id of a device has at most {TextMax} characters"),
         ['0', 'x', ..] text => text.Replace("0x", "", StringComparison.Ordinal),
         var text => text,
     };
@@ -128,11 +128,14 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
                     $"{text} can be another disk after a reboot",
                     [$"at the moment it is {disk.Device.Title}"],
                     $"kctl attach device {vm.Name} {disk.Device.Id}")
-                : new RefusedException(ErrorCode.NotFound, $"node {node}, which has VM '{vm.Name}', has no device '{text}'", next: List)),
+                : Unknown(ErrorCode.NotFound, $"node {node}, which has VM '{vm.Name}', has no device '{text}'")),
             _ => throw Ambiguous(text, [.. unassigned.Select(d => d.Device), .. assigned.Select(a => a.Device)]),
         };
     }
 
-    private RefusedException Ambiguous(string text, VmDevice[] devices) => new(
-        ErrorCode.InvalidArgument, $"'{text}' matches {devices.Length} devices; name one by its id", [.. devices.Select(d => d.Title)], List);
+    private RefusedException Ambiguous(string text, VmDevice[] devices) =>
+        Unknown(ErrorCode.InvalidArgument, $"'{text}' matches {devices.Length} devices; name one by its id", [.. devices.Select(d => d.Title)]);
+
+    private RefusedException Unknown(ErrorCode code, string message, params ImmutableArray<string> details) =>
+        new RefusedException(code, message, details, $"kctl get devices --target-node {node}");
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Netlink.Virtualization;
 
@@ -30,6 +31,8 @@ internal sealed class DeviceClaim(KernelFiles files, string note)
         {
             return $"its device {busy.Device.Title} cannot be used: the host uses {busy.Node} (lsblk {busy.Node})";
         }
+
+        Directory.CreateDirectory(Path.GetDirectoryName(note)!, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
 
         // A card that the owner has given to vfio-pci stays there afterwards.
         foreach (VmDevice card in devices.Where(d => d.IsPci && DriverOf(d.Place) != Vfio))
@@ -73,7 +76,7 @@ internal sealed class DeviceClaim(KernelFiles files, string note)
             }
         }
 
-        File.Delete(note);
+        OwnFiles.Delete(note);
     }
 
     private string? DriverOf(string address) => Path.GetFileName(files.Target($"{Pci}/devices/{address}/driver"));
@@ -82,19 +85,13 @@ internal sealed class DeviceClaim(KernelFiles files, string note)
     /// <param name="driver">If empty, the kernel chooses.</param>
     private void Bind(string address, string driver)
     {
-        Write($"{Pci}/devices/{address}/driver_override", driver);
+        files.Write($"{Pci}/devices/{address}/driver_override", driver);
         if (DriverOf(address) is not null)
         {
-            Write($"{Pci}/devices/{address}/driver/unbind", address);
+            files.Write($"{Pci}/devices/{address}/driver/unbind", address);
         }
 
-        Write($"{Pci}/drivers_probe", address);
-    }
-
-    private void Write(string path, string line)
-    {
-        using var file = new FileStream(files.PathOf(path), FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
-        file.Write(System.Text.Encoding.ASCII.GetBytes(line + "\n"));
+        files.Write($"{Pci}/drivers_probe", address);
     }
 
     private void SetOwner(string node, SystemUser user) => (SystemUser.OwnerOf(files.PathOf(node)) with { UserId = user.UserId }).Give(files.PathOf(node));

@@ -63,7 +63,8 @@ internal sealed record DeviceInventory(ImmutableArray<HostDevice> Present, Immut
             : Obstacle(present) ?? GroupOf(present).Where(member => devices.All(d => d.IsLeaving || Find(d) != member))
                 .Select(member => $"{member.Device.Title} is now in the same IOMMU group").FirstOrDefault()
         where reason is not null
-        select $"its device {stored.Title} cannot be used: {reason} (kctl detach device {vm} {stored.Id})").FirstOrDefault();
+        let remedy = Find(stored)?.Use is null ? "" : "end this on the host, for example with umount, or "
+        select $"its device {stored.Title} cannot be used: {reason} ({remedy}kctl detach device {vm} {stored.Id})").FirstOrDefault();
 
     /// <summary>Describes a device that belongs to no VM.</summary>
     public DeviceInfo Describe(HostDevice device, string node) => Refusal(device) is { } refusal
@@ -95,6 +96,7 @@ internal sealed record DeviceInventory(ImmutableArray<HostDevice> Present, Immut
         return new DeviceInfo(device.Id, device.Kind, node, device.Name, state)
         {
             Aliases = [.. aliases.Distinct(StringComparer.Ordinal)],
+            KernelName = present?.KernelName,
             SizeBytes = present?.SizeBytes,
             HasData = device.HasData || group.Any(member => member.Device.HasData) ? true : null,
             Group = others.Length == 0 ? null : [.. others],

@@ -11,6 +11,9 @@ internal sealed record HostDevice(VmDevice Device, ImmutableArray<string> Paths)
     /// <summary>The file in <c>/dev</c> by which a hypervisor uses the device. For PCI, it exists only while the driver is vfio-pci.</summary>
     public string? Node { get; init; }
 
+    /// <inheritdoc cref="Contracts.DeviceInfo.KernelName"/>
+    public string? KernelName { get; init; }
+
     /// <summary>All paths of a disk in <c>/dev/disk/by-id</c>.</summary>
     public ImmutableArray<string> Links { get; init; } = [];
 

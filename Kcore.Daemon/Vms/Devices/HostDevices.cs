@@ -5,7 +5,7 @@ using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Devices;
 
-/// <summary>Reads the USB devices, the PCI devices and the whole disks of the host. It opens none of them.</summary>
+/// <summary>Finds the USB devices, the PCI devices and the whole disks of the host. It opens none of them.</summary>
 /// <param name="hasUnits">Whether systemd runs the hypervisors. Otherwise they share one user, and could open each other's devices.</param>
 internal sealed class HostDevices(KernelFiles files, bool hasUnits)
 {
@@ -59,6 +59,23 @@ internal sealed class HostDevices(KernelFiles files, bool hasUnits)
         return [.. found.Select(usb => usb with { Device = Named(usb.Device) })];
     }
 
+    /// <summary>Lets the drivers of the host take a USB device again. QEMU does this itself, unless it is killed.</summary>
+    public void ReturnUsb(HostDevice usb)
+    {
+        try
+        {
+            string directory = usb.Paths[0];
+            foreach (string part in files.Names(directory).Where(name => name.StartsWith($"{usb.Device.Place}:", StringComparison.Ordinal)))
+            {
+                files.Write("/sys/bus/usb/drivers_probe", part);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The device was just unplugged. Otherwise, the host gets it when it is plugged in again.
+        }
+    }
+
     /// <summary>An id is part of suggested commands, so it must be one word for a shell.</summary>
     private static string Word(string text) => string.Concat(text.Select(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or ':' ? c : '_'));
 
@@ -105,6 +122,7 @@ internal sealed class HostDevices(KernelFiles files, bool hasUnits)
             yield return new HostDevice(device, [directory])
             {
                 Node = group is null ? null : $"/dev/vfio/{group}",
+                KernelName = files.Names($"{directory}/net").FirstOrDefault(),
                 Fault = group is null ? "the IOMMU is off (kctl doctor on its node says how to switch it on)"
                     : Array.Exists(all, card => card.Group == group && IsOfChipset(card.Class)) ? "it shares its IOMMU group with the chipset"
                     : Number($"{directory}/sriov_numvfs") > 0 ? "it has virtual functions, which VMs can get instead"
@@ -137,7 +155,8 @@ internal sealed class HostDevices(KernelFiles files, bool hasUnits)
             ImmutableArray<string> names =
                 [.. links[$"/dev/{name}"].OrderBy(link => opaque.Any(o => link.StartsWith(o, StringComparison.Ordinal))).ThenBy(link => link.Length)];
             string place = names.FirstOrDefault() ?? $"/dev/{name}", udev = $"b{files.Text($"{directory}/dev")}";
-            var device = new VmDevice(DeviceInfo.Disk, $"disk-{Word(Path.GetFileName(place))}", files.Text($"{directory}/device/model") ?? "disk", place)
+            string model = files.Text($"{directory}/device/model") ?? "whole disk";
+            var device = new VmDevice(DeviceInfo.Disk, $"disk-{Word(Path.GetFileName(place))}", model, place)
             {
                 Serial = files.Property(udev, "ID_SERIAL_SHORT") ?? files.Text($"{directory}/device/serial") ?? files.Text($"{directory}/serial"),
                 HasData = true,
@@ -147,6 +166,7 @@ internal sealed class HostDevices(KernelFiles files, bool hasUnits)
             yield return new HostDevice(device, [directory, .. ControllersOf(directory)])
             {
                 Node = $"/dev/{name}",
+                KernelName = name,
                 Links = names,
                 SizeBytes = size * SizeUnit,
                 Use = uses.OfDisk(directory),

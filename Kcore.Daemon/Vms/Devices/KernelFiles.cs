@@ -1,6 +1,8 @@
+using System.Text;
+
 namespace Kcore.Daemon.Vms.Devices;
 
-/// <summary>Reads <c>/sys</c>, <c>/proc</c>, <c>/dev</c> and <c>/run/udev</c>. A device can vanish at any moment, so no file is required.</summary>
+/// <summary>Accesses <c>/sys</c>, <c>/proc</c>, <c>/dev</c> and <c>/run/udev</c>. A device can vanish at any moment, so no file is required.</summary>
 /// <param name="root">Precedes each path. Empty on a host.</param>
 internal sealed class KernelFiles(string root)
 {
@@ -29,6 +31,14 @@ internal sealed class KernelFiles(string root)
     /// <param name="device">Such as <c>b8:0</c> or <c>+pci:0000:01:00.0</c>.</param>
     public string? Property(string device, string name) =>
         Plain(Array.Find(Lines($"/run/udev/data/{device}"), line => line.StartsWith($"E:{name}=", StringComparison.Ordinal))?.Split('=', 2)[1]);
+
+    /// <summary>Writes one line to an existing file of the kernel, with one system call.</summary>
+    /// <exception cref="IOException">The kernel refused it.</exception>
+    public void Write(string path, string line)
+    {
+        using var file = new FileStream(PathOf(path), FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+        file.Write(Encoding.ASCII.GetBytes(line + "\n"));
+    }
 
     private static string? Plain(string? text) =>
         string.Concat((text ?? "").Trim().Where(c => c is >= ' ' and <= '~').Take(TextMax)).Trim() is { Length: > 0 } plain ? plain : null;

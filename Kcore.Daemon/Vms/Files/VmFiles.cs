@@ -111,8 +111,11 @@ internal sealed record VmDirectories(string Data, string Runtime)
     /// <summary>Exists while units must not start VMs (<see cref="Protection.StartGate"/>). Names of VMs have no dots.</summary>
     public string StartsWait => Path.Combine(Runtime, "starts.wait");
 
-    /// <summary>Lists the devices that a VM has taken from the host. It is outside of the VM's directories, which its hypervisor can change.</summary>
-    public string TakenDevices(string vm) => Path.Combine(Runtime, vm + ".devices");
+    /// <summary>
+    /// Lists the devices that a VM has taken from the host. A hypervisor can change the directories of its VM, and its unit hides the rest of
+    /// <see cref="Runtime"/> also from the commands that run as root.
+    /// </summary>
+    public string TakenDevices(string vm) => Path.Combine(Runtime + "-devices", vm + ".devices");
 
     public VmFiles Of(string vm) => new(Path.Combine(OfVms, vm), Path.Combine(Runtime, vm));
 

@@ -19,7 +19,7 @@ internal static class HardwareChanges
     {
         if (request is { ForDisk: not null, Controller: null })
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "forDisk only selects the disk for controller", next: "kctl set vm --help");
+            throw new RefusedException(ErrorCode.InvalidArgument, "forDisk only selects the disk whose controller changes", next: "kctl set vm --help");
         }
 
         if (request is { Controller: null, BootDisk: null, Tpm: null, NicModel: null })
@@ -80,7 +80,9 @@ internal static class HardwareChanges
                 ErrorCode.InvalidArgument,
                 $"VM '{wanted.Name}' would not boot, because its firmware has no driver for {controller}, the controller of its boot disk {disk}",
                 [$"{firmware} boots from {string.Join(", ", possible)}"],
-                $"kctl set vm {wanted.Name} --boot-disk {disk} --controller {DeviceModels.Ahci}");
+                disk == BootOf(present).Disk
+                    ? $"kctl describe vm {wanted.Name}"
+                    : $"kctl set vm {wanted.Name} --boot-disk {disk} --controller {DeviceModels.Ahci}");
         }
     }
 

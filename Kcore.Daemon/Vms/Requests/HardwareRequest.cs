@@ -165,7 +165,15 @@ internal sealed partial record HardwareRequest(VmHardware Fixed, string? Machine
 
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static DeviceModel CheckModel(string? text, string field, ImmutableArray<DeviceModel> models) =>
-        models.Named(VmRequest.Word(text, field, [.. models.Select(m => m.Name)]) ?? throw Invalid($"{field} is required"));
+        models.Named(VmRequest.Word(InKcore(text), field, [.. models.Select(m => m.Name)]) ?? throw Invalid($"{field} is required"));
+
+    /// <summary>Translates the names that Proxmox and libvirt have for a controller.</summary>
+    private static string? InKcore(string? model) => model?.Trim().ToLowerInvariant() switch
+    {
+        "sata" => DeviceModels.Ahci,
+        "virtio-scsi-pci" or "virtio-scsi-single" => DeviceModels.VirtioScsi,
+        _ => model,
+    };
 
     private static string? CheckAddress(string? asked, string field) => Given(asked) is not { } text ? null
         : PciAddress.IsValid(text) ? PciAddress.Parse(text).ToString()

@@ -47,12 +47,13 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
     public VmNic? Find(string text) => vm.Nics.Where(n => n.Network == text).ToArray() switch
     {
         [var only] => only,
-        [] => vm.Nics.FirstOrDefault(n => n.Numbered == text || string.Equals(MacOf(n), text, StringComparison.OrdinalIgnoreCase)
+        [] => vm.Nics.FirstOrDefault(n => n.Numbered == text || (n.Number > 0 && n.NameIn(vm.Name) == text)
+            || string.Equals(MacOf(n), text, StringComparison.OrdinalIgnoreCase)
             || (InfoOf(n) is { } info && (info.Device == text || info.Address?.Split('/')[0] == text))),
         var several => throw new RefusedException(
             ErrorCode.InvalidArgument,
             $"VM '{vm.Name}' has {several.Length} NICs on network '{text}'",
-            [$"instead of the network, one of these selects a NIC: {string.Join(", ", several.Select(n => MacOf(n) ?? n.Numbered))}"],
+            [$"instead of the network, one of these selects a NIC: {string.Join(", ", several.Select(Selectors))}"],
             $"kctl describe vm {vm.Name}"),
     };
 
@@ -94,6 +95,8 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
         Mac = HasMacOf(present, asked) ? null : asked.Mac,
         Address = asked.Address?.ToString() == InfoOf(present)?.Address?.Split('/')[0] ? null : asked.Address,
     };
+
+    private string Selectors(VmNic nic) => MacOf(nic) is { } mac ? $"{nic.Numbered} or {mac}" : nic.Numbered;
 
     private bool HasMacOf(VmNic present, VmNic asked) => asked.Mac is { } mac && DerivedNames.MacText(mac) == MacOf(present);
 

@@ -13,6 +13,11 @@ internal static class DeviceUnitLines
     /// <summary>The devices that the next start takes from the host.</summary>
     public static IEnumerable<VmDevice> Taken(VmRecord vm) => vm.Devices.Where(d => d is { IsUsb: false, IsLeaving: false });
 
+    /// <summary>
+    /// The lowest TimeoutStopSec=, in seconds. 0 would mean no limit. It also limits the return of the devices, and a driver can take long to start its card.
+    /// </summary>
+    public static int ShortestStop(VmRecord vm) => vm.Devices.All(d => d.IsUsb) ? 1 : 60;
+
     /// <summary>systemd translates DeviceAllow= to device numbers before it starts anything, so the driver and the disks must exist by then.</summary>
     public static IEnumerable<string> Order(VmRecord vm) =>
         from unit in Taken(vm).Select(d => d.IsPci ? "modprobe@vfio_pci.service" : UnitOf(d.Place)).Distinct(StringComparer.Ordinal)

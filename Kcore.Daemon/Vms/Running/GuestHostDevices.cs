@@ -24,6 +24,9 @@ internal sealed class GuestHostDevices(LocalVm local, VmTable table, HostDevices
 {
     private readonly GuestDevices _devices = new(time);
 
+    /// <summary>False until the first turn, because a hypervisor may have ended while no daemon ran.</summary>
+    private bool _isReturned;
+
     /// <summary>Returns why the VM cannot start, or null. Its unit checks this again.</summary>
     public string? StartObstacle(VmRecord vm) => vm.Devices.All(d => d.IsUsb) ? null : Inventory(host.Read()).StartObstacle(vm.Name, vm.Devices);
 
@@ -31,6 +34,12 @@ internal sealed class GuestHostDevices(LocalVm local, VmTable table, HostDevices
     public async Task TurnAsync(VmRecord vm, RunningProcess? process, CancellationToken token)
     {
         var waiting = ImmutableDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
+        if (process is null && !_isReturned)
+        {
+            ReturnUsb(vm);
+        }
+
+        _isReturned = process is null;
         if (process is not null && !vm.Devices.IsEmpty)
         {
             if (local.Monitor is not QmpMonitor guest || process.IsStopped || process.CommandLine() is not [_, ..] arguments)
@@ -57,6 +66,15 @@ internal sealed class GuestHostDevices(LocalVm local, VmTable table, HostDevices
         if (!(readings?.IsSameAs(local.Status.Current.Devices) ?? local.Status.Current.Devices is null))
         {
             local.Report(s => s with { Devices = readings });
+        }
+    }
+
+    /// <summary>Gives the USB devices back to the host. The hypervisor must have ended.</summary>
+    public void ReturnUsb(VmRecord vm)
+    {
+        foreach (HostDevice usb in vm.Devices.Where(d => d.IsUsb).Select(d => Inventory(host.ReadUsb()).Find(d)).OfType<HostDevice>())
+        {
+            host.ReturnUsb(usb);
         }
     }
 

@@ -174,6 +174,7 @@ internal sealed partial class VmSupervision(
         // The user has confirmed the deletion of a running VM.
         await runner.KillAsync(vm, _files, token);
         await ForgetAsync();
+        _devices.ReturnUsb(vm);
         await runner.RemoveAsync(vm, table.Current.Current.Records.Values, token);
         await builder.RemoveAsync(vm, token);
         table.Remove(vm);

@@ -93,8 +93,8 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             .. vm.Devices.All(d => d.IsUsb) ? (string[])[] : [$"ExecStopPost=+{Command(UnitCommandLine.Release, vm.Name)}"],
             $"ExecStop=+{Command("vm-shutdown", vm.Name)}",
 
-            // The daemon kills the guest at that time. This limit counts if the daemon does not run, and 0 would mean no limit.
-            string.Create(CultureInfo.InvariantCulture, $"TimeoutStopSec={Math.Max(1, vm.StopLimit.TotalSeconds)}"),
+            // The daemon kills the guest at that time. This limit counts if the daemon does not run.
+            string.Create(CultureInfo.InvariantCulture, $"TimeoutStopSec={Math.Max(DeviceUnitLines.ShortestStop(vm), vm.StopLimit.TotalSeconds)}"),
             "KillMode=mixed",
             $"Restart={(vm.Restart == VmRestart.Never ? "no" : VmRequest.NameOf(vm.Restart))}",
             "RestartSec=5",

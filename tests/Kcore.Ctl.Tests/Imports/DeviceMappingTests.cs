@@ -35,7 +35,7 @@ public sealed class DeviceMappingTests
         Assert.All(["usb0 (USB device 10c4:ea60)", "hostpci0 (PCI device 01:00)", "scsi2 (whole disk /dev/disk/by-id/ata-RED_1)"], plan.Lost.Says);
         Assert.Equal(
             ["kctl get devices", "kctl attach device db 10c4:ea60", "kctl attach device db ID", "kctl attach device db /dev/disk/by-id/ata-RED_1"],
-            plan.Advises("lacks usb0, hostpci0, scsi2"));
+            plan.Advises("lacks usb0 (USB device 10c4:ea60), hostpci0 (PCI device 01:00), scsi2"));
     }
 
     [Theory]

@@ -120,6 +120,10 @@ public sealed class ImportBootTests
     }
 
     [Fact]
+    public void The_firewall_of_Proxmox_is_named_as_lost_with_its_replacement() =>
+        Assert.Contains("net0: the firewall of Proxmox; a firewall group can replace its rules (kctl create group)", Plans.Of(Descriptions.Proxmox).Lost);
+
+    [Fact]
     public void A_link_that_was_down_stays_down() => Assert.All(
         [
             Descriptions.Proxmox.With("link_down=1,", "firewall=1"),

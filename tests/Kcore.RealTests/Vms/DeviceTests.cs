@@ -90,7 +90,7 @@ public sealed class DeviceTests(ITestOutputHelper output)
             await StepAsync("the guest has the disk again", () => WriteDiskAsync(LastSector));
         }
 
-        await StepAsync("the host has the card and the written disk after a stop", StopAsync);
+        await StepAsync("the host has the stick, the card and the written disk after a stop", StopAsync);
     }
 
     private async Task InstallAsync(string package, string guest, RealLan lan)
@@ -211,7 +211,9 @@ public sealed class DeviceTests(ITestOutputHelper output)
 
     private async Task StopAsync()
     {
-        await _host.RunAsync("kctl stop vm owner");
+        // A hypervisor that is killed returns nothing itself. On a slow host, the command gives up before the unit has ended.
+        await _host.TryAsync("kctl stop vm owner --force");
+        await _host.UntilAsync("ls /dev/disk/by-id/usb-*", Change);
         await _host.UntilAsync($"{CardDriver} | grep -x {HostDevices.CardDriver}", Change);
         foreach (string sector in (string[])["0", LastSector])
         {

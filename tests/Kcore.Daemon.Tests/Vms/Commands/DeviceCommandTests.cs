@@ -18,7 +18,7 @@ public sealed class DeviceCommandTests
         await bench.CreateAsync("nas", "--stopped");
 
         Assert.Contains("backups and snapshots", (await bench.RunAsync("attach device nas /dev/disk/by-id/ata-Disk_S1")).Stdout, StringComparison.Ordinal);
-        await bench.RunAsync("create vm clone --from nas --stopped");
+        Assert.Contains($"lacks the device {Disk}", (await bench.RunAsync("create vm clone --from nas --stopped")).Stderr, StringComparison.Ordinal);
         await RefusedAsync(bench, $"attach device clone {Disk}", $"Next: kctl detach device nas {Disk}");
         await RefusedAsync(bench, "set vm nas --protect", $"cannot be protected, because it has the device {Disk}");
         Assert.Contains($"lacks the data on {Disk}", (await bench.RunAsync($"backup vm nas --to {folder} --new")).Stderr, StringComparison.Ordinal);
@@ -78,7 +78,12 @@ public sealed class DeviceCommandTests
         await bench.RunAsync($"attach device home {Disk}");
         await ListsAsync(bench, (Stick, DeviceInfo.Missing, "home"), (Disk, DeviceInfo.Waiting, "home"));
         await bench.RunAsync($"detach device home {Disk}");
+        bench.Host.Put(bench.Host.Usb("1-2", "10c4:ea60", "A"), ("1-2:1.0/bInterfaceClass", "ff"));
+        bench.Host.Put("/sys/bus/usb", ("drivers_probe", ""));
         await bench.RunAsync("stop vm home --force");
+        await Until.SeenAsync("the host has the stick again", () =>
+            Task.FromResult(bench.Host.Files.Text("/sys/bus/usb/drivers_probe") == "1-2:1.0" ? null : "no driver was asked"));
+        bench.Host.Unplug("1-2");
         await bench.RunAsync("detach device home 10c4:ea60");
         await ListsAsync(bench, (Disk, DeviceInfo.Free, null));
     }

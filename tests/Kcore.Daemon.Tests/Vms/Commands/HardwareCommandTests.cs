@@ -120,7 +120,7 @@ public sealed class HardwareCommandTests
         byte[] state = await File.ReadAllBytesAsync(bench.Directories.Of("db").Tpm);
 
         Has("db.1.tpm", (await bench.RunAsync("set vm db --boot-disk old --controller mptsas --nic-model e1000 --link down --tpm new")).Stderr);
-        await bench.RunAsync("set vm db --controller ahci --for-disk disk0 --tpm crb");
+        await bench.RunAsync("set vm db --controller sata --for-disk disk0 --tpm crb");
         await bench.RunAsync("start vm db");
 
         string line = CommandLine(bench);

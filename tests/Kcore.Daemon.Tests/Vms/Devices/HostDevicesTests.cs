@@ -179,6 +179,7 @@ public sealed class HostDevicesTests : IDisposable
         Assert.Contains(@"After=dev-disk-by\x2did-ata\x2dDisk_S1.device", added);
         Assert.Contains($"ExecStopPost=+/usr/sbin/kcored vm-release {vm.Name}", added);
         Assert.Equal(2, added.Single(line => line.StartsWith("ExecStartPre", StringComparison.Ordinal)).Split("--vm-device").Length - 1);
+        Assert.Contains("TimeoutStopSec=60", units.Vm(vm with { IsWanted = false, StopSeconds = 0 }).ServiceLines);
         Assert.All(vm.Devices, device => Assert.Equal(device, VmDevice.Read(device.Write())));
     }
 
@@ -188,7 +189,7 @@ public sealed class HostDevicesTests : IDisposable
         string card = _host.Card(Nic, "0200", "8086:1533", group: 2);
         _host.Put("/sys/bus/pci", ("drivers_probe", ""), ("drivers/igb/unbind", ""));
         _host.Link($"{card}/driver", "/sys/bus/pci/drivers/igb");
-        string note = Path.Combine(_folder.FullName, "note");
+        string note = new VmDirectories(_folder.FullName, Path.Combine(_folder.FullName, "run")).TakenDevices("web");
         var claim = new DeviceClaim(_host.Files, note);
 
         Assert.Contains("vfio-pci does not take it", claim.Take("web", Attach(_vm, Nic).Devices, SystemUser.Root), StringComparison.Ordinal);
