@@ -9,7 +9,11 @@ public sealed class DevicePageTests : PageTest
     public async Task A_whole_disk_is_attached_after_a_warning_and_a_missing_stick_is_detached()
     {
         const string Stick = """{"id":"usb-1","kind":"usb","node":"node-a","name":"Stick","state":"Missing","reason":"it is not plugged in"}""";
-        await OpenAsync("vms/web-01/hardware", cluster => cluster.Edit("/v1/vms/web-01", vm => vm["devices"] = new JsonArray(JsonNode.Parse(Stick))));
+        await OpenAsync("vms/web-01/hardware", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Edit("/v1/vms/web-01", vm => vm["devices"] = new JsonArray(JsonNode.Parse(Stick)));
+        });
         await Page.SeesAsync("Missing it is not plugged in", "#devices");
 
         Cluster.Reply = new { Name = "WDC WD40EFRX", Reason = "the guest gets it at its next start" };

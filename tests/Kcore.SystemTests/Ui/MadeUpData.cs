@@ -38,11 +38,7 @@ internal static class MadeUpData
         cluster.Answer(Routes.Tasks, """{"tasks":[],"missing":[]}""");
         cluster.Answer(Routes.RecentEvents, """{"events":[],"missing":[]}""");
         cluster.Answer(Routes.Disks, """{"disks":[],"missing":[]}""");
-        cluster.Answer(Routes.Devices, """
-            {"missing":[],"devices":[
-              {"id":"pci-0000:03:00.0","kind":"pci","node":"node-a","name":"Intel I210","state":"Unavailable","reason":"the host has an address on eth0"},
-              {"id":"disk-ata-WDC_1","kind":"disk","node":"node-a","name":"WDC WD40EFRX","state":"Free","sizeBytes":4000787030016,"hasData":true}]}
-            """);
+        cluster.Answer(Routes.Devices, """{"devices":[],"missing":[]}""");
         cluster.Answer(Routes.UsageHistory, """{"node":"node-a","intervalSeconds":15,"points":[]}""");
     }
 
@@ -235,6 +231,11 @@ internal static class MadeUpData
 
     private static void Storage(MadeUpCluster cluster)
     {
+        cluster.Answer(Routes.Devices, """
+            {"missing":[],"devices":[
+              {"id":"pci-0000:03:00.0","kind":"pci","node":"node-a","name":"Intel I210","state":"Unavailable","reason":"the host has an address on eth0"},
+              {"id":"disk-ata-WDC_1","kind":"disk","node":"node-a","name":"WDC WD40EFRX","state":"Free","sizeBytes":4000787030016,"hasData":true}]}
+            """);
         cluster.Answer(Routes.Images, (object[])[
             new { Name = "debian-12", State = "Ready", SizeBytes = 3 * GiB, Source = "https://example.org/d.qcow2", Node = "node-a", PulledAt = Ago(48) },
             new { Name = "windows-11.iso", State = "Ready", SizeBytes = 5 * GiB, Source = "upload", Node = "node-a", PulledAt = Ago(9), Kind = "iso" },
