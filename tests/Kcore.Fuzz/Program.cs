@@ -27,6 +27,7 @@ internal static class Program
         .. ImportTargets.All,
         .. HardwareTargets.All,
         .. VmTargets.All,
+        .. TofuTargets.All,
     ];
 
     public static int Main(string[] arguments)

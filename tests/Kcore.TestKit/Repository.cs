@@ -6,7 +6,10 @@ public static class Repository
     public static string Root { get; } = Find();
 
     public static IReadOnlyList<string> Projects { get; } =
-        ["Kcore.Client", "Kcore.Contracts", "Kcore.Ctl", "Kcore.Daemon", "Kcore.Gossip", "Kcore.Netlink", "Kcore.Raft", "Kcore.Transfers", "Kcore.Web"];
+    [
+        "Kcore.Client", "Kcore.Contracts", "Kcore.Ctl", "Kcore.Daemon", "Kcore.Gossip", "Kcore.Netlink", "Kcore.Raft", "Kcore.Tofu", "Kcore.Transfers",
+        "Kcore.Web",
+    ];
 
     /// <summary>Every source file below the folder, relative to the root, without build output.</summary>
     public static IEnumerable<string> Sources(string folder) => Files(folder).Where(path => Path.GetExtension(path) == ".cs");

@@ -3,14 +3,15 @@ using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Architecture;
 
-/// <summary>The folders of kctl and of Kcore.Transfers have a fixed order. A folder may use only those before it.</summary>
+/// <summary>The folders of kctl, of Kcore.Transfers and of the provider have a fixed order. A folder may use only those before it.</summary>
 public sealed class FolderTests
 {
-    /// <summary>The empty name is the project's own folder. Program.cs has no namespace, and may use all folders.</summary>
+    /// <summary>The empty name is the project's own folder. Program.cs of kctl has no namespace, and may use all folders.</summary>
     private static readonly Dictionary<string, string[]> BottomToTop = new(StringComparer.Ordinal)
     {
         ["Kcore.Ctl"] = ["", "Output", "Consoles", "Ui", "Upgrades", "Commands", "Containers", "Cni", "Docker"],
         ["Kcore.Transfers"] = ["", "Formats", "Programs", "Disks", "Manifests", "Store", "Offsite", "Clones", "Imports", "Backups", "Restores"],
+        ["Kcore.Tofu"] = ["Schemas", "Codecs", "Planning", "Resources", "Resources.Vms", "Plugin.Wire", "Plugin", ""],
     };
 
     public static TheoryData<string> Projects => [.. BottomToTop.Keys];
@@ -40,7 +41,8 @@ public sealed class FolderTests
         select $"{path}: {line}");
 
     private static IEnumerable<Type> TypesOf(string project) =>
-        Assembly.Load(project == "Kcore.Ctl" ? "kctl" : project).GetTypes().Where(type => FolderOf(project, type.Namespace) is not null);
+        Assembly.Load(project switch { "Kcore.Ctl" => "kctl", "Kcore.Tofu" => "terraform-provider-kcore", _ => project })
+            .GetTypes().Where(type => FolderOf(project, type.Namespace) is not null);
 
     private static bool IsAbove(string project, string? used, string? user) =>
         Array.IndexOf(BottomToTop[project], FolderOf(project, used)) > Array.IndexOf(BottomToTop[project], FolderOf(project, user));

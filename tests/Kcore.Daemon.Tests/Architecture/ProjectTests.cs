@@ -23,6 +23,7 @@ public sealed partial class ProjectTests
         { "Kcore.Client", ["Kcore.Contracts"] },
         { "Kcore.Web", ["Kcore.Contracts"] },
         { "Kcore.Transfers", ["Kcore.Client"] },
+        { "Kcore.Tofu", ["Kcore.Client"] },
         { "Kcore.Ctl", ["Kcore.Transfers", "Kcore.Web"] },
         { "Kcore.Daemon", ["Kcore.Gossip", "Kcore.Netlink", "Kcore.Raft", "Kcore.Transfers", "Kcore.Web"] },
     };
@@ -57,7 +58,7 @@ public sealed partial class ProjectTests
     [Fact]
     public void Only_one_type_starts_programs() => Assert.Equal(
         [typeof(ProgramPath)],
-        Repository.Projects.SelectMany(project => Assembly.Load(project switch { "Kcore.Ctl" => "kctl", "Kcore.Daemon" => "kcored", _ => project }).GetTypes())
+        Repository.Projects.SelectMany(project => Assembly.Load(Elements(project, "AssemblyName").SingleOrDefault()?.Value ?? project).GetTypes())
             .Where(type => TypeReferences.MembersOf(type).Any(member => member.DeclaringType == typeof(Process) && member.Name == nameof(Process.Start))));
 
     [Fact]

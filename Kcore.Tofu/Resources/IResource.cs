@@ -1,0 +1,44 @@
+using Kcore.Tofu.Schemas;
+
+namespace Kcore.Tofu.Resources;
+
+/// <summary>Shows a warning to the user of tofu.</summary>
+internal delegate void Warn(string text);
+
+/// <summary>
+/// The requests for one type of resource. Each resource has the attributes <c>id</c> and <c>name</c>. All methods block, and throw a
+/// <see cref="Client.ProblemException"/> if the daemon refuses or does not answer. They return objects as the daemon describes them.
+/// </summary>
+internal interface IResource
+{
+    /// <summary>What messages call the object, such as <c>firewall group</c>.</summary>
+    string Noun { get; }
+
+    /// <summary>Returns the object of a state. Null means that it was deleted, never that it cannot be reached.</summary>
+    Value Read(Value state);
+
+    /// <summary>Returns the object that the argument of <c>tofu import</c> names, or null.</summary>
+    Value Import(string id);
+
+    /// <summary>Returns the object that has the name of a planned one, or null.</summary>
+    Value Find(Value planned);
+
+    /// <summary>Whether the object that <see cref="Find"/> returns is the result of creating the planned one.</summary>
+    bool IsResultOf(Value planned);
+
+    /// <param name="replaces">Whether tofu deletes a predecessor first, whose name and addresses are then free.</param>
+    void CheckCreation(Value planned, bool replaces, Warn warn);
+
+    /// <summary>Sends the one request that creates the object.</summary>
+    void Create(Value planned, Warn warn);
+
+    /// <summary>Waits until a new object can be used, and sends the requests that need it.</summary>
+    Value Complete(Value planned, Warn warn);
+
+    void CheckUpdate(Value prior, Value planned, Warn warn);
+
+    Value Update(Value prior, Value planned, Warn warn);
+
+    /// <summary>Idempotent. Returns when the name is free.</summary>
+    void Delete(Value state, Warn warn);
+}

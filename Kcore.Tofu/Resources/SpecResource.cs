@@ -1,0 +1,79 @@
+using System.Text.Json.Serialization.Metadata;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Tofu.Codecs;
+using Kcore.Tofu.Schemas;
+
+namespace Kcore.Tofu.Resources;
+
+/// <summary>A resource whose name is its identity, and which one request creates or replaces as a whole.</summary>
+internal abstract class SpecResource<TRequest>(string noun, Block schema, JsonTypeInfo<TRequest> contract) : IResource
+{
+    public string Noun => noun;
+
+    public abstract Value Find(Value planned);
+
+    public Value Read(Value state) => Find(state);
+
+    public virtual Value Import(string id) => Find(Value.Null.With("name", id));
+
+    public bool IsResultOf(Value planned)
+    {
+        try
+        {
+            return Send(RequestFor(planned), update: true, dryRun: true).Verb == "unchanged";
+        }
+        catch (ProblemException refusal) when (refusal.IsRefusal)
+        {
+            return false;
+        }
+    }
+
+    public void CheckCreation(Value planned, bool replaces, Warn warn)
+    {
+        // The daemon would report conflicts with the predecessor.
+        if (!replaces)
+        {
+            Send(planned, update: false, dryRun: true, warn);
+        }
+    }
+
+    public void Create(Value planned, Warn warn) => Send(planned, update: false, dryRun: false, warn);
+
+    public virtual Value Complete(Value planned, Warn warn) => Find(planned) is { IsNull: false } found
+        ? found
+        : throw new ProblemException(new Problem(ErrorCode.NotFound, $"{noun} '{planned["name"].AsText}' was deleted meanwhile", [], "kctl events"));
+
+    public void CheckUpdate(Value prior, Value planned, Warn warn) => Send(planned, update: true, dryRun: true, warn);
+
+    public Value Update(Value prior, Value planned, Warn warn)
+    {
+        Send(planned, update: true, dryRun: false, warn);
+        return Complete(planned, warn);
+    }
+
+    public void Delete(Value state, Warn warn)
+    {
+        if (Find(state) is { IsNull: false } found)
+        {
+            Remove(found);
+        }
+    }
+
+    protected virtual TRequest RequestFor(Value planned) => JsonValues.ToContract(schema, schema.WithoutDefaults(planned), contract);
+
+    /// <param name="spec">The request that would create the object again. Null if there is no such object.</param>
+    protected Value StateOf(TRequest? spec, string? id) => spec is null ? Value.Null : JsonValues.FromContract(schema, spec, contract).With("id", id);
+
+    protected abstract ChangeReceipt Send(TRequest request, bool update, bool dryRun);
+
+    protected abstract void Remove(Value found);
+
+    private void Send(Value planned, bool update, bool dryRun, Warn warn)
+    {
+        foreach (string warning in Send(RequestFor(planned), update, dryRun).Warnings ?? [])
+        {
+            warn(warning);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+using System.Collections.Immutable;
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Tofu.Planning;
+using Kcore.Tofu.Schemas;
+
+namespace Kcore.Tofu.Resources.Vms;
+
+/// <summary>The resource <c>kcore_vm</c>.</summary>
+/// <param name="plannedNetworks">The networks that the plan creates. tofu plans them before the VMs that refer to them.</param>
+internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNetworks) : IResource
+{
+    private readonly VmFinder _finder = new(cluster);
+
+    public string Noun => "VM";
+
+    private KcoreClient Client => cluster.Client;
+
+    public Value Read(Value state) => StateOf(Locate(state));
+
+    public Value Import(string id) => StateOf(_finder.ByName(VmFinder.NameOf(id, Client.ListVms().Value) ?? id));
+
+    public Value Find(Value planned) => StateOf(_finder.ByName(NameOf(planned)));
+
+    public bool IsResultOf(Value planned) =>
+        _finder.ByName(NameOf(planned)) is { } vm && CreationMark.Of(vm.Spec) == CreationMark.Of(VmRequests.ForCreation(planned));
+
+    public void CheckCreation(Value planned, bool replaces, Warn warn)
+    {
+        if (replaces)
+        {
+            CheckSuccessor(planned, warn);
+            return;
+        }
+
+        VmSummary vm = Report(DryRun(VmRequests.ForCreation(planned), update: false), warn);
+        CheckPorts(VmPorts.Of(vm, Value.Null, planned, (_, position) => GuestPattern.NicName(vm.Name, position)));
+    }
+
+    public void Create(Value planned, Warn warn) => Report(cluster.Forwarded(client => client.CreateVm(VmRequests.ForCreation(planned))), warn);
+
+    public Value Complete(Value planned, Warn warn)
+    {
+        ObservedVm vm = _finder.Settled(NameOf(planned));
+        SetPorts(VmPorts.Of(vm.Summary, Value.Null, planned, vm.NicName));
+        return vm.Summary is { State: "Failed" } failed
+            ? throw new ProblemException(new Problem(
+                ErrorCode.FailedPrecondition, $"VM '{failed.Name}' was created, but does not run: {failed.Reason}", [], $"kctl describe vm {failed.Name}"))
+            : vm.ToState(NetworkSpecs.Read(Client));
+    }
+
+    public void CheckUpdate(Value prior, Value planned, Warn warn)
+    {
+        ObservedVm vm = Existing(prior);
+        Report(DryRun(UpdateOf(prior, planned, vm), update: true), warn);
+        if (VmSchema.Vm["nics"].Changes(prior, planned))
+        {
+            CheckPorts(VmPorts.Of(vm.Summary, prior, planned, vm.NicName));
+        }
+    }
+
+    public Value Update(Value prior, Value planned, Warn warn)
+    {
+        string name = NameOf(planned);
+        ObservedVm vm = _finder.Settled(Existing(prior).Summary.Name);
+        CreateVmRequest request = UpdateOf(prior, planned, vm) with { Name = name };
+        if (vm.Summary.Name != name)
+        {
+            Report(cluster.Forwarded(client => client.RenameVm(vm.Summary.Name, new RenameVmRequest(name))), warn);
+
+            // If the serving node did not know the new name, the next request would create a second VM.
+            _ = _finder.Settled(name);
+        }
+
+        foreach (string disk in VmRequests.RemovedDisks(prior, planned).Where(disk => vm.Spec.Disks?.Any(present => present.Name == disk) == true))
+        {
+            DiskInfo detached = cluster.Forwarded(client => client.DetachDisk(name, disk));
+            warn($"disk '{disk}' of VM '{name}' is {detached.State.ToLowerInvariant()}; kctl get disks lists it");
+        }
+
+        if (Report(cluster.Forwarded(client => client.CreateVm(request, update: true)), warn).UntilRestart is not null)
+        {
+            warn($"VM '{name}' gets its new vCPUs and memory at its next start: kctl restart vm {name}");
+        }
+
+        vm = _finder.Settled(name);
+        if (VmSchema.Vm["nics"].Changes(prior, planned))
+        {
+            SetPorts(VmPorts.Of(vm.Summary, prior, planned, vm.NicName));
+        }
+
+        return vm.ToState(NetworkSpecs.Read(Client));
+    }
+
+    public void Delete(Value state, Warn warn)
+    {
+        if (Locate(state) is not { } vm)
+        {
+            return;
+        }
+
+        try
+        {
+            // A later VM of this name must not inherit open ports.
+            SetPorts(VmPorts.Of(vm.Summary, state, Value.Null, vm.NicName));
+        }
+        catch (ProblemException denied) when (denied.Problem.Code == ErrorCode.PermissionDenied)
+        {
+            warn($"the forwarded ports of VM '{vm.Summary.Name}' stay: {denied.Message}");
+        }
+
+        if (cluster.Forwarded(client => client.DeleteVm(vm.Summary.Name, force: true)).KeptDisks is { } kept)
+        {
+            warn($"the data disks of VM '{vm.Summary.Name}' stay as detached disks on node {vm.Summary.Node}: {string.Join(", ", kept)}");
+        }
+
+        _finder.AwaitRemoval(vm.Summary);
+    }
+
+    private static string NameOf(Value state) => state["name"].AsText!;
+
+    private static VmSummary Report(VmReceipt receipt, Warn warn)
+    {
+        foreach (string warning in receipt.Warnings.OrEmpty())
+        {
+            warn(warning);
+        }
+
+        return receipt.Vm;
+    }
+
+    /// <summary>A VM that an interrupted apply has left may have no identity yet.</summary>
+    private ObservedVm? Locate(Value state) => state["id"].AsText is { } id ? _finder.ById(id, NameOf(state)) : _finder.ByName(NameOf(state));
+
+    /// <summary>The request for an update would create a missing VM.</summary>
+    private ObservedVm Existing(Value state) => Locate(state)
+        ?? throw new ProblemException(new Problem(ErrorCode.NotFound, $"VM '{NameOf(state)}' was deleted after the last refresh", [], "tofu plan"));
+
+    private Value StateOf(ObservedVm? vm) => vm?.ToState(vm.HasPorts ? NetworkSpecs.Read(Client) : new NetworkSpecs([])) ?? Value.Null;
+
+    /// <summary>If a dead node still lists the VM, the request names the present node. The daemon would otherwise pick one of the two.</summary>
+    private CreateVmRequest UpdateOf(Value prior, Value planned, ObservedVm vm)
+    {
+        CreateVmRequest request = VmRequests.ForUpdate(prior, planned, vm.Spec);
+        return request.TargetNode is null && Client.ListVms().Value.Count(other => other.Name == request.Name) > 1
+            ? request with { TargetNode = vm.Summary.Node }
+            : request;
+    }
+
+    private VmReceipt DryRun(CreateVmRequest request, bool update)
+    {
+        ImmutableArray<string> planned = [.. (request.Nics ?? []).Select(nic => nic.Network!).Intersect(plannedNetworks)];
+        return cluster.Forwarded(client => client.CreateVm(request, new DryRun { Update = update, PlannedNetworks = planned }));
+    }
+
+    /// <summary>Finds a mistake, such as a wrong image, before the apply has deleted the predecessor.</summary>
+    private void CheckSuccessor(Value planned, Warn warn)
+    {
+        CreateVmRequest standIn = VmRequests.ForStandIn(planned);
+        try
+        {
+            _ = DryRun(standIn, update: false);
+        }
+        catch (ProblemException failure) when (failure.Problem.Code is ErrorCode.PermissionDenied or ErrorCode.AlreadyExists
+            && failure.Message.Contains($"'{standIn.Name}'", StringComparison.Ordinal))
+        {
+            warn($"the successor of VM '{NameOf(planned)}' is not checked, because the dry run needs another name: {failure.Message}");
+        }
+    }
+
+    private void CheckPorts(VmPorts ports)
+    {
+        foreach ((CreateNetworkRequest network, ChangeNetworkRequest change) in ports.Changes(NetworkSpecs.Read(Client), plannedNetworks))
+        {
+            ImmutableArray<string> rules = [.. (network.Publish ?? []).Except(change.Unpublish ?? []), .. change.Publish ?? []];
+            _ = Client.CreateNetwork(network with { Publish = rules }, update: true, dryRun: true);
+        }
+    }
+
+    private void SetPorts(VmPorts ports)
+    {
+        foreach ((CreateNetworkRequest network, ChangeNetworkRequest change) in ports.Changes(NetworkSpecs.Read(Client), planned: []))
+        {
+            _ = cluster.Forwarded(client => client.SetNetwork(network.Name, change, NetworkSpecs.HomeOf(network)));
+        }
+    }
+}

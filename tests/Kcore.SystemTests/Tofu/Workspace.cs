@@ -1,0 +1,109 @@
+using System.Text.Json.Nodes;
+using Kcore.SystemTests.Vms;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
+using Xunit.Abstractions;
+
+namespace Kcore.SystemTests.Tofu;
+
+/// <summary>A directory with a configuration, in which the real tofu runs. It runs in the namespace of a node, so it cannot reach a registry.</summary>
+internal sealed class Workspace(LanNode node, string directory, ITestOutputHelper output)
+{
+    private const string Requirement = """
+        terraform {
+          required_providers {
+            kcore = { source = "kcore/kcore" }
+          }
+        }
+
+        """;
+
+    private static readonly string Program = Path.Combine(Repository.Root, "out/tools/opentofu/bin/tofu");
+
+    /// <summary>The provider uses the socket of the node, unless a test changes these.</summary>
+    public Dictionary<string, string> Variables { get; } = new(StringComparer.Ordinal)
+    {
+        ["KCORE_SOCKET"] = node.Socket,
+        ["HOME"] = directory,
+        ["TMPDIR"] = Directory.CreateDirectory(Path.Combine(directory, "tmp")).FullName,
+        ["XDG_DATA_DIRS"] = Path.Combine(directory, "usr/share"),
+        ["CHECKPOINT_DISABLE"] = "1",
+        ["TF_CLI_CONFIG_FILE"] = "",
+        ["TF_INPUT"] = "0",
+        ["TF_CLI_ARGS"] = "-no-color",
+    };
+
+    /// <summary>Runs a test on three nodes of its own, with a workspace on the third one.</summary>
+    /// <param name="package">The package of the provider. Null uses the program that was built with the tests, which is not native.</param>
+    public static Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Workspace, Task> test, string? package = null)
+    {
+        Skip.IfNot(File.Exists(Program), "needs tofu in out/tools/opentofu, which ./dev test installs with micromamba");
+        return ProtectedCluster.RunAsync(output, async cluster =>
+        {
+            string directory = Path.Combine(cluster.Lan.Directory, "tofu");
+            var workspace = new Workspace(cluster.C, directory, output);
+            await (package is null ? InstallAsync(directory) : Command.OutputAsync("dpkg-deb", "--extract", package, directory));
+            await workspace.ConfigureAsync("");
+            await workspace.RunAsync("init");
+            await test(cluster, workspace);
+        });
+    }
+
+    public Task ConfigureAsync(string resources) => WriteAsync("main.tf", Requirement + resources);
+
+    public Task WriteAsync(string file, string text)
+    {
+        string path = Path.Combine(directory, file);
+        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+        return File.WriteAllTextAsync(path, text);
+    }
+
+    /// <returns>The standard output.</returns>
+    public async Task<string> RunAsync(params string[] words) => (await TryAsync(words)).OrThrow().Stdout;
+
+    public Task<string> ApplyAsync(params string[] more) => RunAsync(["apply", "-auto-approve", .. more]);
+
+    public Task<string> DestroyAsync() => ApplyAsync("-destroy");
+
+    public BackgroundProcess BeginApply() => BackgroundProcess.Start("ip", Line("apply", "-auto-approve"), Path.Combine(directory, "apply.log"), Variables);
+
+    public async Task<JsonNode> OutputAsync(string name) => JsonNode.Parse(await RunAsync("output", "-json", name))!;
+
+    /// <summary>Returns a line for each resource that the plan changes, such as <c>kcore_vm.web: replace</c>.</summary>
+    public async Task<string[]> ChangesAsync() =>
+    [
+        .. (await RunAsync("plan", "-json")).Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonNode.Parse(line)!)
+            .Where(message => (string?)message["type"] == "planned_change")
+            .Select(message => $"{message["change"]!["resource"]!["addr"]}: {message["change"]!["action"]}")
+            .Order(StringComparer.Ordinal),
+    ];
+
+    /// <summary>Fails with the whole plan, which shows the attributes.</summary>
+    public Task AssertNoChangesAsync() => RunAsync("plan", "-detailed-exitcode");
+
+    /// <summary>Asserts that the plan fails with a text, which tofu may have wrapped.</summary>
+    public async Task AssertRefusedAsync(string reason)
+    {
+        CommandResult plan = await TryAsync("plan");
+        Assert.True(plan.ExitCode == 1 && plan.Stderr.ReplaceLineEndings(" ").Contains(reason, StringComparison.Ordinal), plan.ToString());
+    }
+
+    /// <summary>Creates a local mirror whose provider is a script that starts the assembly.</summary>
+    private static async Task InstallAsync(string root)
+    {
+        string mirror = Directory.CreateDirectory($"{root}/usr/share/terraform/plugins/registry.opentofu.org/kcore/kcore/0.1.0/linux_amd64").FullName;
+        string script = Path.Combine(mirror, "terraform-provider-kcore");
+        await File.WriteAllTextAsync(script, $"#!/bin/sh\nexec dotnet '{AppContext.BaseDirectory}terraform-provider-kcore.dll'\n");
+        File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+    }
+
+    private async Task<CommandResult> TryAsync(params string[] words)
+    {
+        CommandResult result = await Command.RunAsync("ip", Line(words), Variables, limit: ProtectedCluster.Patience);
+        output.WriteLine(result.ToString());
+        return result;
+    }
+
+    private string[] Line(params string[] words) => ["netns", "exec", node.Namespace, Program, $"-chdir={directory}", .. words];
+}

@@ -1,0 +1,23 @@
+using Kcore.Client;
+using Kcore.Contracts;
+using Kcore.Tofu.Resources;
+
+namespace Kcore.Tofu.Tests;
+
+public sealed class ClusterTests
+{
+    private readonly Cluster _cluster = new(new SocketEndpoint("/nonexistent"), TimeProvider.System, CancellationToken.None);
+    private int _attempts;
+
+    [Fact]
+    public void A_request_that_was_not_delivered_is_repeated() =>
+        Assert.Equal("node-b", _cluster.Forwarded(_ => FailOnce("node node-b cannot be reached; nothing was changed")).Node);
+
+    [Fact]
+    public void A_request_whose_outcome_is_unknown_is_not_repeated() =>
+        Assert.Throws<ProblemException>(() => _cluster.Forwarded(_ => FailOnce(ProblemException.WentAway().Message)));
+
+    private Reply<VersionInfo> FailOnce(string message) => ++_attempts == 1
+        ? throw new ProblemException(new Problem(ErrorCode.Unavailable, message, [], null))
+        : Reply.From(new VersionInfo("1", "node-b"), ApiJson.Default.VersionInfo);
+}

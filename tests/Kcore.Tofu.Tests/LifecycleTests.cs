@@ -1,0 +1,136 @@
+using Kcore.Client;
+using Kcore.Tofu.Planning;
+using Kcore.Tofu.Resources;
+using Kcore.Tofu.Schemas;
+
+namespace Kcore.Tofu.Tests;
+
+public sealed class LifecycleTests
+{
+    private static readonly Block Schema = FirewallGroupResource.Schema;
+    private static readonly Value Config = Examples.Parse(Schema, "{'name': 'web', 'members': ['web-*']}");
+    private static readonly Value Planned = Plan.Of(Schema, Value.Null, Config).State;
+    private static readonly Snapshot Stored = Snapshot.Of(Planned.With("id", "web"));
+
+    private readonly OneObject _cluster = new();
+    private readonly List<string> _warnings = [];
+    private readonly Lifecycle _lifecycle;
+
+    public LifecycleTests() => _lifecycle = new Lifecycle(Schema, _cluster);
+
+    [Fact]
+    public void A_plan_without_changes_or_with_unknown_values_needs_no_dry_run()
+    {
+        _lifecycle.PlanChange(Stored, Config, _warnings.Add);
+        _lifecycle.PlanChange(Snapshot.None, Config.With("members", Value.Unknown), _warnings.Add);
+
+        Assert.Empty(_cluster.Calls);
+        Assert.Equal(["web"], _lifecycle.PlannedNames);
+    }
+
+    [Fact]
+    public void The_object_of_an_interrupted_apply_is_adopted_and_the_plan_says_so()
+    {
+        _cluster.Present = Stored.State;
+
+        Snapshot applied = _lifecycle.Apply(Snapshot.None, _lifecycle.PlanChange(Snapshot.None, Config, _warnings.Add).State, _warnings.Add);
+
+        Assert.Equal(Stored, applied);
+        Assert.Equal(["update"], _cluster.Calls);
+        Assert.Contains("adopted", Assert.Single(_warnings), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Another_object_of_the_same_name_is_never_adopted()
+    {
+        _cluster.Present = Stored.State.With("members", Value.ListOf([]));
+
+        Assert.Throws<ProblemException>(() => _lifecycle.PlanChange(Snapshot.None, Config, _warnings.Add));
+        Assert.Throws<ProblemException>(() => _lifecycle.Apply(Snapshot.None, Planned, _warnings.Add));
+        Assert.Empty(_cluster.Calls);
+    }
+
+    [Fact]
+    public void Two_resources_never_share_an_object()
+    {
+        _lifecycle.Apply(Snapshot.None, Planned, _warnings.Add);
+        _lifecycle.PlanChange(Stored, Config, _warnings.Add);
+
+        Assert.Throws<ProblemException>(() => _lifecycle.Apply(Snapshot.None, Planned, _warnings.Add));
+        Assert.Throws<ProblemException>(() => _lifecycle.PlanChange(Snapshot.None, Config, _warnings.Add));
+    }
+
+    [Fact]
+    public void A_tainted_object_is_checked_as_a_predecessor()
+    {
+        _cluster.Present = Stored.State.With("members", Value.ListOf([]));
+
+        _lifecycle.Refresh(Stored);
+        _lifecycle.PlanChange(Snapshot.None, Config, _warnings.Add);
+
+        Assert.Equal(["check replacement"], _cluster.Calls);
+    }
+
+    [Fact]
+    public void An_object_that_its_successor_has_adopted_is_not_deleted()
+    {
+        _cluster.Present = Stored.State;
+
+        _lifecycle.Apply(Snapshot.None, Planned, _warnings.Add);
+        _lifecycle.Apply(Stored, Value.Null, _warnings.Add);
+
+        Assert.Equal(["update"], _cluster.Calls);
+        Assert.Contains("neither deleted nor replaced", Assert.Single(_warnings), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void An_object_whose_creation_fails_late_gets_into_the_state()
+    {
+        _cluster.FailsLate = true;
+
+        Assert.Equal(Stored, Assert.Throws<IncompleteException>(() => _lifecycle.Apply(Snapshot.None, Planned, _warnings.Add)).Created);
+    }
+
+    [Fact]
+    public void A_deleted_object_leaves_the_state_and_cannot_be_imported()
+    {
+        Assert.Equal(Snapshot.None, _lifecycle.Refresh(Stored));
+        Assert.Equal("group 'web' does not exist", Assert.Throws<ProblemException>(() => _lifecycle.Import("web")).Message);
+    }
+
+    /// <summary>A cluster that can have one object, and records the checks and changes.</summary>
+    private sealed class OneObject : IResource
+    {
+        public Value Present { get; set; } = Value.Null;
+
+        public bool FailsLate { get; set; }
+
+        public List<string> Calls { get; } = [];
+
+        public string Noun => "group";
+
+        public Value Read(Value state) => Present;
+
+        public Value Import(string id) => Present;
+
+        public Value Find(Value planned) => Present;
+
+        public bool IsResultOf(Value planned) => Present["members"].Equals(planned["members"]);
+
+        public void CheckCreation(Value planned, bool replaces, Warn warn) => Calls.Add(replaces ? "check replacement" : "check creation");
+
+        public void Create(Value planned, Warn warn) => Present = planned.With("id", planned["name"]);
+
+        public Value Complete(Value planned, Warn warn) => FailsLate ? throw ProblemException.Invalid("refused") : Present;
+
+        public void CheckUpdate(Value prior, Value planned, Warn warn) => Calls.Add("check update");
+
+        public Value Update(Value prior, Value planned, Warn warn)
+        {
+            Calls.Add("update");
+            return Present;
+        }
+
+        public void Delete(Value state, Warn warn) => Calls.Add("delete");
+    }
+}
