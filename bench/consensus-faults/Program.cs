@@ -45,7 +45,8 @@ catch (FormatException e)
 int wrong = 0;
 if (SmallDisk.NotSlowBecause is { } reason)
 {
-    Console.Error.WriteLine($"running without slow disks: {reason}");
+    // The release check recognizes this line.
+    Console.WriteLine($"  skipped the fault SlowDisk: {reason}");
 }
 
 foreach (int nodes in sizes)

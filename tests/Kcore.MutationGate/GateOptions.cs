@@ -5,13 +5,14 @@ internal sealed record GateOptions
 {
     public const string Usage =
         """
-        Kcore.MutationGate [--filter WORD] [--every-suite] [--configuration C] [--out DIR] [--jobs N] [--limit SECONDS]
+        Kcore.MutationGate [--filter WORD] [--except WORD] [--every-suite] [--configuration C] [--out DIR] [--jobs N] [--limit SECONDS]
 
         Adds each bug of tests/Kcore.Mutations to a copy of the sources and runs its suites. If no test detects a bug,
         a test is missing. The solution must have been built before.
 
         --filter WORD      try all mutations whose folder/name contains the word, or one of several with commas between
                            them; / tries every mutation (default: only mutations that are tried by default)
+        --except WORD      leave out the mutations that --filter WORD would try; without --filter, try all others
         --every-suite      run all suites, also after one has caught the bug
         --configuration C  Debug or Release (default Debug)
         --out DIR          directory for compiled mutations, mutations.txt and the .trx file (default out/test)
@@ -20,6 +21,8 @@ internal sealed record GateOptions
         """;
 
     public string Filter { get; private init; } = "";
+
+    public string Except { get; private init; } = "";
 
     public bool IsEverySuite { get; private init; }
 
@@ -33,7 +36,7 @@ internal sealed record GateOptions
 
     /// <summary>Whether to try a mutation.</summary>
     public bool Wants(Mutation mutation) =>
-        Filter.Length == 0 ? mutation.IsByDefault : Filter.Split(',').Any(word => mutation.FullName.Contains(word, StringComparison.Ordinal));
+        (Filter.Length > 0 ? Matches(mutation, Filter) : Except.Length > 0 || mutation.IsByDefault) && !Matches(mutation, Except);
 
     /// <summary>Returns null if the arguments are invalid.</summary>
     public static GateOptions? Parse(string[] arguments)
@@ -46,6 +49,7 @@ internal sealed record GateOptions
             {
                 ("--every-suite", _) => options with { IsEverySuite = true },
                 ("--filter", { } word) => options with { Filter = word },
+                ("--except", { } word) => options with { Except = word },
                 ("--configuration", { } name) => options with { Configuration = name },
                 ("--out", { } folder) => options with { Out = folder },
                 ("--jobs", { } number) when int.TryParse(number, out int jobs) && jobs > 0 => options with { Jobs = jobs },
@@ -64,4 +68,7 @@ internal sealed record GateOptions
 
         return options;
     }
+
+    private static bool Matches(Mutation mutation, string words) =>
+        words.Split(',', StringSplitOptions.RemoveEmptyEntries).Any(word => mutation.FullName.Contains(word, StringComparison.Ordinal));
 }
