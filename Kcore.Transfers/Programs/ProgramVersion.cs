@@ -7,8 +7,8 @@ public static class ProgramVersion
     private const int MaxLength = 64;
 
     /// <summary>
-    /// The version of the package if the program belongs to one, for example <c>0.1.0+git620.36326c0</c>. Otherwise the release number, for example
-    /// <c>0.1.0</c>.
+    /// The version of the package if the program belongs to one, for example <c>0.2.0+20261230032434.5f0c2a91d7</c>. Otherwise the release number, for example
+    /// <c>0.2.0</c>.
     /// </summary>
     public static string Current { get; } = Read(AppContext.BaseDirectory);
 
