@@ -4,6 +4,10 @@
 # Root may build the tree of another user. git refuses this by default.
 git() { command git -c safe.directory='*' "$@"; }
 
+release_number() {
+  grep -oP '<Version>\K[^<]+' Directory.Build.props || { echo "${0##*/}: no <Version> in Directory.Build.props" >&2; return 1; }
+}
+
 # Prints the time of the commit, in seconds. Each commit has a later time than its parents, also after a rebase or with a wrong clock.
 commit_time() {
   # A directory above may belong to another repository, so look for .git here.

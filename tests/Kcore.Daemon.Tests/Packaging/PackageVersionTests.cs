@@ -1,88 +1,95 @@
 using Kcore.TestKit;
-using Kcore.TestKit.Processes;
 using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Tests.Packaging;
 
-/// <summary>Each build of the package has a higher version than the builds of earlier commits, so that apt upgrades to it.</summary>
+/// <summary>The version of a package follows from its sources, and is higher than that of earlier commits, so that apt upgrades to it.</summary>
 public sealed class PackageVersionTests : IDisposable
 {
-    private readonly string _tree = Directory.CreateTempSubdirectory("kcore-version-").FullName;
+    private const string Version = "tree/packaging/version";
 
-    public PackageVersionTests()
-    {
-        Directory.CreateDirectory(Path.Combine(_tree, "packaging"));
-        Directory.CreateDirectory(Path.Combine(_tree, "Kcore.Daemon"));
-        File.Copy(Path.Combine(Repository.Root, "packaging/version"), Path.Combine(_tree, "packaging/version"));
-        File.WriteAllText(Path.Combine(_tree, "global.json"), "{}");
-        File.WriteAllText(Path.Combine(_tree, "dev"), "");
-        File.WriteAllText(Path.Combine(_tree, "README.md"), "");
-        Directory.CreateDirectory(Path.Combine(_tree, "docs"));
-        Release("0.1.0");
-    }
+    private readonly PackagingTree _tree = new();
 
-    public void Dispose() => Directory.Delete(_tree, recursive: true);
+    public void Dispose() => _tree.Dispose();
 
     [SkippableFact]
-    public async Task Versions_increase_with_each_commit_change_and_release()
+    public async Task Versions_increase_with_each_commit_also_in_one_second_or_with_a_wrong_clock()
     {
-        Skip.If(!File.Exists("/usr/bin/git"), "git is not installed");
-        Skip.If(!File.Exists("/usr/bin/dpkg"), "dpkg is not installed");
-        List<string> versions = [await VersionAsync()];
-        await GitAsync("init", "--quiet");
-        await CommitAsync();
-        versions.Add(await VersionAsync());
+        List<string> versions = ["0.1.0+git1455.2daca7b.20261230032434", await BeginAsync()];
+        versions.Add(await _tree.RunAsync($"echo one > tree/dev; {Version}"));
+        versions.Add(await CommitAsync("2027-01-02T03:04:05Z"));
+        versions.Add(await CommitAsync("2020-01-01T00:00:00Z"));
+        versions.Add(await CommitAsync("2027-02-01T00:00:00Z"));
 
-        File.WriteAllText(Path.Combine(_tree, "Kcore.Daemon/Program.cs"), "// a change");
-        versions.Add(await VersionAsync());
-        await CommitAsync();
-        versions.Add(await VersionAsync());
-
-        Release("0.2.0");
-        await CommitAsync();
-        await GitAsync("tag", "v0.2.0");
-        versions.Add(await VersionAsync());
-        await CommitAsync();
-        versions.Add(await VersionAsync());
-
-        Assert.Equal("0.1.0", versions[0]);
-        Assert.Matches(@"^0\.1\.0\+git1\.[0-9a-f]{7}$", versions[1]);
-        Assert.Matches(@"^0\.1\.0\+git1\.[0-9a-f]{7}\.[0-9]{14}$", versions[2]);
-        Assert.Equal("0.2.0", versions[4]);
+        Assert.Matches(@"^0\.2\.0\+20270102030405\.[0-9a-f]{10}$", versions[1]);
+        Assert.Matches(@"^0\.2\.0\+20270102030405\.local\.[0-9a-f]{10}$", versions[2]);
+        Assert.StartsWith("0.2.0+20270201000000.", versions[^1], StringComparison.Ordinal);
         foreach ((string earlier, string later) in versions.Zip(versions.Skip(1)))
         {
-            CommandResult compared = await Command.RunAsync("dpkg", ["--compare-versions", earlier, "lt", later]);
-            Assert.True(compared.ExitCode == 0, $"{later} is not higher than {earlier}");
+            await _tree.RunAsync($"dpkg --compare-versions {earlier} lt {later}");
         }
+    }
+
+    [SkippableFact]
+    public async Task A_tag_a_build_a_shallow_clone_and_an_archive_do_not_change_the_version()
+    {
+        await BeginAsync();
+        string version = await CommitAsync("2027-02-01T00:00:00Z");
+
+        string others = await _tree.RunAsync($"""
+            git -C tree tag v0.2.0
+            git clone --quiet --depth 1 "file://$PWD/tree" shallow
+            git -C tree archive --prefix=archive/ HEAD | tar -x
+            mkdir archive/out archive/Kcore.Daemon/obj
+            touch archive/out/kcore.deb archive/Kcore.Daemon/obj/cache archive/dev
+            {Version}; shallow/packaging/version; archive/packaging/version
+            """);
+
+        Assert.Equal([version, version, version], others.Split('\n'));
+    }
+
+    [SkippableTheory]
+    [InlineData("true")]
+    [InlineData("rm -rf tree/.git")]
+    public async Task Different_changes_give_different_versions_with_and_without_git(string prepare)
+    {
+        await BeginAsync();
+        string[] changes = [prepare, "echo a > tree/dev", "echo b > tree/dev", "echo a > tree/MORE.md", "mv tree/docs/{page,other}.md", "rm tree/Kcore.*/*"];
+
+        string versions = await _tree.RunAsync(string.Join('\n', changes.Select(change => $"{change}; {Version}")));
+
+        Assert.Equal(changes.Length, versions.Split('\n').Distinct(StringComparer.Ordinal).Count());
     }
 
     [Fact]
     public void A_program_reports_the_version_of_its_package()
     {
-        string programs = Path.Combine(_tree, "usr/bin"), data = Path.Combine(_tree, "usr/share/kcore");
+        string programs = _tree.PathOf("usr/bin"), data = _tree.PathOf("usr/share/kcore");
         Directory.CreateDirectory(programs);
         Directory.CreateDirectory(data);
         string release = ProgramVersion.Read(programs);
-        Assert.Matches(@"^\d+\.\d+\.\d+$", release);
+        Assert.StartsWith($"kcore ({release}) ", Repository.Read("packaging/debian/changelog"), StringComparison.Ordinal);
 
-        File.WriteAllText(Path.Combine(data, "version"), "0.1.0+git620.36326c0\n");
-        Assert.Equal("0.1.0+git620.36326c0", ProgramVersion.Read(programs));
+        File.WriteAllText(Path.Combine(data, "version"), "0.2.0+20261230032434.local.5f0c2a91d7\n");
+        Assert.Equal("0.2.0+20261230032434.local.5f0c2a91d7", ProgramVersion.Read(programs));
 
         // The catalog would refuse this text.
         File.WriteAllText(Path.Combine(data, "version"), new string('1', 65));
         Assert.Equal(release, ProgramVersion.Read(programs));
     }
 
-    private void Release(string number) =>
-        File.WriteAllText(Path.Combine(_tree, "Directory.Build.props"), $"<Project><PropertyGroup><Version>{number}</Version></PropertyGroup></Project>");
-
-    private async Task<string> VersionAsync() => (await Command.OutputAsync(Path.Combine(_tree, "packaging/version"))).TrimEnd();
-
-    private async Task CommitAsync()
+    /// <returns>The version of the first commit.</returns>
+    private async Task<string> BeginAsync()
     {
-        await GitAsync("add", "--all");
-        await GitAsync("-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=false", "commit", "--quiet", "--allow-empty", "--message=test");
+        Skip.IfNot(File.Exists("/usr/bin/git") && File.Exists("/usr/bin/dpkg"), "needs git and dpkg");
+        await _tree.CreateAsync();
+        await _tree.RunAsync("git init --quiet tree");
+        return await CommitAsync("2027-01-02T03:04:05Z");
     }
 
-    private Task<string> GitAsync(params string[] arguments) => Command.OutputAsync("git", ["-C", _tree, .. arguments]);
+    private Task<string> CommitAsync(string time) => _tree.RunAsync($"""
+        git -C tree add --all
+        GIT_COMMITTER_DATE={time} git -C tree -c user.name=test -c user.email=test@localhost commit --quiet --allow-empty --message=test
+        {Version}
+        """);
 }
