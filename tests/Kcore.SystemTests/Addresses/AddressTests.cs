@@ -106,6 +106,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         }
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Sixty_parallel_attaches_survive_the_death_of_the_leader_without_a_duplicate()
     {
@@ -192,6 +193,7 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Contains($"{network.Subnet}.2 ", (await B.KctlAsync("get", "ips", "--network", network.Name)).OrThrow().Stdout, StringComparison.Ordinal);
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Without_a_quorum_the_addresses_are_told_and_said_to_be_unconfirmed()
     {

@@ -16,6 +16,7 @@ public sealed class EmergencyReserveTests(ITestOutputHelper output)
     private const int Reserve = 4;
 
     [Trait(Durations.Bench, Durations.Reactions)]
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_partitioned_node_allocates_from_its_emergency_reserve_and_no_address_is_allocated_twice()
     {

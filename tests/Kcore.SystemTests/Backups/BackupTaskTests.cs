@@ -35,6 +35,7 @@ public sealed class BackupTaskTests(VmNodes nodes, ITestOutputHelper output) : V
         await DeleteSchedulesAsync("slowly", "quickly");
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_held_directory_delays_only_its_own_schedule_whose_deletion_ends_the_task()
     {
@@ -55,6 +56,7 @@ public sealed class BackupTaskTests(VmNodes nodes, ITestOutputHelper output) : V
         await vm.DeleteAsync();
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Two_schedules_on_two_nodes_wait_for_each_other_to_read_one_VM()
     {

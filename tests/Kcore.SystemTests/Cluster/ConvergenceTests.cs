@@ -36,6 +36,7 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
         output.Took("convergence", await AgreeAsync(lan, "left", "left2", "right", "right2"));
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Both_halves_keep_forwarding_and_of_two_networks_of_one_name_all_nodes_keep_the_same()
     {

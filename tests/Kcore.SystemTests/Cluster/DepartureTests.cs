@@ -18,6 +18,7 @@ public sealed class DepartingNodes : ICollectionFixture<ThreeNodes>
 public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
     [Trait(Durations.Bench, Durations.Reactions)]
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_host_whose_link_is_cut_is_withdrawn_until_it_answers_again()
     {
@@ -135,6 +136,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await Lan.RemoveGuestAsync(guest);
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_leave_cut_off_or_killed_at_any_moment_can_be_repeated()
     {
@@ -181,6 +183,7 @@ public sealed class DepartureTests(ThreeNodes three, ITestOutputHelper output) :
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_node_that_lost_its_vote_while_its_daemon_was_down_finds_the_leader_and_can_leave()
     {

@@ -12,6 +12,7 @@ public sealed class ForcedDepartureTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(40);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task If_two_nodes_have_the_same_name_the_one_whose_id_is_given_is_removed() => OwnLan.OnAsync(3, output, async lan =>
     {

@@ -8,6 +8,7 @@ namespace Kcore.SystemTests.Consensus;
 /// <summary>A short version of <c>bench/consensus-faults</c>.</summary>
 public sealed class FaultTests(ITestOutputHelper output)
 {
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Under_faults_the_history_is_linearizable_and_no_address_is_duplicated_or_leaked()
     {

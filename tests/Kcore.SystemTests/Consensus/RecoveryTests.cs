@@ -11,6 +11,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task After_the_loss_of_two_disks_the_survivor_is_recovered_and_the_other_two_rejoin_empty()
     {
@@ -84,6 +85,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         await cluster.NoDuplicatesAsync();
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Recovery_despite_a_running_majority_is_a_conflict_until_that_majority_loses_its_quorum()
     {

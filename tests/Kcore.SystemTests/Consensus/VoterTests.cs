@@ -66,6 +66,7 @@ public sealed class VoterTests(ITestOutputHelper output)
         Assert.Contains(await others[0].EventsAsync(), e => e.Type == "VoterAdded");
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_leader_that_stops_or_is_asked_to_hands_over_without_a_gap()
     {
@@ -105,6 +106,7 @@ public sealed class VoterTests(ITestOutputHelper output)
     }
 
     [Trait(Durations.Bench, Durations.Reactions)]
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Without_a_quorum_attaching_says_who_is_missing_and_completes_by_itself()
     {
@@ -161,6 +163,7 @@ public sealed class VoterTests(ITestOutputHelper output)
     }
 
     [Trait(Durations.Bench, Durations.Reactions)]
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_leader_that_is_paused_deaf_or_mute_is_replaced_and_comes_back_as_a_follower()
     {

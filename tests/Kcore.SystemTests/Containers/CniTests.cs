@@ -36,6 +36,7 @@ public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : Share
         Assert.Contains(await C.NicsAsync(network.Name), n => n.Name.StartsWith("web-", StringComparison.Ordinal));
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_small_network_serves_many_short_lived_containers_and_other_guests_keep_theirs()
     {

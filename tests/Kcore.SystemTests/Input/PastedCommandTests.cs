@@ -77,6 +77,7 @@ public sealed class PastedCommandTests(ThreeNodes three, ITestOutputHelper outpu
         ("delete network pasted", "kctl unreserve nic web --network pasted"),
     ];
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task The_suggested_command_works_as_it_is()
     {

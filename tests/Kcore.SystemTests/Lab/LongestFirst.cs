@@ -2,7 +2,10 @@ using Kcore.SystemTests.Cluster;
 using Kcore.SystemTests.Consensus;
 using Kcore.SystemTests.Containers;
 using Kcore.SystemTests.Documentation;
+using Kcore.SystemTests.Drills;
+using Kcore.SystemTests.Seeing;
 using Kcore.SystemTests.Systemd;
+using Kcore.SystemTests.Tofu;
 using Kcore.SystemTests.Trust;
 using Kcore.SystemTests.Ui;
 using Kcore.SystemTests.Vms;
@@ -18,10 +21,15 @@ public sealed class LongestFirst : ITestCollectionOrderer
 {
     private static readonly string[] _first =
     [
-        VmNodes.Name, nameof(DocumentationTests), ThreeNodes.Name, PageNodes.Name, nameof(OrdinaryLifeTests), OverlayNodes.Name, DisturbedNodes.Name,
-        nameof(DiskSafetyTests), nameof(AppearanceTests), nameof(WeekTests), nameof(ProtectedVmServiceTests), DepartingNodes.Name, SharedHosts.Name,
-        nameof(VmShutdownTests), nameof(HostBridgeTests), nameof(RecoveryTests), nameof(VoterTests), nameof(VmServiceTests), nameof(DockerTests),
-        nameof(BookwormPodmanTests), nameof(LanHostTests), nameof(RotationTests), nameof(TrixieTests), nameof(VmMoveTests),
+        nameof(DocumentationTests), VmNodes.Name, ThreeNodes.Name, nameof(OrdinaryLifeTests), nameof(DiskSafetyTests), nameof(HostBridgeTests),
+        nameof(BackupDrills), nameof(ProtectedVmServiceTests), nameof(DockerTests), nameof(BookwormPodmanTests), nameof(PageTests), nameof(AppearanceTests),
+        nameof(BackupPowerCutTests), nameof(AlertTests), OverlayNodes.Name, SharedHosts.Name, PageNodes.Name, DepartingNodes.Name, DisturbedNodes.Name,
+        nameof(HttpsTests), nameof(HostFirewallTests), nameof(LostQuorumDrills), nameof(PowerCutTests), nameof(FullDiskTests), nameof(VmPageTests),
+        nameof(TpmTests), nameof(GuideExampleTests),
+
+        // These are long only in the layer slow.
+        nameof(WeekTests), nameof(LanHostTests), nameof(VmServiceTests), nameof(TrixieTests), nameof(VmShutdownTests), nameof(RotationTests),
+        nameof(RecoveryTests), nameof(VoterTests),
     ];
 
     public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>

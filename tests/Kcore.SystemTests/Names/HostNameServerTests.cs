@@ -15,6 +15,7 @@ public sealed class HostNameServerTests(ITestOutputHelper output)
     private const string Second = "127.0.0.12";
     private const byte DomainSearch = 119;
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task Guests_follow_the_servers_and_domains_of_the_host_and_a_dead_server_is_a_failure() => OnAsync(async (lan, node) =>
     {

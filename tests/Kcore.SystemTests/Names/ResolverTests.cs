@@ -75,6 +75,7 @@ public sealed class ResolverTests(ITestOutputHelper output)
             (await ResolversAsync(a)).Count > 0 ? "it runs" : Directory.Exists(Path.Combine(a.Directory, "dns")) ? "files are there" : null);
     });
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_taken_port_is_reported_and_keeps_no_other_network_from_its_resolver() => OnAsync(1, async lan =>
     {

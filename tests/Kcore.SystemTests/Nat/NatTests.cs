@@ -151,6 +151,7 @@ public sealed class NatTests(ThreeNodes three, ITestOutputHelper output) : Share
         }
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_DHCP_server_runs_only_while_a_NIC_needs_it_and_names_the_program_that_has_its_port()
     {

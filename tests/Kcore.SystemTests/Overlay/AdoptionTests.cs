@@ -110,6 +110,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
         Assert.Equal("10.93.0.2/24", next.Address);
     });
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task The_name_of_a_guest_leads_to_its_IPv6_address_as_soon_as_the_guest_uses_it() => OwnLan.OnAsync(2, output, async lan =>
     {

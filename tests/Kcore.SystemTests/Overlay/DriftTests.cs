@@ -53,6 +53,7 @@ public sealed class DriftTests(ThreeNodes three, ITestOutputHelper output) : Sha
         await network.ForwardingIsExactAsync();
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task The_tables_are_there_after_a_flush_and_a_full_pass_without_changes_starts_no_process()
     {

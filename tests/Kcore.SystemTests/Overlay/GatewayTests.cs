@@ -10,6 +10,7 @@ public sealed class GatewayTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan AWhile = TimeSpan.FromSeconds(1);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task Only_the_guests_own_node_answers_for_the_gateway_and_routes_its_traffic() => OwnLan.OnAsync(5, output, async lan =>
     {

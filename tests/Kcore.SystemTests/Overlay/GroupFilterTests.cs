@@ -21,6 +21,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
     /// <summary>Few, to keep the suite short. <c>KCORE_TEST_STARTS=1000</c> starts the guest more often.</summary>
     private static readonly int Starts = int.Parse(Environment.GetEnvironmentVariable("KCORE_TEST_STARTS") ?? "20", CultureInfo.InvariantCulture);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_guest_that_starts_again_and_again_is_never_reachable_on_a_closed_port() => OwnLan.OnAsync(2, output, async lan =>
     {
@@ -67,6 +68,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
         }
     });
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task If_nft_fails_the_old_rules_stay_and_status_says_so_and_deleted_rules_come_back() => OwnLan.OnAsync(1, output, async lan =>
     {

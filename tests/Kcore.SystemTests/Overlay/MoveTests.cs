@@ -118,6 +118,7 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
     }
 
     /// <summary>As during the move of a running VM: the guest stands still from before the hand-over until its new node passes frames.</summary>
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_paused_guest_is_reached_on_its_new_node_soon_after_the_hand_over()
     {

@@ -150,6 +150,7 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         await NodeLan.OneClusterAsync(Lan.Nodes, TimeSpan.FromSeconds(60));
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Twenty_guests_that_all_ask_for_each_other_put_no_broadcast_on_the_wire()
     {

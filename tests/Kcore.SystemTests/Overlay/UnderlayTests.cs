@@ -10,6 +10,7 @@ namespace Kcore.SystemTests.Overlay;
 /// <summary>The MTU and the address that an overlay takes from the underlying network, and how it follows their changes.</summary>
 public sealed class UnderlayTests(ITestOutputHelper output)
 {
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task Jumbo_frames_reach_the_guests_and_an_address_that_changes_is_followed_in_place() => OwnLan.OnAsync(3, output, async lan =>
     {

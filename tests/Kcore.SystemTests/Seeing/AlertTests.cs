@@ -14,6 +14,7 @@ namespace Kcore.SystemTests.Seeing;
 public sealed class AlertTests(ITestOutputHelper output)
 {
     /// <summary>The node that fails is the sender of the webhook, but not of the mail.</summary>
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task The_power_cut_of_one_of_three_nodes_gives_one_alert_and_one_end() => OwnLan.OnAsync(3, output, async lan =>
     {

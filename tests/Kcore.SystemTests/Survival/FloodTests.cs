@@ -14,6 +14,7 @@ public sealed class FloodTests(ITestOutputHelper output)
     /// <summary>Long enough for thousands of attempts if the daemon did not back off.</summary>
     private static readonly TimeSpan Watched = TimeSpan.FromSeconds(6);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_nic_on_a_node_with_a_full_disk_adds_one_entry_to_the_clusters_log() => OwnLan.OnAsync(2, output, async lan =>
     {
@@ -45,6 +46,7 @@ public sealed class FloodTests(ITestOutputHelper output)
         }
     });
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_replaced_host_with_an_old_name_is_told_the_command_once_and_joins_after_it() => OwnLan.OnAsync(3, output, async lan =>
     {

@@ -20,6 +20,7 @@ public sealed class HostileTrafficTests(ThreeNodes three, ITestOutputHelper outp
     private const long MostGrowthBytes = 60L * 1024 * 1024;
 
     [Trait(Durations.Bench, Durations.Reactions)]
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_million_garbage_datagrams_disturb_nothing()
     {

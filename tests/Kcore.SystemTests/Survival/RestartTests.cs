@@ -45,6 +45,7 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Equal(indexes, await network.IndexesAsync());
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_daemon_stopped_for_a_minute_loses_no_packet()
     {

@@ -15,6 +15,7 @@ public sealed class GroupMemberTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task The_rules_of_a_group_admit_and_refuse_containers_of_podman_and_virtual_machines_of_libvirt()
     {

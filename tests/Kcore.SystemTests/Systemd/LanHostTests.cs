@@ -18,6 +18,7 @@ public sealed class LanHostTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task One_command_connects_hosts_with_DHCP_and_each_keeps_its_address()
     {

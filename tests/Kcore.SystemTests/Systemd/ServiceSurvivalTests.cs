@@ -49,6 +49,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         Assert.Equal(links, await host.RunAsync("ip", "-o", "link", "show", "group", InstalledCluster.DeviceGroup));
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_daemon_that_hangs_is_replaced_by_the_watchdog_and_no_packet_is_lost()
     {

@@ -7,6 +7,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.SystemTests.Systemd;
 
 /// <summary>The package on Debian 13: hosts form a cluster, all types of networks connect guests, and purging the package leaves nothing behind.</summary>
+[Trait("Category", "slow")]
 public sealed class TrixieTests(TrixieTests.TrixieCluster cluster) : PackageRemovalTests(cluster), IClassFixture<TrixieTests.TrixieCluster>
 {
     [SkippableFact]

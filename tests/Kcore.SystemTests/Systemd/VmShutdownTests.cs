@@ -24,6 +24,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
     private SystemdHost Host => Cluster.Hosts[0];
 
     /// <summary>One test for all steps, because booting the hosts and their VMs takes most of the time.</summary>
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Only_the_user_or_the_guest_stops_a_VM_for_good()
     {

@@ -12,6 +12,7 @@ public sealed class ForeignClusterTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Watched = TimeSpan.FromSeconds(30);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task Clusters_with_other_keys_and_one_with_the_same_key_never_mix() => OwnLan.OnAsync(5, output, async lan =>
     {

@@ -13,6 +13,7 @@ public sealed class ReplayTests(ITestOutputHelper output)
     private const int GossipPort = 7946;
     private const int AddressHeader = 42;
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_recording_played_back_to_nodes_that_restarted_changes_nothing() => OwnLan.OnAsync(3, output, async lan =>
     {

@@ -59,6 +59,7 @@ public sealed class RotationTests(ITestOutputHelper output)
         }
     });
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_node_that_was_away_for_less_than_the_overlap_takes_the_new_key_by_itself_and_one_that_was_away_longer_says_what_it_needs() => OwnLan.OnAsync(3, output, async lan =>
     {

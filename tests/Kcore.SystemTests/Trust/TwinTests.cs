@@ -9,6 +9,7 @@ namespace Kcore.SystemTests.Trust;
 /// <summary>A node and a copy of it, with the same disk and machine id, run at the same time.</summary>
 public sealed class TwinTests(ITestOutputHelper output)
 {
+    [Trait("Category", "slow")]
     [SkippableTheory]
     [InlineData(true, 1)]
     [InlineData(false, 1)]

@@ -33,8 +33,6 @@ public sealed class AppearanceTests : PageTest
 
     [SkippableTheory]
     [InlineData("data", false)]
-    [InlineData("data", true)]
-    [InlineData("error", true)]
     public async Task On_a_light_desktop_or_a_dark_phone(string state, bool isPhone)
     {
         _appearance = isPhone ? Appearance.DarkPhone : Appearance.Desktop;
@@ -45,7 +43,9 @@ public sealed class AppearanceTests : PageTest
 
     [Trait("Category", "slow")]
     [SkippableTheory]
+    [InlineData("data", true)]
     [InlineData("error", false)]
+    [InlineData("error", true)]
     [InlineData("empty", false)]
     [InlineData("empty", true)]
     public Task In_the_other_combinations(string state, bool isPhone) => On_a_light_desktop_or_a_dark_phone(state, isPhone);

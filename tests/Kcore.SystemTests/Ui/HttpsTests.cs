@@ -114,6 +114,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
         Assert.False(Directory.Exists(WebDirectory.Beside(_node.Socket).Root));
     });
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task Behind_the_nginx_of_the_manual_events_arrive_and_a_new_certificate_ends_no_connection() => OwnLan.OnAsync(1, output, async lan =>
     {

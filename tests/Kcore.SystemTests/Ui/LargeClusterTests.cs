@@ -21,6 +21,7 @@ public sealed class LargeClusterTests(ITestOutputHelper output) : PageTest
           .filter(file => !file.name.includes('/v1/')).reduce((sum, file) => sum + file.encodedBodySize, 0));
         """;
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Five_thousand_guests_are_shown_by_a_page_of_at_most_250_KiB()
     {

@@ -114,6 +114,7 @@ public sealed class PageTests : PageTest
         Assert.Empty(Cluster.Changes);
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task The_search_a_dialog_and_a_menu_work_by_keyboard_alone()
     {

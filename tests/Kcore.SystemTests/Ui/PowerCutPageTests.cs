@@ -9,6 +9,7 @@ namespace Kcore.SystemTests.Ui;
 /// <summary>A drill in the browser: the host that serves the web UI loses its power.</summary>
 public sealed class PowerCutPageTests(ITestOutputHelper output)
 {
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task The_user_continues_on_another_node_reads_one_card_and_restores_the_VM_that_is_down() => ProtectedCluster.RunAsync(output, async cluster =>
     {

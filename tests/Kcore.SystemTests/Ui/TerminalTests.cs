@@ -10,6 +10,7 @@ public sealed class TerminalTests : PageTest
     /// <c>Screens/*.session</c> is what vim 9.0 and less 590 wrote to a terminal of 80 columns and 24 lines while a file was edited and searched.
     /// <c>Screens/*.screen</c> is what tmux 3.3a made of it.
     /// </summary>
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Programs_that_use_the_whole_screen_look_as_in_another_terminal()
     {

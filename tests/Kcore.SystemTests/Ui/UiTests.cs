@@ -66,6 +66,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         page.AssertNoErrors();
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Migrations_end_although_their_tab_is_closed_and_the_VMs_return_after_the_maintenance_mode()
     {
@@ -120,6 +121,7 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         }
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Data_of_a_daemon_that_does_not_answer_is_marked_as_old_and_the_map_shows_a_dead_one()
     {

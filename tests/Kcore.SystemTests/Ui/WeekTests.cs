@@ -19,6 +19,7 @@ public sealed class WeekTests(ITestOutputHelper output)
     private NodeLan _lan = null!;
     private Browser _page = null!;
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task A_week_needs_no_shell() => OwnLan.OnAsync(3, output, async lan =>
     {

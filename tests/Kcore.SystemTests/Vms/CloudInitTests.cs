@@ -14,6 +14,7 @@ public sealed class CloudInitTests(VmNodes nodes, ITestOutputHelper output) : Vm
     /// <summary>Without KVM, the guest answers after a minute on an idle machine.</summary>
     private static readonly TimeSpan _boots = TimeSpan.FromMinutes(8);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Debian_gets_the_addresses_that_the_cluster_allocated_and_its_agent_completes_the_files_in_a_backup()
     {

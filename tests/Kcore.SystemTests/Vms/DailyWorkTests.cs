@@ -35,6 +35,7 @@ public sealed class DailyWorkTests(ITestOutputHelper output)
     private static readonly (string Name, string Role, int Column, bool IsLimited)[] Tokens =
         [("look", "viewer", 2, false), ("shop", "operator", 3, true), ("ops", "operator", 3, false), ("it", "admin", 4, false)];
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task Each_role_can_do_what_the_manual_says() => OwnLan.OnAsync(1, output, async lan =>
     {

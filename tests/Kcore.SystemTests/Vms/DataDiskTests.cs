@@ -48,6 +48,7 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
         Assert.DoesNotContain(await DisksAsync(node), d => d.Name == "store-again");
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task All_disks_of_a_VM_move_with_it_while_it_is_off_and_while_it_runs()
     {

@@ -13,6 +13,7 @@ public sealed class FurtherNicTests(VmNodes nodes, ITestOutputHelper output) : V
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan MovePatience = TimeSpan.FromMinutes(3);
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_running_guest_changes_its_network_although_the_daemon_is_killed_and_the_VM_moves()
     {

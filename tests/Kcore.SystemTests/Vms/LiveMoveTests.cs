@@ -37,6 +37,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         await vm.DeleteAsync();
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Everything_of_a_VM_with_two_NICs_moves_and_nothing_stays_on_its_old_node()
     {
@@ -83,6 +84,7 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
         (await Nodes.A.KctlAsync("delete", "group", "visitors")).OrThrow();
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_move_is_undone_when_the_user_cancels_it_or_its_time_is_over()
     {

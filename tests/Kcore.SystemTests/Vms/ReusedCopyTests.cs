@@ -14,6 +14,7 @@ public sealed class ReusedCopyTests(ITestOutputHelper output)
     private const string Vm = "db";
     private const int DataBytes = 128 << 20;
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public Task Restarts_and_moves_between_the_two_nodes_send_only_differences() => RunAsync(output, async c =>
     {

@@ -64,6 +64,7 @@ public sealed class VmMoveTests(ITestOutputHelper output)
         });
     }
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task Without_a_quorum_no_move_starts_and_the_guest_keeps_running()
     {

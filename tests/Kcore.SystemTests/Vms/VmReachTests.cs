@@ -62,6 +62,7 @@ public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTe
     }
 
     /// <summary>The hypervisor is missing while its package is being upgraded, or after it was removed.</summary>
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_VM_stays_running_for_a_daemon_that_does_not_find_its_hypervisor_installed()
     {

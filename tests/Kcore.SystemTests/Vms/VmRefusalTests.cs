@@ -11,6 +11,7 @@ public sealed class VmRefusalTests(VmNodes nodes, ITestOutputHelper output) : Vm
     /// <summary>Lines of a snapshot about the image cache, which a failed creation may have filled.</summary>
     private const string ImageCache = "+ file ../data-vm/images/";
 
+    [Trait("Category", "slow")]
     [SkippableFact]
     public async Task A_name_that_another_node_has_is_refused_with_that_node()
     {
