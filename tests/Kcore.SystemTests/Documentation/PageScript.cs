@@ -26,6 +26,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         """;
 
     private const string Life = "OrdinaryLifeTests runs it", Internet = "needs the internet", Interactive = "needs a terminal or a guest with an SSH server";
+    private const string Apt = "RepositoryTests or OrdinaryLifeTests runs it";
     private const string OtherSite = "needs a server at another site: BackupDrills";
     private const string Share = "mkdir -p /mnt/backup; mount -t tmpfs none /mnt/backup";
 
@@ -49,7 +50,7 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
     [
         new("README.md")
         {
-            Skipped = [("sudo ./dev", "runs this test, or builds what it uses"), ("sudo ", Life), ("ssh ", Interactive)],
+            Skipped = [("sudo ./dev", "runs this test, or builds what it uses"), ("sudo ", Apt), ("curl", Apt), ("ssh ", Interactive)],
         },
         .. Guide(),
         .. Reference(),
@@ -62,14 +63,13 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         new("docs/guide/install.md")
         {
             NeedsLinux = true,
-            Skipped = [("apt-get install", Life), ("kctl node install", Life), ("kctl ssh", Interactive)],
+            Skipped = [("curl", Apt), ("apt-get", Apt), ("kctl node install", Apt), ("kctl ssh", Interactive)],
         },
         new("docs/guide/small-office.md", "kctl create network lan --type vxlan --gateway-ip 192.168.41.1 --wait", "@h2 " + Share, Share)
         {
             Between = [("kctl migrate vm", 1, "kctl move vm shop --to h1")],
             Skipped =
             [
-                ("apt-get install", Life),
                 ("kctl node install", "WitnessPowerCutTests runs it"),
                 ("kctl create network lan", "moves the addresses of the hosts: LanHostTests"),
                 ("kctl create alert", "needs a web server: AlertTests"),
@@ -148,8 +148,9 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
         },
         new("docs/guide/upgrade.md")
         {
-            Skipped = [("apt-get install", "PackageUpgradeTests runs it"), ("kctl cluster upgrade", "ClusterUpgradeTests runs it")],
+            Skipped = [("", "ClusterUpgradeTests or PackageUpgradeTests runs it")],
         },
+        new("docs/guide/repository.md") { Skipped = [("", "needs the sources and a web server: AptRepositoryTests, RepositoryTests")] },
         new("docs/guide/access.md")
         {
             Skipped = [("kctl ui", "UiTests runs it")],

@@ -33,7 +33,11 @@ internal sealed class HostImage
             .. Common, "docker.io", "docker-compose", "crun", "jq", "iptables", "libvirt-daemon-system", "libvirt-clients", "wireguard-tools", "busybox-static",
             "ufw", "firewalld", "openssh-server", "curl", "podman", "containernetworking-plugins", "needrestart", "swtpm-tools",
         ],
-        [DebianRelease.Trixie] = [.. Common, "wireguard-tools", "qemu-system-x86", "qemu-utils", "ovmf", "lintian", "podman", "podman-compose", "containernetworking-plugins", "busybox-static", "curl"],
+        [DebianRelease.Trixie] =
+        [
+            .. Common, "wireguard-tools", "qemu-system-x86", "qemu-utils", "ovmf", "lintian", "podman", "podman-compose", "containernetworking-plugins",
+            "busybox-static", "curl", "openssh-server",
+        ],
     };
 
     // Timers, terminals and mounts that a short-lived host does not need.

@@ -1,0 +1,112 @@
+using Kcore.SystemTests.Documentation;
+using Kcore.SystemTests.Vms;
+using Kcore.TestKit;
+using Kcore.TestKit.Processes;
+using Kcore.TestKit.Vms;
+using Xunit.Abstractions;
+
+namespace Kcore.SystemTests.Systemd;
+
+/// <summary>Fresh hosts install and upgrade Kcore from an apt repository in their LAN, with the commands of the guide.</summary>
+[Trait("Category", "slow")]
+public sealed class RepositoryTests(ITestOutputHelper output)
+{
+    private const string Install = "docs/guide/install.md", ShownUrl = "https://apt.example.org/kcore";
+
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
+
+    [SkippableFact]
+    public Task Hosts_with_Debian_12_install_run_a_VM_and_upgrade() => InstallAndUpgradeAsync(DebianRelease.Bookworm);
+
+    [SkippableFact]
+    public Task Hosts_with_Debian_13_install_run_a_VM_and_upgrade() => InstallAndUpgradeAsync(DebianRelease.Trixie);
+
+    [SkippableFact]
+    public async Task Lintian_reports_no_error_in_the_three_packages()
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        using RepositoryServer server = new();
+        await server.PublishAsync(PackageFile.Find());
+        await using SystemdLan lan = await SystemdLan.BootAsync(1, DebianRelease.Trixie);
+        string[] packages = [PackageFile.Find(), Path.Combine(Repository.Root, "out/terraform-provider-kcore.deb"), server.Keyring];
+        foreach (string package in packages)
+        {
+            File.Copy(package, lan.Hosts[0].PathOf($"/root/{Path.GetFileName(package)}"));
+        }
+
+        // lintian exits with 2 if it reports an error.
+        CommandResult report = await lan.Hosts[0].TryAsync(["sh", "-c", "cd /root && lintian --allow-root --fail-on error *.deb"], Patience);
+
+        output.WriteLine(report.ToString());
+        Assert.True(report.ExitCode == 0, report.ToString());
+    }
+
+    private async Task InstallAndUpgradeAsync(DebianRelease release)
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        string image = await RequiresVms.TinyAsync(), package = PackageFile.Find();
+        string version = (await Command.OutputAsync("dpkg-deb", "--field", package, "Version")).Trim(), newer = $"{version}.1";
+        using RepositoryServer server = new();
+        await server.PublishAsync(package);
+        await using SystemdLan lan = await SystemdLan.BootAsync(2, release);
+        await using BackgroundProcess serving = server.Serve(lan);
+        SystemdHost first = lan.Hosts[0], second = lan.Hosts[1];
+        await PrepareAsync(lan, release);
+
+        foreach (ShownCommand command in MarkdownPage.At(Install).Commands.TakeWhile(c => c.Text is not "kctl status"))
+        {
+            await TypeAsync(first, Install, command.Text);
+        }
+
+        // The new host gets the version of the cluster, not the newest one.
+        await server.PublishAsAsync(package, newer);
+        await TypeAsync(first, Install, "kctl node install --ssh root@node-b");
+        await AssertVersionAsync(lan, version);
+        Assert.Contains("install ok installed", await second.RunAsync("dpkg", "--status", "kcore-archive-keyring"), StringComparison.Ordinal);
+
+        File.Copy(image, first.PathOf("/root/tiny.raw"));
+        await TypeAsync(first, Install, "kctl create network private --type vxlan --gateway-ip 10.250.0.1");
+        (await first.TryAsync(["kctl", .. TestVm.CreateWords("web-01", "private", "/root/tiny.raw")], Patience)).OrThrow();
+        await AnswersAsync(second);
+
+        await TypeAsync(first, "docs/guide/repository.md", "kctl cluster upgrade");
+        await AssertVersionAsync(lan, newer);
+        await AnswersAsync(second);
+        Assert.Equal(2, (await first.RunAsync("kctl", "console", "vm", "web-01", "--log")).Split(TestVm.ReadyLine).Length);
+    }
+
+    private static async Task PrepareAsync(SystemdLan lan, DebianRelease release)
+    {
+        await RootLogin.AllowAsync(lan.Hosts[0], lan.Hosts[1]);
+        await File.AppendAllTextAsync(lan.Hosts[0].PathOf("/etc/hosts"), $"{lan.Hosts[1].Address} node-b\n");
+        foreach (SystemdHost host in lan.Hosts)
+        {
+            // The hosts reach no mirror of Debian, for which apt would wait. They have the dependencies of the package already.
+            await host.RunAsync("sh", "-euc", "rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*");
+            await (release is DebianRelease.Bookworm ? HypervisorFiles.InstallAsync(host) : Task.CompletedTask);
+        }
+
+        await SucceedsAsync(lan.Hosts[0], "the web server answers", "curl", "--fail", $"{RepositoryServer.Url}/kcore.sources");
+    }
+
+    private static async Task AssertVersionAsync(SystemdLan lan, string version)
+    {
+        foreach (SystemdHost host in lan.Hosts)
+        {
+            Assert.Contains($"kcored {version} on node {host.Name}", await host.RunAsync("kctl", "version"), StringComparison.Ordinal);
+        }
+    }
+
+    private static Task AnswersAsync(SystemdHost host) => SucceedsAsync(host, "the VM answers", "curl", "--fail", "--max-time", "3", "http://10.250.0.2");
+
+    private static Task SucceedsAsync(SystemdHost host, string what, params string[] command) =>
+        Until.SeenAsync(TimeSpan.FromMinutes(3), what, async () => await host.TryAsync(command) is { ExitCode: not 0 } failed ? failed.ToString() : null);
+
+    /// <summary>Runs a command that the page shows, with the address of the test's repository.</summary>
+    private async Task TypeAsync(SystemdHost host, string page, string command)
+    {
+        Assert.Contains(command, MarkdownPage.At(page).Commands.Select(c => c.Text), StringComparer.Ordinal);
+        string real = command.Replace(ShownUrl, RepositoryServer.Url, StringComparison.Ordinal).Replace("apt-get", "apt-get --yes", StringComparison.Ordinal);
+        output.WriteLine((await host.TryAsync(["env", "--chdir=/root", "sh", "-c", real], Patience)).OrThrow().ToString());
+    }
+}
