@@ -35,8 +35,9 @@ internal sealed class ProviderService(CancellationTokenSource stop) : Provider.P
     public override Task<DiagnosticsReply> ConfigureProvider(ConfigureRequest request, ServerCallContext context)
     {
         var reply = new DiagnosticsReply();
-        return Diagnostics.CollectAsync(reply, reply.Diagnostics, _ => _configured = new ResourceTypes(new Cluster(
-            Connection.EndpointOf(Decode(Connection.Schema, request.Config), Environment.GetEnvironmentVariable), TimeProvider.System, stop.Token)));
+        return Diagnostics.CollectAsync(reply, reply.Diagnostics, _ => _configured = new ResourceTypes(
+            new Cluster(Connection.EndpointOf(Decode(Connection.Schema, request.Config), Environment.GetEnvironmentVariable), TimeProvider.System, stop.Token),
+            Origin.Of(Environment.CurrentDirectory, Environment.GetEnvironmentVariable)));
     }
 
     public override Task<StateReply> UpgradeResourceState(UpgradeRequest request, ServerCallContext context)

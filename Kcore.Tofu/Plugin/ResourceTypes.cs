@@ -12,13 +12,14 @@ internal sealed class ResourceTypes
 
     private readonly Dictionary<string, Lifecycle> _lifecycles = [];
 
-    public ResourceTypes(Cluster cluster)
+    /// <param name="origin">See <see cref="Origin"/>.</param>
+    public ResourceTypes(Cluster cluster, string origin)
     {
         Client = cluster.Client;
         Add(Network, new NetworkResource(cluster));
-        Add(Vm, new VmResource(cluster, this[Network].PlannedNames));
-        Add(Group, new FirewallGroupResource(Client));
-        Add(Schedule, new BackupScheduleResource(Client));
+        Add(Vm, new VmResource(cluster, this[Network].PlannedNames, origin));
+        Add(Group, new FirewallGroupResource(cluster));
+        Add(Schedule, new BackupScheduleResource(cluster));
 
         void Add(string type, IResource resource) => _lifecycles.Add(type, new Lifecycle(Schemas[type], resource));
     }

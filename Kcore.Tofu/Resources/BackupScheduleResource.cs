@@ -6,7 +6,7 @@ using Kcore.Tofu.Schemas;
 namespace Kcore.Tofu.Resources;
 
 /// <summary>The resource <c>kcore_backup_schedule</c>. Its backups stay when it is deleted.</summary>
-internal sealed class BackupScheduleResource(KcoreClient client) : SpecResource<CreateBackupRequest>("backup schedule", Schema, Spec)
+internal sealed class BackupScheduleResource(Cluster cluster) : SpecResource<CreateBackupRequest>(cluster, "backup schedule", Schema, Spec)
 {
     public static Block Schema { get; } = new(
         new Field("id", new Shape.Text(), "The name.").ReadOnly(),
@@ -30,13 +30,54 @@ internal sealed class BackupScheduleResource(KcoreClient client) : SpecResource<
     private static JsonTypeInfo<CreateBackupRequest> Spec => ApiJson.Default.CreateBackupRequest;
 
     public override Value Find(Value planned) =>
-        StateOf(client.ListSchedules().Value.FirstOrDefault(schedule => schedule.Name == planned["name"].AsText)?.Spec, planned["name"].AsText);
+        StateOf(Client.ListSchedules().Value.FirstOrDefault(schedule => schedule.Name == planned["name"].AsText)?.Spec, planned["name"].AsText);
+
+    /// <summary>Tests the directory on each node, because the daemon would otherwise find a fault only at the first backup.</summary>
+    public override Value Complete(Value planned, Warn warn)
+    {
+        Value found = base.Complete(planned, warn);
+        foreach (string? node in found["nodes"].Items.Select(item => item.AsText))
+        {
+            if (FaultOn(node, planned) is { } fault)
+            {
+                warn($"backup schedule '{found["name"].AsText}' cannot work on node {node}: {fault}");
+            }
+        }
+
+        return found;
+    }
 
     /// <summary>The state keeps the secret if the configuration loses the repository, and the daemon refuses a secret alone.</summary>
     protected override CreateBackupRequest RequestFor(Value planned) =>
         base.RequestFor(planned["copy_to"].IsNull ? planned.With("copy_secret", Value.Null) : planned);
 
-    protected override ChangeReceipt Send(CreateBackupRequest request, bool update, bool dryRun) => client.CreateSchedule(request, update, dryRun).Value;
+    protected override ChangeReceipt Send(CreateBackupRequest request, bool update, bool dryRun) => Client.CreateSchedule(request, update, dryRun).Value;
 
-    protected override void Remove(Value found) => client.DeleteSchedule(found["name"].AsText!);
+    protected override void Remove(Value found) => Client.DeleteSchedule(found["name"].AsText!);
+
+    private string? FaultOn(string? node, Value planned)
+    {
+        CreateBackupRequest schedule = RequestFor(planned);
+        var request = new TestBackupDirectoryRequest
+        {
+            To = schedule.To!,
+            Node = node,
+            CopyTo = schedule.CopySecret is null ? null : schedule.CopyTo,
+            CopySecret = schedule.CopySecret,
+        };
+        try
+        {
+            return Client.TestBackupDirectory(request).Value switch
+            {
+                { State: BackupDirectoryStates.Ready or BackupDirectoryStates.Untested } => null,
+                { State: BackupDirectoryStates.SystemDisk } test =>
+                    $"{test.Reason}; mount the share, or run this there: kctl set schedule {schedule.Name} --new",
+                var test => test.Reason ?? test.State,
+            };
+        }
+        catch (ProblemException refusal) when (refusal.IsRefusal)
+        {
+            return refusal.Message;
+        }
+    }
 }

@@ -1,12 +1,11 @@
 using System.Text.Json.Serialization.Metadata;
-using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Tofu.Schemas;
 
 namespace Kcore.Tofu.Resources;
 
 /// <summary>The resource <c>kcore_firewall_group</c>.</summary>
-internal sealed class FirewallGroupResource(KcoreClient client) : SpecResource<CreateGroupRequest>("firewall group", Schema, Spec)
+internal sealed class FirewallGroupResource(Cluster cluster) : SpecResource<CreateGroupRequest>(cluster, "firewall group", Schema, Spec)
 {
     public static Block Schema { get; } = new(
         new Field("id", new Shape.Text(), "The name.").ReadOnly(),
@@ -18,11 +17,11 @@ internal sealed class FirewallGroupResource(KcoreClient client) : SpecResource<C
     private static JsonTypeInfo<CreateGroupRequest> Spec => ApiJson.Default.CreateGroupRequest;
 
     public override Value Find(Value planned) =>
-        StateOf(client.ListGroups().Value.FirstOrDefault(group => group.Name == planned["name"].AsText)?.Spec, planned["name"].AsText);
+        StateOf(Client.ListGroups().Value.FirstOrDefault(group => group.Name == planned["name"].AsText)?.Spec, planned["name"].AsText);
 
-    protected override ChangeReceipt Send(CreateGroupRequest request, bool update, bool dryRun) => client.CreateGroup(request, update, dryRun).Value;
+    protected override ChangeReceipt Send(CreateGroupRequest request, bool update, bool dryRun) => Client.CreateGroup(request, update, dryRun).Value;
 
-    protected override void Remove(Value found) => client.DeleteGroup(found["name"].AsText!);
+    protected override void Remove(Value found) => Client.DeleteGroup(found["name"].AsText!);
 
     private static Field Rules(string name, string description) =>
         Spec.Attribute(name, description).Or(Value.Null).Unordered().Spelled(PortRule.WithProtocol);

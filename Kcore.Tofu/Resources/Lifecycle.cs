@@ -111,7 +111,8 @@ internal sealed class Lifecycle(Block schema, IResource resource)
         }
 
         CheckAdoption(planned, existing);
-        warn($"{Describe(planned)} exists already with this configuration, probably from an interrupted apply; it is adopted instead of created");
+        warn($"{Describe(planned)} exists already with this configuration, so it is adopted instead of created; "
+            + "that is right after an interrupted apply, and wrong if another resource or workspace manages it");
     }
 
     private Value Create(Value planned, Warn warn)
@@ -165,7 +166,7 @@ internal sealed class Lifecycle(Block schema, IResource resource)
         {
             throw new ProblemException(new Problem(
                 ErrorCode.AlreadyExists,
-                $"{Describe(planned)} exists already, and was not created from this configuration",
+                $"{Describe(planned)} exists already, and was not created from this configuration in this directory and workspace",
                 [$"choose another name, or manage the existing one with tofu import and the id {existing["id"].AsText ?? existing["name"].AsText}"],
                 null));
         }

@@ -11,10 +11,8 @@ namespace Kcore.Tofu.Resources;
 /// this one neither shows nor changes them.
 /// </summary>
 internal sealed class NetworkResource(Cluster cluster)
-    : SpecResource<CreateNetworkRequest>("network", NetworkSchema.Network, ApiJson.Default.CreateNetworkRequest)
+    : SpecResource<CreateNetworkRequest>(cluster, "network", NetworkSchema.Network, ApiJson.Default.CreateNetworkRequest)
 {
-    private KcoreClient Client => cluster.Client;
-
     public override Value Find(Value planned)
     {
         if (SpecOf(planned) is not { } spec)
@@ -38,7 +36,7 @@ internal sealed class NetworkResource(Cluster cluster)
     public override Value Complete(Value planned, Warn warn)
     {
         Value found = base.Complete(planned, warn);
-        NetworkNode[] behind = cluster.Poll<NetworkNode[]>(
+        NetworkNode[] behind = Cluster.Poll<NetworkNode[]>(
             () => [.. Client.GetNetwork(found["name"].AsText!, HomeOf(found)).Value.Nodes.Where(node => node is { Health: "alive", State: not "Ready" })],
             nodes => nodes.All(node => node.State == "Failed"));
         foreach (NetworkNode node in behind)

@@ -7,9 +7,13 @@ using Kcore.Tofu.Schemas;
 namespace Kcore.Tofu.Resources;
 
 /// <summary>A resource whose name is its identity, and which one request creates or replaces as a whole.</summary>
-internal abstract class SpecResource<TRequest>(string noun, Block schema, JsonTypeInfo<TRequest> contract) : IResource
+internal abstract class SpecResource<TRequest>(Cluster cluster, string noun, Block schema, JsonTypeInfo<TRequest> contract) : IResource
 {
     public string Noun => noun;
+
+    protected Cluster Cluster => cluster;
+
+    protected KcoreClient Client => cluster.Client;
 
     public abstract Value Find(Value planned);
 
@@ -57,6 +61,7 @@ internal abstract class SpecResource<TRequest>(string noun, Block schema, JsonTy
         if (Find(state) is { IsNull: false } found)
         {
             Remove(found);
+            _ = cluster.Poll(() => Find(state), left => left.IsNull);
         }
     }
 

@@ -16,6 +16,8 @@ internal static class Validation
 
     private static IEnumerable<string> Faults(Shape shape, Value value, string path) => (shape, value) switch
     {
+        (Shape.Size, Value.Text size) when ByteSize.Read(size.Content, bareUnit: 1).Bytes is > 0 and < ByteSize.MiB and var bytes
+            && size.Content.All(char.IsAsciiDigit) => [$"is only {bytes} bytes; add a unit, such as \"{bytes}M\" or \"{bytes}G\""],
         (Shape.Size, Value.Text size) when ByteSize.Read(size.Content, bareUnit: 1) is { Bytes: null } wrong =>
             [$"{path} {wrong.Problem}; a valid one is \"{wrong.Better}\""],
         (Shape.List list, _) => value.Items.SelectMany((item, index) => ElementFaults(list.Element, item, $"{path}[{index}]")),

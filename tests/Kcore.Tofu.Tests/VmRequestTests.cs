@@ -45,12 +45,14 @@ public sealed class VmRequestTests
         ["data"], VmRequests.RemovedDisks(Created.State, PlanFor("{'disks': [{'image': 'debian-12'}, {'name': 'logs', 'size_bytes': '1G'}]}").State));
 
     [Fact]
-    public void The_mark_of_a_new_VM_depends_on_its_configuration_but_not_on_its_secrets()
+    public void The_mark_of_a_new_VM_depends_on_its_configuration_and_its_origin_but_not_on_its_secrets()
     {
         Assert.Equal(MarkFor("{}"), MarkFor("{'memory_bytes': '4G', 'password_hash': '$6$x', 'user_data': '#cloud-config'}"));
         Assert.NotEqual(MarkFor("{}"), MarkFor("{'cpu': 3}"));
+        Assert.NotEqual(MarkFor("{}"), MarkFor("{}", "staging"));
 
-        static string MarkFor(string changes) => CreationMark.Of(VmRequests.ForCreation(Plan.Of(VmSchema.Vm, Value.Null, Config.Changed(changes)).State))!;
+        static string MarkFor(string changes, string origin = "default") =>
+            CreationMark.Of(CreationMark.AddTo(VmRequests.ForCreation(Plan.Of(VmSchema.Vm, Value.Null, Config.Changed(changes)).State), origin))!;
     }
 
     [Fact]

@@ -1,12 +1,13 @@
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using Kcore.Contracts;
 
 namespace Kcore.Tofu.Resources.Vms;
 
 /// <summary>
-/// A label with a digest of the request that created a VM. If tofu is killed before it has stored a new VM, the next apply recognises the VM by it.
-/// The label stays, because the provider never learns when tofu has stored its state. Pure.
+/// A label with a digest of the request that created a VM, and of its origin. If tofu is killed before it has stored a new VM, the next apply recognises
+/// the VM by it. The label stays, because the provider never learns when tofu has stored its state. Pure.
 /// </summary>
 internal static class CreationMark
 {
@@ -15,10 +16,12 @@ internal static class CreationMark
     private const int DigestBytes = 6;
 
     /// <summary>The digest leaves out the secrets, because viewers can read labels.</summary>
-    public static CreateVmRequest AddTo(CreateVmRequest request)
+    /// <param name="origin">Identifies the state of tofu. Another state with the same configuration must not adopt the VM, because it could delete it.</param>
+    public static CreateVmRequest AddTo(CreateVmRequest request, string origin)
     {
-        byte[] json = JsonSerializer.SerializeToUtf8Bytes(request with { UserData = null, PasswordHash = null }, ApiJson.Default.CreateVmRequest);
-        return request with { Labels = (request.Labels ?? LabelText.None).SetItem(Label, Convert.ToHexStringLower(SHA256.HashData(json), 0, DigestBytes)) };
+        string json = JsonSerializer.Serialize(request with { UserData = null, PasswordHash = null }, ApiJson.Default.CreateVmRequest);
+        byte[] digest = SHA256.HashData(Encoding.UTF8.GetBytes(json + origin));
+        return request with { Labels = (request.Labels ?? LabelText.None).SetItem(Label, Convert.ToHexStringLower(digest, 0, DigestBytes)) };
     }
 
     /// <returns>Null if the provider has not created the VM.</returns>

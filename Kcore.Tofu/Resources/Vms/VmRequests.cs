@@ -14,7 +14,7 @@ internal static class VmRequests
     public const string NoPassword = "!";
 
     public static CreateVmRequest ForCreation(Value planned) =>
-        CreationMark.AddTo(RequestOf(Vm.WithoutDefaults(planned)) with { AnyNode = planned["target_node"].IsNull ? true : null });
+        RequestOf(Vm.WithoutDefaults(planned)) with { AnyNode = planned["target_node"].IsNull ? true : null };
 
     /// <summary>Returns a request whose dry run checks a VM while its predecessor still has the name and the addresses.</summary>
     public static CreateVmRequest ForStandIn(Value planned)
@@ -60,6 +60,9 @@ internal static class VmRequests
     /// <summary>Returns the names of the data disks that the plan removes. A request for the whole VM never detaches a disk.</summary>
     public static IEnumerable<string> RemovedDisks(Value prior, Value planned) =>
         Disk.Pair(prior["disks"], planned["disks"]).Where(pair => pair.Partner.IsNull).Select(pair => pair.Element["name"].AsText).OfType<string>();
+
+    /// <summary>Returns the names of the data disks that the plan creates.</summary>
+    public static IEnumerable<string> AddedDisks(Value prior, Value planned) => RemovedDisks(planned, prior);
 
     private static CreateVmRequest RequestOf(Value value) => JsonValues.ToContract(Vm, value, ApiJson.Default.CreateVmRequest);
 

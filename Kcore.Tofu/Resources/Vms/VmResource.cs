@@ -8,7 +8,8 @@ namespace Kcore.Tofu.Resources.Vms;
 
 /// <summary>The resource <c>kcore_vm</c>.</summary>
 /// <param name="plannedNetworks">The networks that the plan creates. tofu plans them before the VMs that refer to them.</param>
-internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNetworks) : IResource
+/// <param name="origin">See <see cref="CreationMark.AddTo"/>.</param>
+internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNetworks, string origin) : IResource
 {
     private readonly VmFinder _finder = new(cluster);
 
@@ -23,7 +24,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
     public Value Find(Value planned) => StateOf(_finder.ByName(NameOf(planned)));
 
     public bool IsResultOf(Value planned) =>
-        _finder.ByName(NameOf(planned)) is { } vm && CreationMark.Of(vm.Spec) == CreationMark.Of(VmRequests.ForCreation(planned));
+        _finder.ByName(NameOf(planned)) is { } vm && CreationMark.Of(vm.Spec) == CreationMark.Of(CreationOf(planned));
 
     public void CheckCreation(Value planned, bool replaces, Warn warn)
     {
@@ -33,11 +34,12 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
             return;
         }
 
-        VmSummary vm = Report(DryRun(VmRequests.ForCreation(planned), update: false), warn);
+        VmSummary vm = Report(DryRun(CreationOf(planned), update: false), warn);
+        WarnOfLosses(Value.Null, planned, warn);
         CheckPorts(VmPorts.Of(vm, Value.Null, planned, (_, position) => GuestPattern.NicName(vm.Name, position)));
     }
 
-    public void Create(Value planned, Warn warn) => Report(cluster.Forwarded(client => client.CreateVm(VmRequests.ForCreation(planned))), warn);
+    public void Create(Value planned, Warn warn) => Report(cluster.Forwarded(client => client.CreateVm(CreationOf(planned))), warn);
 
     public Value Complete(Value planned, Warn warn)
     {
@@ -53,6 +55,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
     {
         ObservedVm vm = Existing(prior);
         Report(DryRun(UpdateOf(prior, planned, vm), update: true), warn);
+        WarnOfLosses(prior, planned, warn);
         if (VmSchema.Vm["nics"].Changes(prior, planned))
         {
             CheckPorts(VmPorts.Of(vm.Summary, prior, planned, vm.NicName));
@@ -117,6 +120,30 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         _finder.AwaitRemoval(vm.Summary);
     }
 
+    private CreateVmRequest CreationOf(Value planned) => CreationMark.AddTo(VmRequests.ForCreation(planned), origin);
+
+    /// <summary>In the plan, these changes look as harmless as any other one in place.</summary>
+    private void WarnOfLosses(Value prior, Value planned, Warn warn)
+    {
+        string name = NameOf(planned);
+        foreach (string disk in VmRequests.RemovedDisks(prior, planned))
+        {
+            warn($"disk '{disk}' of VM '{name}' will be detached");
+        }
+
+        string[] added = [.. VmRequests.AddedDisks(prior, planned)];
+        if (added.Length > 0 && Client.ListDisks().Value.Disks.Where(disk => disk.FormerVm == name).Select(disk => disk.Name).ToArray() is [_, ..] former)
+        {
+            warn($"VM '{name}' gets the empty disk {string.Join(", ", added)}, and its former disk {string.Join(", ", former)} stays detached; "
+                + $"to use a former disk, attach it first: kctl attach disk {name} --from {former[0]} --name {added[0]}");
+        }
+
+        if (planned["password_hash"].IsNull && !prior["password_hash"].IsNull)
+        {
+            warn($"VM '{name}' will lose its password; to keep it, set password_hash or add it to ignore_changes");
+        }
+    }
+
     private static string NameOf(Value state) => state["name"].AsText!;
 
     private static VmSummary Report(VmReceipt receipt, Warn warn)
@@ -172,7 +199,10 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
     {
         foreach ((CreateNetworkRequest network, ChangeNetworkRequest change) in ports.Changes(NetworkSpecs.Read(Client), plannedNetworks))
         {
-            ImmutableArray<string> rules = [.. (network.Publish ?? []).Except(change.Unpublish ?? []), .. change.Publish ?? []];
+            // The rule of a lost VM belongs to the resource of the network, which removes it before this VM is applied.
+            ILookup<string?, NicInfo> nics = Client.ListNics().Value.ToLookup(nic => (string?)nic.Name, StringComparer.Ordinal);
+            IEnumerable<string> kept = (network.Publish ?? []).Except(change.Unpublish ?? []).Where(rule => nics.Contains(PortRule.TargetOf(rule)));
+            ImmutableArray<string> rules = [.. kept, .. change.Publish ?? []];
             _ = Client.CreateNetwork(network with { Publish = rules }, update: true, dryRun: true);
         }
     }

@@ -20,7 +20,9 @@ public sealed class ResourceTests(ITestOutputHelper output)
     public Task Every_resource_is_created_changed_imported_and_destroyed() => Workspace.RunAsync(output, async (cluster, tofu) =>
     {
         await tofu.ConfigureAsync(Everything(cluster, isChanged: false));
-        Assert.DoesNotContain(Hash, await tofu.ApplyAsync(), StringComparison.Ordinal);
+        string applied = await tofu.ApplyAsync();
+        Assert.DoesNotContain(Hash, applied, StringComparison.Ordinal);
+        Assert.Contains("backup schedule 'nightly' cannot work on node", applied, StringComparison.Ordinal);
         await tofu.AssertNoChangesAsync();
         VmDetail before = await cluster.C.VmAsync("db");
         Assert.Equal((cluster.A.Name, "8080:db:80/tcp", Hash), (before.Summary.Node, Assert.Single(before.Published!.Value).Rule, before.Spec!.PasswordHash));
@@ -97,6 +99,40 @@ public sealed class ResourceTests(ITestOutputHelper output)
               disks              = [{ image = "{{from}}" }]
               nics               = [{ network = "{{ProtectedCluster.Network}}" }]
               user_data          = "\n#cloud-config\r\nhostname: app\r\n"
+            }
+            """;
+    });
+
+    [SkippableFact]
+    public Task No_other_workspace_adopts_a_VM_and_the_plan_warns_of_an_empty_disk() => Workspace.RunAsync(output, async (cluster, tofu) =>
+    {
+        await tofu.ConfigureAsync(Vm(memory: "160"));
+        await tofu.AssertRefusedAsync("add a unit");
+        await tofu.ConfigureAsync(Vm(memory: "160M"));
+        await tofu.ApplyAsync();
+
+        await tofu.RunAsync("workspace", "new", "staging");
+        await tofu.AssertRefusedAsync("VM 'app' exists already");
+        await tofu.RunAsync("workspace", "select", "default");
+
+        (await cluster.C.KctlAsync("detach", "disk", "app", "data")).OrThrow();
+        string advice = (await tofu.RunAsync("plan")).Split("attach it first: kctl ")[1].Split('\n')[0];
+        (await cluster.C.KctlAsync(advice.Split(' '))).OrThrow();
+        await tofu.AssertNoChangesAsync();
+
+        (await cluster.C.KctlAsync("set", "disk", "app", "data", "--size", "2G")).OrThrow();
+        await tofu.AssertRefusedAsync("shrink");
+        await tofu.ApplyAsync("-destroy", "-refresh=false");
+        Assert.Empty(await cluster.C.VmsAsync());
+
+        string Vm(string memory) => $$"""
+            resource "kcore_vm" "app" {
+              name          = "app"
+              target_node   = "{{cluster.C.Name}}"
+              desired_state = "stopped"
+              memory_bytes  = "{{memory}}"
+              disks         = [{ image = "{{cluster.Image}}" }, { name = "data", size_bytes = "1G" }]
+              nics          = [{ network = "{{ProtectedCluster.Network}}" }]
             }
             """;
     });
