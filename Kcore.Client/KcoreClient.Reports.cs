@@ -49,6 +49,8 @@ public sealed partial class KcoreClient
 
     public Reply<TaskReport> ListTasks() => Get(Routes.Tasks, Json.TaskReport);
 
+    public Reply<TransferReport> ListTransfers() => Get(Routes.OpenTransfers, Json.TransferReport);
+
     public void FollowTask(string id, Action<Reply<VmProgress>> onLine) =>
         Connection.Lines(HttpMethod.Get, Paths.Task(id), null, Timeout.InfiniteTimeSpan, line => onLine(ProgressOf(line)));
 

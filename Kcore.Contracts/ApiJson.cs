@@ -89,6 +89,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(CreateAlertRequest))]
 [JsonSerializable(typeof(ImmutableArray<AlertSummary>))]
 [JsonSerializable(typeof(TaskReport))]
+[JsonSerializable(typeof(TransferReport))]
 [JsonSerializable(typeof(UsageReport))]
 [JsonSerializable(typeof(UsageSeries))]
 [JsonSerializable(typeof(PullImageRequest))]

@@ -140,6 +140,7 @@ public static class Routes
 
     /// <summary>Long work of the daemons.</summary>
     public const string Tasks = "/v1/tasks";
+    public const string OpenTransfers = "/v1/transfers";
 
     public const string Images = "/v1/images";
 

@@ -30,3 +30,12 @@ public sealed record TaskInfo(string Id, string Kind, string Subject, string Tex
 /// <param name="Tasks">The oldest one comes first.</param>
 /// <param name="Missing">The nodes that did not answer, each with the reason.</param>
 public sealed record TaskReport(ImmutableArray<TaskInfo> Tasks, ImmutableArray<string> Missing);
+
+/// <summary>A client reads or writes the disks of a VM, as for a backup, a restore, an import or an export.</summary>
+/// <param name="Direction"><c>read</c> or <c>write</c>.</param>
+/// <param name="Node">The node that serves or forwards the connection.</param>
+public sealed record DiskTransfer(string Vm, string Direction, string Node, DateTimeOffset StartedAt);
+
+/// <param name="Transfers">The oldest one comes first.</param>
+/// <param name="Missing">The nodes that did not answer, each with the reason. A node with an earlier build is left out.</param>
+public sealed record TransferReport(ImmutableArray<DiskTransfer> Transfers, ImmutableArray<string> Missing);

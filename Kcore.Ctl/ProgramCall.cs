@@ -45,6 +45,8 @@ internal sealed record ProgramCall(string Program, ImmutableArray<string> Argume
             throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"{call.Program} could not be started: {e.Message}", [], null));
         }
 
+        // A program may answer before it has read all its input.
+        Task output = call.Output is null ? Task.CompletedTask : process.StandardOutput.BaseStream.CopyToAsync(call.Output);
         try
         {
             if (call.Input is not null)
@@ -58,11 +60,7 @@ internal sealed record ProgramCall(string Program, ImmutableArray<string> Argume
             // The program ended early. Its exit code tells why.
         }
 
-        if (call.Output is not null)
-        {
-            process.StandardOutput.BaseStream.CopyTo(call.Output);
-        }
-
+        output.GetAwaiter().GetResult();
         process.WaitForExit();
         return process.ExitCode;
     }

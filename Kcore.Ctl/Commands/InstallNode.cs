@@ -31,7 +31,11 @@ internal static class InstallNode
                 + "--witness=false makes it an ordinary node",
         };
         var ssh = new Option<string?>("--ssh") { Description = "install another host, as root, and let it join the cluster of this one", HelpName = "ROOT@HOST" };
-        var package = new Option<string?>("--package") { Description = "with --ssh: the .deb file to install (default: kcore from the apt sources of that host)", HelpName = "FILE" };
+        var package = new Option<string?>("--package")
+        {
+            Description = "with --ssh: the .deb file to install (default: the version of the cluster, from the apt repository of this host)",
+            HelpName = "FILE",
+        };
         var command = new CommandWithExamples(
             "install",
             "Add this host, or another one by ssh, to a cluster.",
@@ -162,15 +166,17 @@ internal static class InstallNode
         string token = session.Client.GetJoinToken().Value.Token;
         string? hosts = settings.Hosts ?? status.Members.OrEmpty().FirstOrDefault(m => m.Id == status.NodeId)?.Address;
 
-        bool isWitness = settings.IsWitness == true;
+        // A witness does not get the recommended programs for VMs and tunnels.
+        string[] aptOptions = settings.IsWitness == true ? ["--no-install-recommends"] : [];
+        var shell = new HostShell(around, target, target);
         if (package is not null)
         {
             using Stream file = DebianPackage.Open(package);
-            Run(around, "ssh", ["--", target, $"sh -c '{DebianPackage.InstallFromInput(isWitness)}'"], file);
+            shell.Do("the installation", ["install", .. aptOptions], file);
         }
         else
         {
-            Run(around, "ssh", ["--", target, $"sh -c 'command -v kctl >/dev/null || ({DebianPackage.Install(isWitness)} kcore) </dev/null >&2'"]);
+            Subscribe(session, shell, aptOptions);
         }
 
         // The token is a secret, so it must not appear in the process list.
@@ -179,6 +185,26 @@ internal static class InstallNode
             + (session.IsText ? "" : $" -o {session.Format.ToString().ToLowerInvariant()}");
         Run(around, "ssh", ["--", target, $"kctl node install --token -{options}"], new MemoryStream(Encoding.ASCII.GetBytes(token + "\n")));
         return ExitCode.Done;
+    }
+
+    /// <summary>Gives a host the apt repository of this one, and the highest version of the cluster, because a lower one may not be admitted.</summary>
+    private static void Subscribe(Session session, HostShell shell, string[] aptOptions)
+    {
+        string version = session.Client.Nodes().Select(n => n.Version).Max(DebianVersion.Order) ?? session.Client.GetVersion().Value.Version;
+        using var repository = new MemoryStream();
+        HostShell.Local(session.Surroundings).Do("reading the apt source", ["repository"], output: repository);
+        repository.Position = 0;
+        int code = shell.Run(["subscribe", version, .. aptOptions], repository);
+        if (code is not (0 or HostShell.Disconnected))
+        {
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"apt on {shell.Subject} cannot install version {version}, which the cluster runs; its output is above",
+                [.. repository.Length > 0 ? [] : (string[])["this host has no apt repository of Kcore to pass on"], "--package installs a file instead"],
+                "kctl help node install"));
+        }
+
+        shell.Check("the installation", code);
     }
 
     /// <summary>Waits until the status of the local node meets a condition, and returns it.</summary>

@@ -1,132 +1,101 @@
 using System.Collections.Immutable;
 using System.CommandLine;
-using System.Text.Json.Nodes;
 using Kcore.Client;
-using Kcore.Contracts;
 using Kcore.Ctl.Output;
 using Kcore.Ctl.Upgrades;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary><c>kctl cluster upgrade</c>: inspects all hosts, checks the plan, and then performs or prints it.</summary>
+/// <summary>The command <c>kctl cluster upgrade</c>.</summary>
 internal static class UpgradeCluster
 {
     public static Command Build(Func<ParseResult, Session> open)
     {
-        var package = new Option<string[]>("--package") { Description = "the .deb file to install; once for each architecture", HelpName = "FILE" };
+        var package = new Option<string[]>("--package")
+        {
+            Description = "the .deb file to install, once for each architecture (default: the newest version of the apt repository)",
+            HelpName = "FILE",
+        };
+        var to = new Option<string?>("--to") { Description = "this version of the apt repository, which may be an older one", HelpName = "VERSION" };
         var reboot = new Option<bool>("--reboot") { Description = "afterwards, move the VMs off each host, reboot it, and move them back" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "only check the hosts and print the steps" };
-        var timeout = new Option<string?>("--timeout") { Description = "timeout of each wait for a host or a replica (default 30m)", HelpName = "DURATION" };
+        var flags = new RollingOptions();
         var command = new CommandWithExamples(
             "upgrade",
-            "Install a package on all hosts, one after the other, by ssh as root. It stops at the first problem, and continues if you repeat it.",
-            "kctl cluster upgrade --package out/kcore.deb",
-            "kctl cluster upgrade --package out/kcore.deb --reboot --dry-run") { package, reboot, dryRun, timeout };
+            "Install a version on all hosts, one after the other, by ssh as root. A host on which it does not start goes back to its previous package. "
+                + "The command stops at the first problem, and continues if you repeat it.",
+            "kctl cluster upgrade",
+            "kctl cluster upgrade --package out/kcore.deb --reboot --dry-run") { package, to, reboot, flags.RestartVms, flags.DryRun, flags.Timeout };
         return command.Does(open, (parsed, session) =>
         {
-            Surroundings around = session.Surroundings;
-            TimeSpan patience = Durations.Parse(parsed.GetValue(timeout) ?? "30m");
-            string[] files = parsed.GetValue(package) is [_, ..] given ? given : throw CommandFailure.Invalid("--package is required", parsed.Example());
-            string servingNode = session.Client.GetStatus().Value.NodeId;
-            ImmutableArray<DebianPackage> packages = [.. files.Select(file => DebianPackage.Read(UserFiles.Expand(session, file), around))];
-            var shell = new HostShell(around, string.IsNullOrEmpty(around.Variable(RemoteHost.Variable)) ? servingNode : null);
-            ImmutableArray<UpgradeHost> hosts = [.. session.Client.Nodes().Select(node => Inspect(shell, node))];
-            UpgradePlan plan = UpgradePlan.Of(hosts, packages, servingNode, parsed.GetValue(reboot));
-            CheckMoves(session.Client, hosts, plan);
-            if (!parsed.GetValue(dryRun))
-            {
-                using var run = new UpgradeRun(ForProgress(session), shell, plan, servingNode, patience);
-                Perform(run);
-            }
-
-            Print(session, plan, parsed.GetValue(dryRun));
+            RollingSettings settings = flags.Read(parsed);
+            ImmutableArray<string> files = [.. (parsed.GetValue(package) ?? []).Select(file => UserFiles.Expand(session, file))];
+            string? version = GivenText.Of(parsed.GetValue(to))?.TrimStart('v');
+            return !files.IsEmpty && version is not null ? throw CommandFailure.Invalid("--package and --to exclude each other", "kctl help cluster upgrade")
+                : settings.RestartsVms && !parsed.GetValue(reboot)
+                    ? throw CommandFailure.Invalid("--restart-vms needs --reboot", "kctl help cluster upgrade", "an upgrade alone interrupts no VM")
+                    : Run(session, settings, files, version, parsed.GetValue(reboot));
         });
     }
 
-    private static UpgradeHost Inspect(HostShell shell, NodeSummary node)
+    private static ExitCode Run(Session session, RollingSettings settings, ImmutableArray<string> files, string? version, bool reboots)
     {
-        if (node.Status != "alive")
+        if (!files.IsEmpty && BrokenOwnHost(session) is { } facts && !Repair(session, settings, facts, Read(session, files)))
         {
-            throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition,
-                $"node {node.Name} is {node.Status}, and an upgrade needs all nodes",
-                [$"if it will not return: kctl node remove {node.Name}"],
-                $"kctl wait node {node.Name} --timeout 10m"));
+            return ExitCode.Done;
         }
 
-        return shell.Inspect(node) ?? throw new CommandFailure(shell.IsLocal(node)
-            ? new Problem(ErrorCode.PermissionDenied, $"this command must run as root on node {node.Name}, or with KCORE_HOST", [], null)
-            : new Problem(ErrorCode.FailedPrecondition, $"ssh does not reach node {node.Name} as root", [], $"ssh root@{node.Address} kctl status"));
-    }
-
-    private static void CheckMoves(KcoreClient client, ImmutableArray<UpgradeHost> hosts, UpgradePlan plan)
-    {
-        UpgradeHost[] drained = [.. plan.Steps.Where(s => s.Action == UpgradeAction.Drain).Select(s => s.Host)];
-        if (drained.Length == 0)
+        using var change = new RollingChange(session, settings);
+        using var repository = new AptRepository(session.Surroundings);
+        if (version is not null && !DebianVersion.IsValid(version))
         {
-            return;
+            throw CommandFailure.Invalid($"--to {version} is not a version", "kctl get nodes -o wide");
         }
 
-        ImmutableArray<NodeUsage> usage = client.Usage().Nodes.OrEmpty();
-        NodeOffer OfferOf(UpgradeHost host) => new(
-            host,
-            usage.Where(u => u.Node == host.Name).Sum(NodeCapacity.FreeOf),
-            [.. client.GetNode(host.Node.Id).Value.Networks.OrEmpty().Select(n => n.Network)])
-        {
-            Capacity = usage.Where(u => u.Node == host.Name).Sum(NodeCapacity.Of),
-        };
-        var forecast = new DrainForecast(
-            [.. hosts.Select(OfferOf)], [.. client.Vms().Where(DrainForecast.IsActive).Select(client.DetailOf)], client.NatNetworks());
-        if (drained.SelectMany(forecast.ObstaclesOn).ToArray() is [_, ..] obstacles)
-        {
-            throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition,
-                "not all running VMs can move, so nothing was changed",
-                [.. obstacles, "stop these VMs, or upgrade without --reboot"],
-                "kctl get vms -o wide"));
-        }
+        ImmutableArray<DebianPackage> given = Read(session, files);
+        ImmutableArray<UpgradeHost> hosts = change.Inspect();
+        ImmutableArray<DebianPackage> packages = given.IsEmpty ? repository.Download(change.Hosts, hosts, version) : given;
+        var plan = UpgradePlan.OfUpgrade(hosts, packages, change.ServingNode, reboots);
+        string paths = string.Join(" --package ", files.Select(ShellWord.Of));
+        return change.Perform(plan, hosts, obstacles => files.IsEmpty
+            ? obstacles with { Next = $"kctl cluster upgrade --to {plan.Version} --reboot --restart-vms" }
+            : obstacles with { Next = $"kctl cluster upgrade --package {paths} --reboot --restart-vms" });
     }
 
-    /// <summary>Returns a session that prints text, but not into a document that a script reads.</summary>
-    private static Session ForProgress(Session session)
-    {
-        TextWriter aside = LongRequest.ShowsProgress(session) ? session.Surroundings.Error : TextWriter.Null;
-        return session.IsText ? session
-            : session with { Format = OutputFormat.Table, Surroundings = session.Surroundings with { Out = aside, Error = aside } };
-    }
+    private static ImmutableArray<DebianPackage> Read(Session session, ImmutableArray<string> files) =>
+        [.. files.Select(file => DebianPackage.Read(file, session.Surroundings))];
 
-    private static void Perform(UpgradeRun run)
+    /// <returns>The facts of the host of kctl if it has the package but no daemon. Null otherwise.</returns>
+    private static HostAnswer? BrokenOwnHost(Session session)
     {
-        const string Repeat = "the upgrade continues from here if you repeat the command";
+        Surroundings around = session.Surroundings;
         try
         {
-            run.Perform();
+            _ = session.Client.GetVersion();
+            return null;
         }
-        catch (ProblemException failure)
+        catch (ProblemException failure) when (failure.Kind == FailureKind.Unreachable
+            && RollingChange.IsOnNode(around) && Directory.Exists(Path.Combine(around.Etc, "kcore")))
         {
-            throw new CommandFailure(failure.Problem with { Details = [.. failure.Problem.Details, Repeat] }, failure.ExitCode);
-        }
-        catch (OperationCanceledException)
-        {
-            throw new CommandFailure(new Problem(ErrorCode.Unavailable, "interrupted", [Repeat], "kctl get nodes -o wide"), ExitCode.Interrupted);
+            return HostShell.Local(around).Ask(["facts"]) is { } facts && facts["node"] is null ? facts : null;
         }
     }
 
-    private static void Print(Session session, UpgradePlan plan, bool isDryRun)
+    /// <summary>Installs the package on the host of kctl, whose daemon is needed to learn of the other hosts.</summary>
+    /// <returns>False for a dry run.</returns>
+    private static bool Repair(Session session, RollingSettings settings, HostAnswer facts, ImmutableArray<DebianPackage> packages)
     {
-        if (session.Format is OutputFormat.Json or OutputFormat.Yaml)
+        HostShell shell = HostShell.Local(session.Surroundings);
+        DebianPackage package = UpgradePlan.PackageFor(facts["architecture"] ?? "", shell.Subject, packages);
+        package.CheckCanReplace(shell.Subject, facts["version"] ?? "0", facts.Number("level") ?? 0);
+        string step = Printable.Of($"install {package.Version} on this host, where kcored does not run, and then check the other hosts");
+        session.Surroundings.Error.WriteLine(settings.IsDryRun ? $"would {step}" : $"first step: {step}");
+        if (!settings.IsDryRun)
         {
-            JsonNode[] steps = [.. plan.Steps.Select(s => new JsonObject { ["action"] = s.Action.ToString().ToLowerInvariant(), ["node"] = s.Host.Name })];
-            session.PrintDocument(new JsonObject { ["version"] = plan.Version, ["dryRun"] = isDryRun, ["steps"] = new JsonArray(steps) });
-            return;
+            var installation = new Installation(shell, new UpgradeWait(session.Surroundings, settings.Timeout), _ => null);
+            installation.Install(package, previous: null, withRecommended: false);
         }
 
-        IEnumerable<string> lines = !session.IsText ? plan.Steps.Select(s => s.Host.Name).Distinct(StringComparer.Ordinal)
-            : isDryRun && !plan.Steps.IsEmpty ? plan.Steps.Select(s => $"would {plan.TextOf(s)}")
-            : [$"all nodes run version {plan.Version}"];
-        foreach (string line in lines)
-        {
-            session.Out.WriteLine(Printable.Of(line));
-        }
+        return !settings.IsDryRun;
     }
 }

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Output;
@@ -5,78 +6,175 @@ using Kcore.Ctl.Upgrades;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>Performs the steps of an upgrade, and waits for the cluster between them.</summary>
+/// <summary>Performs the steps of a plan, and waits for the cluster between them.</summary>
 /// <param name="servingNode">The id of the node that answers <paramref name="session"/>.</param>
-/// <param name="patience">The limit of each wait.</param>
-internal sealed class UpgradeRun(Session session, HostShell shell, UpgradePlan plan, string servingNode, TimeSpan patience) : IDisposable
+/// <param name="offerRestart">Adds the command that also restarts VMs to a problem.</param>
+internal sealed class UpgradeRun(
+    Session session, ClusterHosts hosts, UpgradePlan plan, string servingNode, RollingSettings settings, Func<Problem, Problem> offerRestart) : IDisposable
 {
-    /// <summary>While a node is below this feature level, the newer nodes make no copies (docs/guide/upgrade.md).</summary>
-    private const int LabelledCopiesLevel = 13;
+    private const string RestartHint = "--restart-vms lets the reboot of their host shut these VMs down and start them again";
 
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private readonly UpgradeWait _wait = new(session.Surroundings, settings.Timeout);
 
     private Session _session = session;
     private RemoteHost? _tunnel;
 
+    /// <summary>The VMs that the last drain has left running on its node.</summary>
+    private ImmutableArray<string> _staying = [];
+
+    /// <summary>The running VMs that cannot migrate. Null until the daemons were asked.</summary>
+    public ImmutableArray<PinnedVm>? Pinned { get; private set; } = plan.HostsOf(UpgradeAction.Drain).Any() ? null : [];
+
     private KcoreClient Client => _session.Client;
 
-    /// <exception cref="ProblemException">A step or a wait has failed, or the host of kctl reboots.</exception>
-    public void Perform()
+    /// <summary>Checks the migrations before any change, if the installations and the end of a maintenance mode cannot change the answers.</summary>
+    /// <exception cref="ProblemException">A VM cannot migrate, and may not be restarted.</exception>
+    public void CheckMigrationsEarly(ImmutableArray<UpgradeHost> all)
     {
-        foreach ((int index, UpgradeStep step) in plan.Steps.Index())
+        if (Pinned is null && all.All(h => h.IsWorking && !h.NeedsRefill) && all.DistinctBy(h => h.Node.FeatureLevel).Count() == 1
+            && MigrationCheck.IsPossible(all.Select(h => h.Node)))
         {
-            // A node that an earlier run has left drained may be the only place for a copy.
-            bool needsCopies = step.Action is UpgradeAction.Install or UpgradeAction.Drain
-                && !plan.Steps.Skip(index).Any(s => s is { Action: UpgradeAction.Refill, Host.NeedsRefill: true });
-            Await(() => ClusterObstacle() ?? (needsCopies ? MissingCopy() : null));
-            Say($"step {index + 1} of {plan.Steps.Length}: {plan.TextOf(step)}");
-            Action<UpgradeHost> perform = step.Action switch
-            {
-                UpgradeAction.Install => Install,
-                UpgradeAction.Drain => Drain,
-                UpgradeAction.Reboot => Reboot,
-                _ => Refill,
-            };
-            perform(step.Host);
+            Pinned = PinnedFrom(step: 0);
+            RefusePinned("nothing was changed");
+        }
+    }
+
+    /// <returns>The host of kctl if only its reboot remains. Null if all steps are done.</returns>
+    /// <exception cref="ProblemException">A step or a wait has failed.</exception>
+    public UpgradeHost? Perform(ImmutableArray<UpgradeHost> all, UpgradeLock exclusion)
+    {
+        foreach (UpgradeHost host in plan.Marked)
+        {
+            hosts.Store(host.Node, host.Mark!);
         }
 
-        Await(() => ClusterObstacle() ?? MissingCopy());
+        foreach ((int index, (UpgradeAction action, UpgradeHost host)) in plan.Steps.Index())
+        {
+            if (action != UpgradeAction.Install || host.IsWorking)
+            {
+                Prepare(index, [.. all.Where(h => h.HasJob || h.Node.Id == host.Node.Id)]);
+            }
+
+            exclusion.Take();
+            Say($"step {index + 1} of {plan.Steps.Length}: {plan.TextOf(plan.Steps[index])}");
+            switch (action)
+            {
+                case UpgradeAction.Install:
+                    Install(host);
+                    break;
+                case UpgradeAction.Drain:
+                    Drain(host);
+                    break;
+                case UpgradeAction.Reboot when hosts.IsLocal(host.Node):
+                    return host;
+                case UpgradeAction.Reboot:
+                    Reboot(host);
+                    break;
+                default:
+                    Refill(host);
+                    break;
+            }
+        }
+
+        _wait.Until(() => Client.MissingNode() ?? Client.MissingVoter() ?? Client.MissingReplica());
+        return null;
     }
 
     public void Dispose() => _tunnel?.Dispose();
 
+    /// <summary>Waits until a step harms no replica and no running work.</summary>
+    /// <param name="suspects">The hosts to search for a kctl that transfers disks. Between two VMs, and in earlier builds, no daemon reports it.</param>
+    private void Prepare(int step, ImmutableArray<UpgradeHost> suspects)
+    {
+        (UpgradeAction action, UpgradeHost host) = plan.Steps[step];
+        bool isComplete = !plan.IsLeftDrainedAt(step);
+        _wait.Until(() => Client.MissingNode() ?? Client.MissingVoter()
+            ?? (isComplete && action is UpgradeAction.Install or UpgradeAction.Drain ? Client.MissingReplica() : null)
+            ?? (action == UpgradeAction.Reboot && ActiveVmsOn(host).Except(_staying).FirstOrDefault() is { } vm
+                ? $"VM '{vm}' is still on node {host.Name}"
+                : null)
+            ?? Client.RunningTask() ?? Client.RunningTransfer()
+            ?? suspects.Select(h => hosts.ShellOf(h.Node).Ask(["jobs"])?["job"] is { } job ? $"{job} is running on node {h.Name}" : null)
+                .FirstOrDefault(job => job is not null));
+        if (Pinned is null && isComplete && action == UpgradeAction.Drain && MigrationCheck.IsPossible(Client.Nodes()))
+        {
+            _wait.Until(() =>
+            {
+                Pinned = PinnedFrom(step);
+                return null;
+            });
+            RefusePinned("no further host was rebooted");
+        }
+    }
+
+    private ImmutableArray<PinnedVm> PinnedFrom(int step) =>
+        new MigrationCheck(Client).PinnedOn(plan.Steps.Skip(step).Where(s => s.Action == UpgradeAction.Drain).Select(s => s.Host.Name));
+
+    private void RefusePinned(string outcome)
+    {
+        if (!settings.RestartsVms && Pinned is { IsEmpty: false } pinned)
+        {
+            throw new CommandFailure(offerRestart(new Problem(
+                ErrorCode.FailedPrecondition, $"not all running VMs can migrate, so {outcome}", [.. pinned.Select(vm => vm.Reason), RestartHint], null)));
+        }
+    }
+
     private void Install(UpgradeHost host)
     {
-        shell.Install(host.Node, plan.PackageOf(host));
-        Await(() => Client.Nodes().Any(n => n.Id == host.Node.Id && n.Version == plan.Version) ? null : $"node {host.Name} does not run {plan.Version}");
+        var installation = new Installation(
+            hosts.ShellOf(host.Node),
+            _wait,
+            version => Client.Nodes().Any(n => n.Id == host.Node.Id && n.Status == "alive" && n.Version == version) ? null
+                : $"the cluster does not list node {host.Name} with version {version}");
+        if (host.IsWorking && host.Installed == host.Node.Version)
+        {
+            installation.KeepInstalled();
+        }
+
+        installation.Install(plan.Packages.First(p => p.Architecture == host.Architecture), host.Node.Version, withRecommended: host.Node.Witness != true);
     }
 
     private void Drain(UpgradeHost host)
     {
-        shell.Store(host.Node, new RebootMark(plan.Version, host.BootId, NeedsRefill: !host.StaysDrained));
+        hosts.Store(host.Node, host.Mark! with { NeedsRefill = !host.StaysDrained });
         try
         {
             DrainNode.Run(_session, host.Node.Id, new DrainRequest { Move = true });
         }
-        catch (ProblemException failure) when (failure.ExitCode == ExitCode.Partial && ActiveVmOn(host) is null)
+        catch (ProblemException failure) when (failure.ExitCode == ExitCode.Partial)
         {
-            Say($"node {host.Name} keeps VMs that are off and cannot move");
+            _staying = ActiveVmsOn(host);
+            if (!_staying.IsEmpty && !settings.RestartsVms)
+            {
+                // In maintenance mode, the node would hold no replicas until somebody repeats the command.
+                if (!host.StaysDrained)
+                {
+                    _staying = [];
+                    Refill(host);
+                }
+
+                throw new CommandFailure(
+                    offerRestart(new Problem(
+                        ErrorCode.FailedPrecondition,
+                        $"not all VMs could leave node {host.Name}, so it was not rebooted",
+                        [.. failure.Problem.Details, RestartHint],
+                        null)),
+                    ExitCode.Partial);
+            }
+
+            Pinned = [.. (Pinned ?? []).Where(vm => vm.Node != host.Name), .. _staying.Select(vm => new PinnedVm(vm, host.Name, failure.Message))];
+            Say(_staying.IsEmpty
+                ? $"node {host.Name} keeps VMs that are off and cannot move"
+                : $"the reboot of node {host.Name} restarts the VMs that cannot migrate: {string.Join(", ", _staying)}");
         }
     }
 
     private void Reboot(UpgradeHost host)
     {
-        Await(() => ActiveVmOn(host) is { } vm ? $"VM '{vm.Name}' is still on node {host.Name}" : null);
-        if (shell.IsLocal(host.Node))
-        {
-            // The shutdown may end kctl before it prints the error.
-            Say("this host reboots now: repeat the command when it is back");
-            shell.Reboot(host.Node);
-            throw new CommandFailure(new Problem(ErrorCode.Unavailable, $"kctl runs on node {host.Name}, which reboots", [], null), ExitCode.Partial);
-        }
-
-        shell.Reboot(host.Node);
-        Await(() => shell.Inspect(host.Node, isQuiet: true) is { } now && now.BootId != host.BootId ? null : $"node {host.Name} is not back from its reboot");
+        hosts.Reboot(host.Node);
+        _wait.Until(() => hosts.TryInspect(host.Node, isQuiet: true) is not { } now || now.BootId == host.BootId
+            ? $"node {host.Name} is not back from its reboot"
+            : now.HasDaemon ? null : $"kcored does not run on node {host.Name}");
         if (host.Node.Id == servingNode)
         {
             // The reboot has ended the connection of KCORE_HOST.
@@ -85,64 +183,25 @@ internal sealed class UpgradeRun(Session session, HostShell shell, UpgradePlan p
         }
 
         // After a fast reboot, the node is listed as alive before the others can reach it.
-        Await(() => Client.Usage().Nodes.OrEmpty().Any(n => n.Node == host.Name) ? null : $"node {host.Name} does not answer");
+        _wait.Until(() => Client.Usage().Nodes.OrEmpty().Any(n => n.Node == host.Name) ? null : $"node {host.Name} does not answer");
     }
 
     private void Refill(UpgradeHost host)
     {
         DrainNode.Run(_session, host.Node.Id, new DrainRequest { Undo = true, Move = true });
-        shell.Store(host.Node, new RebootMark(plan.Version, host.NeedsReboot(plan.Version) ? host.BootId : host.Mark!.BootId, NeedsRefill: false));
+        hosts.Store(host.Node, host.Mark! with { NeedsRefill = false });
+
+        // Asks the node itself, because the list may still show the state from before the reboot.
+        _wait.Until(() => Client.Vms().Where(v => v.Node == host.Name && _staying.Contains(v.Name)).Select(v => Client.DetailOf(v))
+            .Where(v => v.DesiredState == "running" && v.Summary.State != "Running")
+            .Select(v => $"VM '{v.Summary.Name}' does not run again: {v.Summary.Reason ?? v.Summary.State}")
+            .FirstOrDefault());
+        _staying = [];
     }
 
-    private VmSummary? ActiveVmOn(UpgradeHost host) => Client.Vms().FirstOrDefault(v => v.Node == host.Name && DrainForecast.IsActive(v));
-
-    private string? ClusterObstacle() => UpgradePlan.ObstacleOf(Client.Nodes(), Client.GetCluster().Value);
-
-    private string? MissingCopy() => Client.Nodes().Any(n => n.FeatureLevel < LabelledCopiesLevel) ? null : Client.Vms()
-        .Where(v => v.Protected is not null)
-        .Select(Client.DetailOf)
-        .Where(v => v.Copy is { IsComplete: false })
-        .Select(v => $"VM '{v.Summary.Name}' is not protected: {v.Copy!.Reason ?? "its replica is being made"}")
-        .FirstOrDefault();
-
-    /// <param name="look">Returns what is missing, or null.</param>
-    private void Await(Func<string?> look)
-    {
-        Surroundings around = _session.Surroundings;
-        long start = around.Time.GetTimestamp();
-        string? shown = null;
-        while (ObstacleOf(look) is { } obstacle)
-        {
-            around.Interrupted.ThrowIfCancellationRequested();
-            if (around.Time.GetElapsedTime(start) >= patience)
-            {
-                throw new CommandFailure(
-                    new Problem(ErrorCode.Unavailable, $"after {patience.TotalSeconds:0} s, {obstacle}", ["--timeout sets this limit"], "kctl status"),
-                    ExitCode.TimedOut);
-            }
-
-            if (obstacle != shown)
-            {
-                around.Error.WriteLine(Printable.Of($"waiting: {obstacle}"));
-                shown = obstacle;
-            }
-
-            around.Pause(Interval);
-        }
-    }
-
-    private static string? ObstacleOf(Func<string?> look)
-    {
-        try
-        {
-            return look();
-        }
-        catch (ProblemException failure) when (failure.ExitCode != ExitCode.PermissionDenied)
-        {
-            // A daemon restarts, or a VM has just moved.
-            return failure.Message;
-        }
-    }
+    /// <summary>Returns the names of the VMs that a reboot of the host would interrupt.</summary>
+    private ImmutableArray<string> ActiveVmsOn(UpgradeHost host) =>
+        [.. Client.Vms().Where(v => v.Node == host.Name && v.State is not ("Stopped" or "Failed")).Select(v => v.Name)];
 
     private void Say(string text)
     {

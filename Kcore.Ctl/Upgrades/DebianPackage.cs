@@ -1,20 +1,21 @@
-using System.Text;
 using Kcore.Client;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Upgrades;
 
-/// <summary>A .deb file of Kcore on this machine, and the shell commands that install one.</summary>
+/// <summary>A .deb file of Kcore on this machine.</summary>
 /// <param name="Architecture">As dpkg names it, such as <c>amd64</c>.</param>
-internal sealed record DebianPackage(string Path, string Version, string Architecture)
+/// <param name="Programs">A digest of kctl and kcored.</param>
+/// <param name="FeatureLevel">Null for the builds before version 0.2.0.</param>
+internal sealed record DebianPackage(string Path, string Version, string Architecture, string? Programs, int? FeatureLevel)
 {
     /// <exception cref="ProblemException">The file is not a package of Kcore.</exception>
     public static DebianPackage Read(string path, Surroundings around)
     {
         Open(path).Dispose();
-        using var fields = new MemoryStream();
-        var call = new ProgramCall("dpkg-deb", ["--show", "--showformat=${Package} ${Version} ${Architecture}", "--", path], Stream.Null) { Output = fields };
-        return around.Run(call) == 0 && Encoding.UTF8.GetString(fields.ToArray()).Split(' ') is ["kcore", var version, var architecture]
-            ? new DebianPackage(path, version, architecture)
+        return HostShell.Local(around).Ask(["package", path]) is { } fields
+            && (fields["name"], fields["version"], fields["architecture"]) is ("kcore", { } version, { } architecture)
+            ? new DebianPackage(path, version, architecture, fields["programs"], fields.Number("level"))
             : throw CommandFailure.Invalid($"{path} is not a Debian package of Kcore");
     }
 
@@ -31,17 +32,25 @@ internal sealed record DebianPackage(string Path, string Version, string Archite
         }
     }
 
-    /// <summary>
-    /// Returns shell commands to which the package is appended. A host that was just booted often has no package lists, or is installing updates. So the
-    /// lists are updated, and the commands wait for the locks of apt and dpkg. An edited configuration file of an earlier version stays as it is.
-    /// </summary>
-    /// <param name="isWitness">A witness does not get the recommended programs for VMs and tunnels.</param>
-    public static string Install(bool isWitness) =>
-        """export DEBIAN_FRONTEND=noninteractive; while LC_ALL=C apt-get update 2>&1 | grep -q "get lock"; do sleep 2; done; """
-        + "apt-get install --yes -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold"
-        + (isWitness ? " --no-install-recommends" : "");
-
-    /// <summary>Returns shell commands that install the package on their standard input.</summary>
-    public static string InstallFromInput(bool isWitness) =>
-        $"""f=$(mktemp --suffix=.deb) && cat >"$f" && chmod 644 "$f" && ({Install(isWitness)} "$f") </dev/null >&2; code=$?; rm -f "$f"; exit $code""";
+    /// <summary>Refuses a downgrade unless the package understands all that a host may have stored. Each new format raises the feature level.</summary>
+    /// <param name="subject">The host in messages.</param>
+    /// <param name="version">The version that last ran there.</param>
+    /// <param name="level">The feature level of that version.</param>
+    /// <exception cref="ProblemException">The downgrade is not safe.</exception>
+    public void CheckCanReplace(string subject, string version, int level)
+    {
+        if (FeatureLevel is { } own ? own < level : DebianVersion.IsLower(Version, than: version))
+        {
+            throw new CommandFailure(new Problem(
+                ErrorCode.FailedPrecondition,
+                $"version {Version} is older than version {version} of {subject}, and this downgrade is not safe",
+                [
+                    FeatureLevel is null
+                        ? "the package is an earlier build, which would drop the settings of VMs and nodes that it does not know"
+                        : $"the package has feature level {FeatureLevel}, so it cannot read all that level {level} has stored",
+                    "nothing was changed",
+                ],
+                "kctl get nodes -o wide"));
+        }
+    }
 }

@@ -2,25 +2,62 @@ using Kcore.Contracts;
 
 namespace Kcore.Ctl.Upgrades;
 
-/// <summary>What an upgrade stores on a host before it drains it. A repeated command reads it, also if it runs on another machine.</summary>
+/// <summary>What a rolling reboot stores on each host. A repeated command reads it, also if it runs on another machine.</summary>
 /// <param name="Version">The version for which the host reboots.</param>
 /// <param name="BootId">The boot id before that reboot.</param>
-/// <param name="NeedsRefill">True until the upgrade has ended its drain. False if the user had drained the node.</param>
-internal sealed record RebootMark(string Version, string BootId, bool NeedsRefill);
+/// <param name="NeedsRefill">True from the drain of the command until its end. False if the user had drained the node.</param>
+internal sealed record RebootMark(string Version, string BootId, bool NeedsRefill)
+{
+    public string Text => $"{Version} {BootId} {(NeedsRefill ? "refill" : "keep")}";
+
+    public static RebootMark? Of(string? text) => text?.Split(' ') is [var version, var boot, var drain] ? new(version, boot, drain == "refill") : null;
+}
 
 /// <summary>A node, and what its operating system reports.</summary>
-/// <param name="Installed">The version of its package. Null if the installation is incomplete.</param>
-/// <param name="RequestsReboot">True if another package has created <c>/run/reboot-required</c>.</param>
-internal sealed record UpgradeHost(NodeSummary Node, string Architecture, string? Installed, string BootId, bool RequestsReboot, RebootMark? Mark)
+internal sealed record UpgradeHost(NodeSummary Node, string Architecture, string BootId)
 {
+    /// <summary>The version of its package. Null if the installation is incomplete.</summary>
+    public string? Installed { get; init; }
+
+    /// <inheritdoc cref="DebianPackage.Programs"/>
+    public string? Programs { get; init; }
+
+    /// <summary>True if the daemon answers on its socket.</summary>
+    public bool HasDaemon { get; init; }
+
+    /// <summary>True if another package has created <c>/run/reboot-required</c>.</summary>
+    public bool RequestsReboot { get; init; }
+
+    public bool HasRepository { get; init; }
+
+    /// <summary>True if a kctl transfers disks there.</summary>
+    public bool HasJob { get; init; }
+
+    public RebootMark? Mark { get; init; }
+
     public string Name => Node.Name;
 
-    public bool NeedsRefill => Mark is { NeedsRefill: true };
+    public bool IsWorking => HasDaemon && Node.Status == "alive";
+
+    /// <summary>False also if the user has ended the maintenance mode that an earlier run had begun.</summary>
+    public bool NeedsRefill => Node.Drained && Mark is { NeedsRefill: true };
 
     /// <summary>True if the user has drained the node.</summary>
     public bool StaysDrained => Node.Drained && !NeedsRefill;
 
-    public bool NeedsInstall(string version) => Installed != version || Node.Version != version;
+    /// <summary>True if an earlier run has planned a reboot that has not happened yet.</summary>
+    public bool IsRebootDue => Mark?.BootId == BootId;
 
-    public bool NeedsReboot(string version) => RequestsReboot || Mark is null || Mark.Version != version || Mark.BootId == BootId;
+    public static UpgradeHost Of(NodeSummary node, HostAnswer facts) => new(node, facts["architecture"] ?? "", facts["boot"] ?? "")
+    {
+        Installed = facts["status"] == "installed" ? facts["version"] : null,
+        Programs = facts["programs"],
+        HasDaemon = facts["node"] is not null,
+        RequestsReboot = facts["requestsReboot"] is not null,
+        HasRepository = facts["hasRepository"] is not null,
+        HasJob = facts["job"] is not null,
+        Mark = RebootMark.Of(facts["mark"]),
+    };
+
+    public bool NeedsReboot(string version) => RequestsReboot || Mark?.Version != version || IsRebootDue;
 }

@@ -2,7 +2,8 @@ namespace Kcore.Daemon.Cluster;
 
 /// <summary>
 /// The features that a version of Kcore understands in data written by other nodes, as one number. Every node announces its level in its <c>Node</c>
-/// fact. A release that adds a command of the log, a format of snapshots or a catalog fact increments the level by one:
+/// fact. A release that adds a command of the log, a format of snapshots, a catalog fact or any other stored data increments the level by one.
+/// <c>kctl cluster upgrade</c> relies on this, and allows a downgrade only within a level:
 /// <list type="table">
 /// <item><term>0</term><description>Versions that announce nothing.</description></item>
 /// <item><term>1</term><description>
@@ -40,7 +41,7 @@ namespace Kcore.Daemon.Cluster;
 /// The kinds of images; uploads; the memory that guests report.
 /// </description></item>
 /// <item><term>18</term><description>
-/// The features of CPUs; several NICs of a VM on one network; links that are down; changed hardware; devices of hosts.
+/// The features of CPUs; several NICs of a VM on one network; links that are down; changed hardware; devices of hosts; the list of transfers.
 /// </description></item>
 /// </list>
 /// </summary>

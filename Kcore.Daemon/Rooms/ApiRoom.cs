@@ -161,6 +161,7 @@ internal static class ApiRoom
         .AddSingleton<IApiEndpoints, StatusEndpoints>()
         .AddSingleton<IApiEndpoints, EventEndpoints>()
         .AddSingleton<IApiEndpoints, AlertEndpoints>()
+        .AddSingleton<DiskTransfers>()
         .AddSingleton<IApiEndpoints, TaskEndpoints>()
         .AddSingleton<IApiEndpoints, AccountEndpoints>()
         .AddSingleton<INodeEndpoints, ArrivalEndpoints>()

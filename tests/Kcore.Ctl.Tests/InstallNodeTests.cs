@@ -1,3 +1,4 @@
+using Kcore.Ctl.Tests.Upgrades;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -24,10 +25,7 @@ public sealed class InstallNodeTests : IDisposable
 
         Assert.Equal(["GET /v1/status", "POST /v1/cluster/token"], daemon.Requests);
         Assert.Equal(2, _calls.Count);
-        Assert.StartsWith("ssh -- root@node-b sh -c 'f=$(mktemp", _calls[0], StringComparison.Ordinal);
-        Assert.EndsWith("<the package", _calls[0], StringComparison.Ordinal);
-        Assert.Contains("apt-get update", _calls[0], StringComparison.Ordinal);
-        Assert.Contains("-o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold \"$f\")", _calls[0], StringComparison.Ordinal);
+        Assert.Equal("root@node-b: install<the package", _calls[0]);
         Assert.Equal($"ssh -- root@node-b kctl node install --token - --join 10.0.0.1 --disable-vxlan<{Token}\n", _calls[1]);
     }
 
@@ -59,8 +57,19 @@ public sealed class InstallNodeTests : IDisposable
 
         Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@pi", "--witness"));
 
-        Assert.Contains("--no-install-recommends kcore", _calls[0], StringComparison.Ordinal);
-        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[1]);
+        Assert.EndsWith(" --no-install-recommends<the source and the key", _calls[1], StringComparison.Ordinal);
+        Assert.Equal($"ssh -- root@pi kctl node install --token - --join 10.0.0.1 --witness<{Token}\n", _calls[2]);
+    }
+
+    [Fact]
+    public void Without_a_package_a_host_gets_the_repository_and_the_highest_version_of_the_cluster()
+    {
+        using var daemon = new FakeDaemon(Answer);
+        using Kctl kctl = Start();
+
+        Assert.Equal(ExitCode.Done, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "root@node-c"));
+
+        Assert.Equal([": repository<", "root@node-c: subscribe 0.10.0<the source and the key"], _calls[..2]);
     }
 
     [Fact]
@@ -107,9 +116,9 @@ public sealed class InstallNodeTests : IDisposable
     public void A_failed_program_ends_the_command()
     {
         using var daemon = new FakeDaemon(Answer);
-        using Kctl kctl = new() { OnRun = _ => 255 };
+        using Kctl kctl = new() { OnRun = call => call.Program == "ssh" ? 255 : 0 };
         Assert.Equal(ExitCode.Refused, kctl.Invoke(daemon.Path, "node", "install", "--ssh", "node-b"));
-        Assert.Contains("ssh failed with exit code 255", kctl.Error, StringComparison.Ordinal);
+        Assert.Contains("the installation failed on node-b with exit code 255", kctl.Error, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -147,6 +156,7 @@ public sealed class InstallNodeTests : IDisposable
 
     private static byte[] Answer(string line) => line switch
     {
+        "GET /v1/nodes" => Reply("""[{"name":"node-a","status":"alive","version":"0.9.0"},{"name":"node-b","status":"dead","version":"0.10.0"}]"""),
         "POST /v1/cluster/token" => Reply($$"""{"token":"{{Token}}"}"""),
         "POST /v1/cluster/join" => Reply($$"""{"verb":"joining","kind":"Cluster","name":"c1","node":"node-a"}"""),
         _ => Reply(Samples.Status()),
@@ -158,7 +168,11 @@ public sealed class InstallNodeTests : IDisposable
         OnRun = call =>
         {
             using StreamReader input = new(call.Input!);
-            _calls.Add($"{call.Program} {string.Join(' ', call.Arguments)}<{input.ReadToEnd()}");
+            string line = HostCall.Of(call) is { } host
+                ? $"{host.Destination}: {string.Join(' ', host.Words)}"
+                : $"{call.Program} {string.Join(' ', call.Arguments)}";
+            _calls.Add($"{line}<{input.ReadToEnd()}");
+            call.Output?.Write("the source and the key"u8);
             return 0;
         },
     };

@@ -12,19 +12,20 @@ namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes on which backups, clones and exports read the disks and the <see cref="FirmwareFiles"/> of VMs and of their snapshots.</summary>
 internal sealed class ExportEndpoints(
-    VmRoutes vmRoutes, LocalVms locals, VmSnapshots snapshots, DiskReader reader, VmDirectories directories, TimeProvider time) : IApiEndpoints
+    VmRoutes vmRoutes, LocalVms locals, VmSnapshots snapshots, DiskReader reader, VmDirectories directories, DiskTransfers transfers, TimeProvider time)
+    : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
         Upgrade(Operator, "/v1/vms/{name}/disk?point&since&moment&disks&disk&limit&sums&sumKey", "readDisk", "Serves a disk by the protocol `nbd`.")
-            .Writes(ReadAsync).Through(vmRoutes.OwnerAsync).OnlyWith("point", "since").OnlyWith("sums", "sumKey"),
+            .Writes(ReadAsync).Through(vmRoutes.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("point", "since").OnlyWith("sums", "sumKey"),
         Get<Stream>(Operator, "/v1/vms/{name}/uefi-variables", "getUefiVariables", "Returns the UEFI variables, compressed with gzip.")
             .Writes(call => SendAsync(call, FirmwareOf(call).Variables)).Through(vmRoutes.OwnerAsync),
         Get<Stream>(Operator, "/v1/vms/{name}/tpm", "getTpm", "Returns the state of the TPM, compressed with gzip.")
             .Writes(call => SendAsync(call, FirmwareOf(call).Tpm)).Through(vmRoutes.OwnerAsync),
         Upgrade(Operator, "/v1/vms/{name}/snapshots/{snapshot}/disk?moment&disks&disk&limit&sums&sumKey", "readSnapshotDisk",
             "Serves a disk of a snapshot by the protocol `nbd`.")
-            .Writes(ReadAsync).Through(vmRoutes.OwnerAsync).OnlyWith("sums", "sumKey"),
+            .Writes(ReadAsync).Through(vmRoutes.OwnerAsync).Through(transfers.ReadAsync).OnlyWith("sums", "sumKey"),
         Get<Stream>(Operator, "/v1/vms/{name}/snapshots/{snapshot}/uefi-variables", "getSnapshotUefiVariables", "Returns the UEFI variables of a snapshot.")
             .Writes(call => SendAsync(call, FirmwareOf(call).Variables)).Through(vmRoutes.OwnerAsync),
         Get<Stream>(Operator, "/v1/vms/{name}/snapshots/{snapshot}/tpm", "getSnapshotTpm", "Returns the state of the TPM in a snapshot.")

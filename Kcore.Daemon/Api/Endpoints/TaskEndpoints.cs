@@ -10,8 +10,9 @@ using static Kcore.Daemon.Api.Requests.Declaration;
 
 namespace Kcore.Daemon.Api.Endpoints;
 
-/// <summary>Serves the routes of tasks. The id of a task names the node to which a request is forwarded.</summary>
-internal sealed class TaskEndpoints(TaskBoard tasks, CatalogHub catalog, NodeSurvey survey, TargetNode target, NodeProxy proxy) : IApiEndpoints
+/// <summary>Serves the routes of tasks and other long work. The id of a task names the node to which a request is forwarded.</summary>
+internal sealed class TaskEndpoints(TaskBoard tasks, DiskTransfers transfers, CatalogHub catalog, NodeSurvey survey, TargetNode target, NodeProxy proxy)
+    : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -22,6 +23,9 @@ internal sealed class TaskEndpoints(TaskBoard tasks, CatalogHub catalog, NodeSur
             .Writes(call => call.FollowAsync(tasks.Find(call.Value("id")))).Through(ItsNodeAsync).Shows(Shown.All),
         Delete<TaskInfo>(Operator, "/v1/tasks/{id}", "cancelTask", "Cancels a task, and answers when it has ended.")
             .Answers(CancelAsync).Through(ItsNodeAsync).Shows(Shown.All),
+        Get<TransferReport>(Admin, "/v1/transfers?local!", "listTransfers",
+            "Lists the VMs whose disks a client reads or writes. A backup or a restore that `kctl` makes itself appears here, but is no task.")
+            .Answers(ListTransfersAsync),
     ];
 
     private Task ItsNodeAsync(HttpContext context, RequestDelegate serve)
@@ -55,5 +59,25 @@ internal sealed class TaskEndpoints(TaskBoard tasks, CatalogHub catalog, NodeSur
             call.Token);
         return new TaskReport(
             [.. replies.SelectMany(r => r.Answer?.Tasks ?? []).OrderBy(t => t.StartedAt)], [.. replies.Select(r => r.Failure).OfType<string>()]);
+    }
+
+    private async Task<TransferReport> ListTransfersAsync(ApiCall call)
+    {
+        var own = new TransferReport(transfers.List(), []);
+        if (call.Flag("local"))
+        {
+            return own;
+        }
+
+        CatalogSnapshot now = catalog.Current.Current;
+        ImmutableArray<NodeReply<TransferReport>> replies = await survey.AskAsync(
+            now.Surveyed.Where(m => now.View.Nodes.GetValueOrDefault(m.Id) is not { Level: < DiskTransfers.Level }),
+            Routes.OpenTransfers + "?local=true",
+            ApiJson.Default.TransferReport,
+            _ => Task.FromResult(own),
+            call.Caller,
+            call.Token);
+        return new TransferReport(
+            [.. replies.SelectMany(r => r.Answer?.Transfers ?? []).OrderBy(t => t.StartedAt)], [.. replies.Select(r => r.Failure).OfType<string>()]);
     }
 }

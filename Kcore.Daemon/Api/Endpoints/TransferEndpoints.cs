@@ -13,13 +13,13 @@ using static Kcore.Daemon.Api.Requests.Declaration;
 namespace Kcore.Daemon.Api.Endpoints;
 
 /// <summary>The routes on which restores, clones and imports send disks: for a new VM (uploads), or for one that exists (transfers).</summary>
-internal sealed class TransferEndpoints(VmRoutes vmRoutes, TargetNode target, DiskWriter writer, VmRestores restores, LocalNode self, TimeProvider time)
-    : IApiEndpoints
+internal sealed class TransferEndpoints(
+    VmRoutes vmRoutes, TargetNode target, DiskWriter writer, VmRestores restores, DiskTransfers transfers, LocalNode self, TimeProvider time) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
         Upgrade(Admin, "/v1/disks/{name}?id&bytes&disk&storage&targetNode", "uploadDisk", "Receives a disk for a new VM by the protocol `nbd`.")
-            .Writes(UploadAsync).Through(target.Named("this disk")).OnlyWith("disk", "storage"),
+            .Writes(UploadAsync).Through(target.Named("this disk")).Through(transfers.WriteAsync).OnlyWith("disk", "storage"),
         Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}/tpm?id&targetNode", "uploadTpm", "Receives the state of the TPM for a new VM.")
             .Answers((call, _) => ReceiveAsync(call, tpm => restores.ReceiveTpm(call.Name, IdOf(call), tpm))).Through(target.Named("this disk")),
         Post<Stream, ChangeReceipt>(Admin, "/v1/disks/{name}?id&image&instance&uuid&backup&copyOf&targetNode", "completeUpload",
@@ -31,7 +31,7 @@ internal sealed class TransferEndpoints(VmRoutes vmRoutes, TargetNode target, Di
             "Keeps empty disks for a VM while the connection lasts. The protocol is `nbd`.")
             .Writes(call => HeldConnection.ServeAsync(call, time, accept =>
                 restores.HoldAsync(call.Name, call.Value("id"), DisksIn(call.Query), call.Query["keepAs"], accept, call.Token)))
-            .Through(vmRoutes.OwnerAsync),
+            .Through(vmRoutes.OwnerAsync).Through(transfers.WriteAsync),
         Upgrade(Admin, "/v1/vms/{name}/transfers/{id}/{disk}", "transferDisk", "Receives a disk of a transfer by the protocol `nbd`.")
             .Writes(call => restores.ServeAsync(call.Name, call.Value("id"), call.Value("disk"), Accept(call), call.Token)).Through(vmRoutes.OwnerAsync),
         Post<Stream, ChangeReceipt>(Admin, "/v1/vms/{name}/transfers/{id}/tpm", "transferTpm", "Receives the state of the TPM of a transfer.")

@@ -6,6 +6,7 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Containers;
 using Kcore.Ctl.Docker;
+using Kcore.Ctl.Upgrades;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -21,7 +22,22 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Files that users pass to kctl, and the output of kctl as its input.</summary>
 internal static class CtlTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Manifests, Networks, Vms, DockerRequests, BackupDisks, VlanLists];
+    public static readonly Func<FuzzTarget>[] All = [Manifests, Networks, Vms, DockerRequests, BackupDisks, VlanLists, HostFacts];
+
+    private static FuzzTarget HostFacts() => new(
+        "ctl-host-facts",
+        new ByteMutator(isBigEndian: true),
+        ["status=installed\nversion=1:0.2.0+20261230.5f0c~1-2\nlevel=18\narchitecture=amd64\nboot=a\nmark=0.2.0 a refill\nnode=ab\n"u8.ToArray()],
+        bytes =>
+        {
+            var node = new NodeSummary("ab", "a", "a", "alive", "voter", VxlanDisabled: false, Networks: 0, "1:0.2.0+20261230.5f0c");
+            var host = UpgradeHost.Of(node, new HostAnswer(Encoding.UTF8.GetString(bytes)));
+            return (host.NeedsReboot("0.2.0"), DebianVersion.IsLower(host.Installed ?? "", than: host.Node.Version));
+        })
+    {
+        IsRefusal = _ => false,
+        AllocationPerByte = 64,
+    };
 
     private static FuzzTarget Manifests() => new(
         "ctl-manifest",

@@ -30,6 +30,16 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         cp -r "$2/../../../host" "$2/../../../shared" "$0/usr/share/dotnet"
         """;
 
+    private const string Furnish = """
+        mkdir /srv/backup
+        kctl backup vm --all --to /srv/backup --new
+        kctl create backup nightly --to /srv/backup --node h1 --keep-daily 7
+        kctl create user operator --role operator
+        kctl create alert ops --to http://127.0.0.1:9/hook
+        """;
+
+    private const string ListSettings = "for kind in backups users alerts; do kctl get $kind -o name; done";
+
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20), Soon = TimeSpan.FromMinutes(3);
 
     [SkippableFact]
@@ -45,35 +55,99 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         await ConnectGuestsAsync(first);
 
         string[] command = ["kctl", "cluster", "upgrade", "--package", Path.GetFullPath(PackageFile.Find()), "--reboot", "--timeout", "3m"];
-        Task<CommandResult> upgrade = desk.RunAsync(command);
-        foreach (SystemdHost host in lan.Hosts.OrderBy(h => h == first))
+        await FollowRebootsAsync(lan, desk.RunAsync(command));
+        await CheckUndisturbedAsync(first);
+        Assert.StartsWith("all nodes run version ", (await desk.RunAsync(command)).Stdout, StringComparison.Ordinal);
+    }
+
+    /// <summary>The commands are those of docs/guide/upgrade.md. They run on a node, so that the last reboot ends kctl.</summary>
+    [SkippableFact]
+    public async Task Three_hosts_with_the_package_of_18e2f6a_survive_a_broken_package_and_are_upgraded_and_rebooted_by_one_command()
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        string image = await RequiresVms.TinyAsync();
+        string released = await ReleasedAsync("--deb", "18e2f6a");
+        await using SystemdLan lan = await SystemdLan.BootAsync(3);
+        SystemdHost first = lan.Hosts[0];
+        await RootLogin.AllowAsync(first, [.. lan.Hosts]);
+        await InstallAsync(lan, released, image);
+        await ConnectGuestsAsync(first);
+        await first.RunAsync("sh", "-euc", Furnish);
+        string settings = await first.RunAsync("sh", "-euc", ListSettings), before = await VersionsAsync(first);
+        File.Copy(PackageFile.Find(), first.PathOf("/root/new.deb"));
+        await first.RunAsync("sh", "-euc", "cd /root; dpkg-deb --extract new.deb new");
+        string broken = await PackageVariant.MakeAsync(first, "/root/new.deb", ".1", PackageVariant.BreakDaemon);
+        Task<CommandResult> UpgradeAsync(string package) =>
+            first.TryAsync(["/root/new/usr/bin/kctl", "cluster", "upgrade", "--package", package, "--reboot", "--timeout", "3m"], Patience);
+
+        CommandResult failed = await UpgradeAsync(broken);
+
+        output.WriteLine(failed.ToString());
+        Assert.Contains("node h2 runs version 0.1.0+git", failed.Stderr, StringComparison.Ordinal);
+        Assert.Equal(before, await VersionsAsync(first));
+        await DataFlowsAsync(first);
+
+        await FollowRebootsAsync(lan, UpgradeAsync("/root/new.deb"));
+
+        await Until.SeenAsync(Soon, "h1 has its VM back", async () =>
+            (await DescribeAsync(first, "web-01")).Summary is { Node: "h1", State: "Running" } ? null : await first.JournalAsync("kcore-refill.service"));
+        await CheckUndisturbedAsync(first);
+        Assert.Equal(settings, await first.RunAsync("sh", "-euc", ListSettings));
+        (await first.TryAsync(["kctl", "backup", "vm", "--all", "--schedule", "nightly", "--wait"], Soon)).OrThrow();
+        string version = await first.RunAsync("dpkg-deb", "--field", "/root/new.deb", "Version");
+        Assert.Equal(string.Concat(Enumerable.Repeat(version, 3)), await VersionsAsync(first));
+        Assert.Contains("this downgrade is not safe", (await UpgradeAsync(InstalledCluster.PackageInHost)).Stderr, StringComparison.Ordinal);
+    }
+
+    /// <summary>Boots each host again when it has shut down, the first one last.</summary>
+    private async Task FollowRebootsAsync(SystemdLan lan, Task<CommandResult> upgrade)
+    {
+        foreach (SystemdHost host in lan.Hosts.OrderBy(h => h == lan.Hosts[0]))
         {
             Task ended = host.EndedAsync(Patience);
-            await await Task.WhenAny(ended, upgrade);
-            Assert.True(ended.IsCompleted, $"{host.Name} was not rebooted");
+            if (await Task.WhenAny(ended, upgrade) == upgrade && !(await upgrade).Stderr.Contains("this host reboots now", StringComparison.Ordinal))
+            {
+                Assert.Fail($"{host.Name} was not rebooted: {await upgrade}");
+            }
+
+            await ended;
             await host.PowerOnAsync(Soon);
         }
 
         output.WriteLine((await upgrade).ToString());
+    }
+
+    private static async Task CheckUndisturbedAsync(SystemdHost first)
+    {
         await DataFlowsAsync(first);
         VmDetail web = await DescribeAsync(first, "web-01"), db = await DescribeAsync(first, "db-01");
         Assert.Equal(("h1", "h2"), (web.Summary.Node, db.Summary.Node));
         await ProtectedAsync(first);
         Assert.DoesNotContain("drained", await first.RunAsync("kctl", "get", "nodes"), StringComparison.Ordinal);
-        Assert.StartsWith("all nodes run version ", (await desk.RunAsync(command)).Stdout, StringComparison.Ordinal);
     }
+
+    private static Task<string> VersionsAsync(SystemdHost host) =>
+        host.RunAsync("sh", "-c", """kctl get nodes -o json | sed -n 's/.*"version": "\(.*\)".*/\1/p'""");
+
+    private static async Task<string> ReleasedAsync(params string[] arguments) =>
+        (await Command.RunAsync(Path.Combine(Repository.Root, "bench/upgrade/release"), arguments, limit: TimeSpan.FromMinutes(40))).OrThrow().Stdout.Trim();
 
     private static async Task InstallReleasedAsync(SystemdLan lan, Workstation desk, string image)
     {
-        CommandResult built = (await Command.RunAsync(Path.Combine(Repository.Root, "bench/upgrade/release"), ["d4ee113"], limit: Patience)).OrThrow();
-        string released = Path.GetDirectoryName(built.Stdout.Trim())!, package = lan.Hosts[0].PathOf("/root/released.deb");
+        string released = Path.GetDirectoryName(await ReleasedAsync("d4ee113"))!, package = lan.Hosts[0].PathOf("/root/released.deb");
         await desk.RunAsync("sh", "-euc", MakeReleased, Path.GetFullPath(PackageFile.Find()), package);
+        await Task.WhenAll(lan.Hosts.Select(host =>
+            Command.OutputAsync("sh", "-euc", CopyReleased, host.PathOf("/"), released, RuntimeEnvironment.GetRuntimeDirectory())));
+        await InstallAsync(lan, package, image);
+    }
+
+    private static async Task InstallAsync(SystemdLan lan, string package, string image)
+    {
         string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
         await Task.WhenAll(lan.Hosts.Select(async host =>
         {
             await HypervisorFiles.InstallAsync(host);
             File.Copy(image, host.PathOf("/root/tiny.raw"));
-            await Command.OutputAsync("sh", "-euc", CopyReleased, host.PathOf("/"), released, RuntimeEnvironment.GetRuntimeDirectory());
 
             // The hosts reach no mirror, for which apt would wait.
             await host.RunAsync("sh", "-euc", "rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*; systemctl enable ssh");

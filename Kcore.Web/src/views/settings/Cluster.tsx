@@ -93,8 +93,8 @@ function Versions() {
           <Fact key={version} name={version || "Unknown"}>{listOf(present.filter(node => node.version === version).map(node => node.name))}</Fact>
         ))}
       </Facts>
-      <p>To upgrade all nodes in turn, run this as root on a node that has the new package. VMs keep running.</p>
-      <div class="buttons"><Command text="kctl cluster upgrade --package kcore.deb" /></div>
+      <p>To upgrade all nodes in turn, run this as root on a node. Without an apt repository, add --package and the file. VMs keep running.</p>
+      <div class="buttons"><Command text="kctl cluster upgrade" /></div>
     </Card>
   );
 }

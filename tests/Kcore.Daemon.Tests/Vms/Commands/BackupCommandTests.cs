@@ -1,5 +1,7 @@
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.TestKit;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
@@ -36,6 +38,20 @@ public sealed class BackupCommandTests
         VmDetail after = await bench.DescribeAsync("db");
         Assert.Equal((before.Uuid, before.Summary.Address), (after.Uuid, after.Summary.Address));
         Assert.NotEqual(before.GenerationId, after.GenerationId);
+    }
+
+    [SkippableFact]
+    public async Task A_disk_that_a_client_reads_or_writes_is_listed_until_the_connection_ends()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db", "--stopped");
+        var client = new KcoreClient(new SocketEndpoint(bench.Socket), CancellationToken.None);
+        (string, string)[] Listed() => [.. client.ListTransfers().Value.Transfers.Select(t => (t.Vm, t.Direction))];
+
+        client.ReadDisk(new DiskRead("db"), _ => client.UploadDisk(new Upload("new", new string('a', 32), null), 1 << 20, null, null, _ =>
+            Assert.Equal([("db", "read"), ("new", "write")], Listed())));
+
+        await Until.SeenAsync("no transfer is listed", () => Task.FromResult(Listed() is [var open, ..] ? $"{open}" : null));
     }
 
     [SkippableFact]

@@ -1,0 +1,52 @@
+using Kcore.Client;
+using Kcore.Contracts;
+
+namespace Kcore.Ctl.Upgrades;
+
+/// <summary>The reasons why no daemon may be restarted now. Each method returns one as a sentence, or null.</summary>
+internal static class ClusterReadiness
+{
+    /// <summary>While a node is below this feature level, the newer nodes make no replicas (docs/guide/upgrade.md).</summary>
+    private const int LabelledCopiesLevel = 13;
+
+    public static string? MissingNode(this KcoreClient client) =>
+        client.Nodes().FirstOrDefault(n => n.Status != "alive") is { } absent ? $"node {absent.Name} is {absent.Status}" : null;
+
+    public static string? MissingVoter(this KcoreClient client) => client.GetCluster().Value switch
+    {
+        { Quorum: false } or { Source: not "leader" } => "the voters have no leader",
+        { Changing: true } => "the voters are changing",
+        var log => log.Voters.OrEmpty().FirstOrDefault(v => v.State != "ok") is { } voter ? $"voter {voter.Name} is {voter.State}" : null,
+    };
+
+    public static string? MissingReplica(this KcoreClient client) => client.Nodes().Any(n => n.FeatureLevel < LabelledCopiesLevel) ? null : client.Vms()
+        .Where(v => v.Protected is not null)
+        .Select(client.DetailOf)
+        .Where(v => v.Copy is { IsComplete: false })
+        .Select(v => $"VM '{v.Summary.Name}' is not protected: {v.Copy!.Reason ?? "its replica is being made"}")
+        .FirstOrDefault();
+
+    public static string? RunningTask(this KcoreClient client) => IfKnown(client.ListTasks) is not { } report ? null
+        : report.Tasks.OrEmpty().FirstOrDefault(t => t.State == "running") is { } task ? $"task {task.Id} is running: {task.Text}"
+        : report.Missing.OrEmpty().FirstOrDefault();
+
+    /// <summary>A backup, restore, import or export that kctl makes itself is no task.</summary>
+    public static string? RunningTransfer(this KcoreClient client) =>
+        IfKnown(client.ListTransfers)?.Transfers.OrEmpty() is [var transfer, ..]
+            ? $"a disk of VM '{transfer.Vm}' is being {(transfer.Direction == "read" ? "read" : "written")} through node {transfer.Node}"
+            : null;
+
+    /// <returns>Null if the daemon is too old for the request.</returns>
+    private static T? IfKnown<T>(Func<Reply<T>> request)
+        where T : class
+    {
+        try
+        {
+            return request().Value;
+        }
+        catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
+        {
+            return null;
+        }
+    }
+}
