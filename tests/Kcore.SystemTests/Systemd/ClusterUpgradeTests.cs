@@ -31,11 +31,14 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         """;
 
     private const string Furnish = """
+        printf '%s\n' 'timeout 1 cat > /dev/null' "printf 'HTTP/1.1 204 OK\r\nConnection: close\r\n\r\n'" > /root/receiver
+        systemd-run systemd-socket-activate --listen=127.0.0.1:8080 --accept --inetd sh /root/receiver
         mkdir /srv/backup
         kctl backup vm --all --to /srv/backup --new
         kctl create backup nightly --to /srv/backup --node h1 --keep-daily 7
+        kctl set cluster --https 8443
         kctl create user operator --role operator
-        kctl create alert ops --to http://127.0.0.1:9/hook
+        kctl create alert ops --to http://127.0.0.1:8080/hook
         """;
 
     private const string ListSettings = "for kind in backups users alerts; do kctl get $kind -o name; done";

@@ -82,7 +82,7 @@ public sealed class UpgradeRepairTests
         try
         {
             string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
-            await RootLogin.AllowAsync(lan.Hosts[0], lan.Hosts[1]);
+            await RootLogin.AllowAsync(lan.Hosts[0], [.. lan.Hosts]);
             await Task.WhenAll(lan.Hosts.Select(async host =>
             {
                 // The hosts reach no mirror, for which apt would wait.
