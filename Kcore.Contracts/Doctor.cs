@@ -12,6 +12,6 @@ public sealed record DoctorReport(string Node, bool Healthy, ImmutableArray<Doct
 /// <param name="Next">One complete command that repairs the problem or shows more about it.</param>
 public sealed record DoctorCheck(string Name, string Result, ImmutableArray<string> Findings, string? Next = null)
 {
-    /// <summary>Advice for a check that found no problem. Null if there is none.</summary>
+    /// <summary>Advice that is no problem. Null if there is none.</summary>
     public string? Note { get; init; }
 }

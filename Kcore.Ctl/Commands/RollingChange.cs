@@ -126,8 +126,9 @@ internal sealed class RollingChange : IDisposable
 
     private IEnumerable<string> LinesOf(UpgradePlan plan, UpgradeRun run)
     {
-        IEnumerable<string> result = plan.Steps.IsEmpty ? [$"all nodes run version {plan.Version} already, so nothing was changed"]
-            : !_settings.IsDryRun ? [plan.Packages.IsEmpty ? "all steps are done" : $"all nodes run version {plan.Version}"]
+        string upgraded = $"all nodes run version {plan.Version}";
+        IEnumerable<string> result = plan.Steps.IsEmpty ? [$"{upgraded} already, so nothing was changed"]
+            : !_settings.IsDryRun ? [plan.Packages.IsEmpty ? $"all {(IsOnNode(_session.Surroundings) ? "other " : "")}hosts are rebooted" : upgraded]
             : [
                 .. plan.Steps.Select(s => $"would {plan.TextOf(s)}"),
                 .. run.Pinned?.Select(vm => $"would restart VM '{vm.Name}' with node {vm.Node}")

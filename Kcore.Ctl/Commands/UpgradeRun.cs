@@ -50,11 +50,7 @@ internal sealed class UpgradeRun(
 
         foreach ((int index, (UpgradeAction action, UpgradeHost host)) in plan.Steps.Index())
         {
-            if (action != UpgradeAction.Install || host.IsWorking)
-            {
-                Prepare(index, [.. all.Where(h => h.HasJob || h.Node.Id == host.Node.Id)]);
-            }
-
+            Prepare(index, [.. all.Where(h => h.HasJob || h.Node.Id == host.Node.Id)]);
             exclusion.Take();
             Say($"step {index + 1} of {plan.Steps.Length}: {plan.TextOf(plan.Steps[index])}");
             switch (action)
@@ -88,7 +84,10 @@ internal sealed class UpgradeRun(
     {
         (UpgradeAction action, UpgradeHost host) = plan.Steps[step];
         bool isComplete = !plan.IsLeftDrainedAt(step);
-        _wait.Until(() => Client.MissingNode() ?? Client.MissingVoter()
+
+        // A dead daemon has no work to lose, and the cluster cannot get ready without it. One that has only missed the inspection may have some.
+        bool IsRepair() => action == UpgradeAction.Install && !host.IsWorking && Client.Nodes().Any(n => n.Id == host.Node.Id && n.Status != "alive");
+        _wait.Until(() => IsRepair() ? null : Client.MissingNode() ?? Client.MissingVoter()
             ?? (isComplete && action is UpgradeAction.Install or UpgradeAction.Drain ? Client.MissingReplica() : null)
             ?? (action == UpgradeAction.Reboot && ActiveVmsOn(host).Except(_staying).FirstOrDefault() is { } vm
                 ? $"VM '{vm}' is still on node {host.Name}"

@@ -71,6 +71,7 @@ internal sealed class Installation(HostShell shell, UpgradeWait wait, Func<strin
         TimeProvider time = wait.Around.Time;
         int? firstCount = null;
         (int Restarts, long Since)? steady = null;
+        int? stoppedAt = null;
         string? failure = null;
         return (wait with { Limit = TimeSpan.FromTicks(Math.Clamp(wait.Limit.Ticks, Probation.Ticks * 2, StartLimit.Ticks)) }).Try(Look) ?? failure;
 
@@ -83,9 +84,13 @@ internal sealed class Installation(HostShell shell, UpgradeWait wait, Func<strin
 
             int restarts = health.Number("NRestarts") ?? 0;
             firstCount = Math.Min(firstCount ?? restarts, restarts);
-            failure = health["ActiveState"] is "failed" or "inactive" ? $"the service kcored is {health["ActiveState"]}"
+
+            // A service also has these states for a moment before systemd restarts it.
+            bool isStopped = health["ActiveState"] is "failed" or "inactive";
+            failure = isStopped && stoppedAt == restarts ? $"the service kcored is {health["ActiveState"]}"
                 : restarts - firstCount >= MaxRestarts ? "kcored ends after each start"
                 : null;
+            stoppedAt = isStopped ? restarts : null;
             steady = health["node"] is null ? null : steady?.Restarts == restarts ? steady : (restarts, time.GetTimestamp());
             return failure is not null ? null
                 : steady is not { } up || time.GetElapsedTime(up.Since) < Probation ? $"kcored is starting on {shell.Subject}"

@@ -39,7 +39,7 @@ internal sealed record UpgradePlan(string Version, ImmutableArray<DebianPackage>
         }
 
         // The cluster is not ready for any other step while a daemon is missing.
-        UpgradeHost[] outdated = [.. InTurn(hosts, servingNode).Where(h => NeedsInstall(h, packages)).OrderBy(h => h.IsWorking)];
+        UpgradeHost[] outdated = [.. InTurn(hosts, servingNode).Where(h => NeedsInstall(h, packages)).OrderBy(h => (h.Node.Status == "alive", h.HasDaemon))];
         foreach (UpgradeHost host in outdated)
         {
             PackageFor(host.Architecture, $"node {host.Name}", packages).CheckCanReplace($"node {host.Name}", host.Node.Version, host.Node.FeatureLevel);

@@ -20,8 +20,10 @@ internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanR
         // Unequal processors are no problem to solve, so the status and the alerts do not have them.
         IEnumerable<Finding> laggards = ProcessorChoice.Of(catalog.Current.Current).Laggards();
         ImmutableArray<DoctorCheck> checks = Checks.Of([.. findings.Current, .. laggards, .. await DriftAsync(token)]);
+
+        // Most hosts need no IOMMU, so this is a note and no finding.
         string? iommu = devices.IommuAdvice is { } advice ? $"the IOMMU is off, so no VM can get a PCI device; to switch it on: {advice}" : null;
-        return new DoctorReport(self.Name, checks.All(c => c.Result != "failed"), checks.Add(new DoctorCheck("devices", "ok", []) { Note = iommu }));
+        return new DoctorReport(self.Name, checks.All(c => c.Result != "failed"), [.. checks.Select(c => c.Name == "host" ? c with { Note = iommu } : c)]);
     }
 
     private async Task<ImmutableArray<Finding>> DriftAsync(CancellationToken token)

@@ -50,6 +50,9 @@ internal sealed class FakeHost(string name, Action<string> log)
          "version":"{{Version}}","drained":{{(IsDrained ? "true" : "false")}},"featureLevel":{{Level}}}
         """;
 
+    /// <summary>The states of the service that the next looks find, although its daemon works.</summary>
+    public Queue<string> PassingStates { get; } = [];
+
     private string Health => $"node={(HasDaemon ? name : "")}\nActiveState=active\nNRestarts={(HasDaemon ? 0 : _restarts++)}\n";
 
     /// <summary>Returns the content of a package file, which is also the answer to the verb <c>package</c>.</summary>
@@ -116,7 +119,7 @@ internal sealed class FakeHost(string name, Action<string> log)
         ["download", var architecture, .. var version] => Package(version is [{ Length: > 0 } named] ? named : Repository!, architecture: architecture),
         ["facts"] => $"Welcome!\nstatus=installed\nversion={Installed}\nlevel={Level}\narchitecture={Architecture}\nprograms={Programs}\n"
             + $"boot={Boots}\nmark={Mark}\nhasRepository={Repository}\njob={Job}\n{Health}",
-        ["health"] => Health,
+        ["health"] => PassingStates.TryDequeue(out string? state) ? $"ActiveState={state}\nNRestarts=0\n" : Health,
         ["jobs"] => $"job={Job}\n",
         ["journal"] => "Segmentation fault\n",
         _ => throw new InvalidOperationException($"{words[0]} was not expected"),

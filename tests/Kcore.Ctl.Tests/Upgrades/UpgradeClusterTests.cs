@@ -147,6 +147,14 @@ public sealed class UpgradeClusterTests : IDisposable
     }
 
     [Fact]
+    public void A_service_that_is_stopped_only_for_a_moment_keeps_the_new_package()
+    {
+        Array.ForEach(["inactive", "activating", "failed"], _cluster.B.PassingStates.Enqueue);
+        Array.ForEach(["failed", "failed"], _cluster.C.PassingStates.Enqueue);
+        Assert.Contains("the service kcored is failed", Upgrade(ExitCode.Refused, "install b, install c, back c"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_host_that_apt_has_not_changed_is_left_alone()
     {
         _cluster.B.LacksDependency = true;
