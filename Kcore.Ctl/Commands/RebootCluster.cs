@@ -55,7 +55,11 @@ internal static class RebootCluster
             return ExitCode.Done;
         }
 
-        wait.Until(() => client.DrainNode(new DrainRequest { Undo = true }).Value.Verb is "undrained" or "unchanged" ? null : "the node is still drained");
+        wait.Until(() =>
+        {
+            DrainNode.Run(session, node: null, new DrainRequest { Undo = true });
+            return null;
+        });
         shell.Do("storing the progress", ["mark", (mark with { NeedsRefill = false }).Text]);
         shell.Do("systemctl disable", ["refill", "disable"]);
         wait.Until(() => client.GetCluster().Value is { Quorum: true, Source: "leader" } ? null : "the voters have no leader");

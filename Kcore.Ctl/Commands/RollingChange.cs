@@ -42,22 +42,31 @@ internal sealed class RollingChange : IDisposable
             _lock.Take();
         }
 
-        return [.. _nodes.Select(Hosts.Inspect)];
+        UpgradeHost[] hosts = [.. _nodes.Select(Hosts.Inspect)];
+        var wait = new UpgradeWait(_session.Surroundings, _settings.Timeout);
+        foreach (int index in Enumerable.Range(0, hosts.Length).Where(index => hosts[index].IsRefilling))
+        {
+            wait.Until(() => (hosts[index] = Hosts.Inspect(_nodes[index])).IsRefilling ? $"node {_nodes[index].Name} is leaving maintenance mode" : null);
+        }
+
+        // With the earlier list, a maintenance mode that has just ended would look like one that the user has begun.
+        ImmutableArray<NodeSummary> now = _session.Client.Nodes();
+        return [.. hosts.Select(host => host with { Node = now.FirstOrDefault(n => n.Id == host.Node.Id) ?? host.Node })];
     }
 
     /// <param name="hosts">The result of <see cref="Inspect"/>.</param>
     /// <param name="offerRestart">Adds the command that also restarts VMs to a problem.</param>
     public ExitCode Perform(UpgradePlan plan, ImmutableArray<UpgradeHost> hosts, Func<Problem, Problem> offerRestart)
     {
-        using var run = new UpgradeRun(ForProgress(), Hosts, plan, ServingNode, _settings, offerRestart);
-        run.CheckMigrationsEarly(hosts);
+        using var run = new UpgradeRun(ForProgress(), Hosts, hosts, plan, ServingNode, _settings, offerRestart);
+        run.CheckMigrationsEarly();
         if (_settings.IsDryRun)
         {
             Print(plan, run);
             return ExitCode.Done;
         }
 
-        UpgradeHost? own = Continuably(() => run.Perform(hosts, _lock));
+        UpgradeHost? own = PerformSteps(run);
         if (own is null)
         {
             Print(plan, run);
@@ -78,19 +87,20 @@ internal sealed class RollingChange : IDisposable
 
     public void Dispose() => _lock.Dispose();
 
-    private static T Continuably<T>(Func<T> perform)
+    private UpgradeHost? PerformSteps(UpgradeRun run)
     {
         try
         {
-            return perform();
+            return run.Perform(_lock);
         }
         catch (ProblemException failure)
         {
-            throw new CommandFailure(failure.Problem with { Details = [.. failure.Problem.Details, Repeat] }, failure.ExitCode);
+            throw new CommandFailure(failure.Problem with { Details = [.. failure.Problem.Details, .. run.LeftBehind, Repeat] }, failure.ExitCode);
         }
         catch (OperationCanceledException)
         {
-            throw new CommandFailure(new Problem(ErrorCode.Unavailable, "interrupted", [Repeat], "kctl get nodes -o wide"), ExitCode.Interrupted);
+            throw new CommandFailure(
+                new Problem(ErrorCode.Unavailable, "interrupted", [.. run.LeftBehind, Repeat], "kctl get nodes -o wide"), ExitCode.Interrupted);
         }
     }
 
@@ -127,7 +137,7 @@ internal sealed class RollingChange : IDisposable
     private IEnumerable<string> LinesOf(UpgradePlan plan, UpgradeRun run)
     {
         string upgraded = $"all nodes run version {plan.Version}";
-        IEnumerable<string> result = plan.Steps.IsEmpty ? [$"{upgraded} already, so nothing was changed"]
+        IEnumerable<string> result = plan.Steps.IsEmpty ? [$"{upgraded} already"]
             : !_settings.IsDryRun ? [plan.Packages.IsEmpty ? $"all {(IsOnNode(_session.Surroundings) ? "other " : "")}hosts are rebooted" : upgraded]
             : [
                 .. plan.Steps.Select(s => $"would {plan.TextOf(s)}"),

@@ -40,13 +40,19 @@ internal static class UpgradeCluster
 
     private static ExitCode Run(Session session, RollingSettings settings, ImmutableArray<string> files, string? version, bool reboots)
     {
-        if (!files.IsEmpty && BrokenOwnHost(session) is { } facts && !Repair(session, settings, facts, Read(session, files)))
+        using var repository = new AptRepository(session.Surroundings);
+        if (BrokenOwnHost(session) is { } facts)
         {
-            return ExitCode.Done;
+            Repair(session, settings, facts, !files.IsEmpty ? Read(session, files)
+                : facts["hasRepository"] is not null ? [repository.Download(HostShell.Local(session.Surroundings), facts["architecture"] ?? "", version)]
+                : throw CommandFailure.Invalid("--package is required, because this host has no daemon and no repository", "kctl help cluster upgrade"));
+            if (settings.IsDryRun)
+            {
+                return ExitCode.Done;
+            }
         }
 
         using var change = new RollingChange(session, settings);
-        using var repository = new AptRepository(session.Surroundings);
         if (version is not null && !DebianVersion.IsValid(version))
         {
             throw CommandFailure.Invalid($"--to {version} is not a version", "kctl get nodes -o wide");
@@ -82,8 +88,7 @@ internal static class UpgradeCluster
     }
 
     /// <summary>Installs the package on the host of kctl, whose daemon is needed to learn of the other hosts.</summary>
-    /// <returns>False for a dry run.</returns>
-    private static bool Repair(Session session, RollingSettings settings, HostAnswer facts, ImmutableArray<DebianPackage> packages)
+    private static void Repair(Session session, RollingSettings settings, HostAnswer facts, ImmutableArray<DebianPackage> packages)
     {
         HostShell shell = HostShell.Local(session.Surroundings);
         DebianPackage package = UpgradePlan.PackageFor(facts["architecture"] ?? "", shell.Subject, packages);
@@ -95,7 +100,5 @@ internal static class UpgradeCluster
             var installation = new Installation(shell, new UpgradeWait(session.Surroundings, settings.Timeout), _ => null);
             installation.Install(package, previous: null, withRecommended: false);
         }
-
-        return !settings.IsDryRun;
     }
 }

@@ -10,7 +10,13 @@ namespace Kcore.Ctl.Commands;
 /// <param name="servingNode">The id of the node that answers <paramref name="session"/>.</param>
 /// <param name="offerRestart">Adds the command that also restarts VMs to a problem.</param>
 internal sealed class UpgradeRun(
-    Session session, ClusterHosts hosts, UpgradePlan plan, string servingNode, RollingSettings settings, Func<Problem, Problem> offerRestart) : IDisposable
+    Session session,
+    ClusterHosts hosts,
+    ImmutableArray<UpgradeHost> all,
+    UpgradePlan plan,
+    string servingNode,
+    RollingSettings settings,
+    Func<Problem, Problem> offerRestart) : IDisposable
 {
     private const string RestartHint = "--restart-vms lets the reboot of their host shut these VMs down and start them again";
 
@@ -18,6 +24,8 @@ internal sealed class UpgradeRun(
 
     private Session _session = session;
     private RemoteHost? _tunnel;
+    private (UpgradeHost Host, Installation Work)? _installing;
+    private UpgradeHost? _drained = all.FirstOrDefault(h => h.NeedsRefill);
 
     /// <summary>The VMs that the last drain has left running on its node.</summary>
     private ImmutableArray<string> _staying = [];
@@ -25,11 +33,28 @@ internal sealed class UpgradeRun(
     /// <summary>The running VMs that cannot migrate. Null until the daemons were asked.</summary>
     public ImmutableArray<PinnedVm>? Pinned { get; private set; } = plan.HostsOf(UpgradeAction.Drain).Any() ? null : [];
 
+    /// <summary>Describes what a failure or an interruption has left unfinished.</summary>
+    public IEnumerable<string> LeftBehind
+    {
+        get
+        {
+            if (_installing is { Work.IsUnchecked: true, Host.Name: var installing })
+            {
+                yield return $"node {installing} may get the new package all the same, and only a repeated command goes back if its daemon does not start";
+            }
+
+            if (_drained is { Name: var drained })
+            {
+                yield return $"node {drained} stays in maintenance mode, which this ends: kctl node drain {drained} --undo --move";
+            }
+        }
+    }
+
     private KcoreClient Client => _session.Client;
 
     /// <summary>Checks the migrations before any change, if the installations and the end of a maintenance mode cannot change the answers.</summary>
     /// <exception cref="ProblemException">A VM cannot migrate, and may not be restarted.</exception>
-    public void CheckMigrationsEarly(ImmutableArray<UpgradeHost> all)
+    public void CheckMigrationsEarly()
     {
         if (Pinned is null && all.All(h => h.IsWorking && !h.NeedsRefill) && all.DistinctBy(h => h.Node.FeatureLevel).Count() == 1
             && MigrationCheck.IsPossible(all.Select(h => h.Node)))
@@ -41,7 +66,7 @@ internal sealed class UpgradeRun(
 
     /// <returns>The host of kctl if only its reboot remains. Null if all steps are done.</returns>
     /// <exception cref="ProblemException">A step or a wait has failed.</exception>
-    public UpgradeHost? Perform(ImmutableArray<UpgradeHost> all, UpgradeLock exclusion)
+    public UpgradeHost? Perform(UpgradeLock exclusion)
     {
         foreach (UpgradeHost host in plan.Marked)
         {
@@ -72,7 +97,7 @@ internal sealed class UpgradeRun(
             }
         }
 
-        _wait.Until(() => Client.MissingNode() ?? Client.MissingVoter() ?? Client.MissingReplica());
+        _wait.Until(() => Client.MissingNode() ?? Client.MissingVoter() ?? MissingReplica());
         return null;
     }
 
@@ -88,7 +113,7 @@ internal sealed class UpgradeRun(
         // A dead daemon has no work to lose, and the cluster cannot get ready without it. One that has only missed the inspection may have some.
         bool IsRepair() => action == UpgradeAction.Install && !host.IsWorking && Client.Nodes().Any(n => n.Id == host.Node.Id && n.Status != "alive");
         _wait.Until(() => IsRepair() ? null : Client.MissingNode() ?? Client.MissingVoter()
-            ?? (isComplete && action is UpgradeAction.Install or UpgradeAction.Drain ? Client.MissingReplica() : null)
+            ?? (isComplete && action is UpgradeAction.Install or UpgradeAction.Drain ? MissingReplica() : null)
             ?? (action == UpgradeAction.Reboot && ActiveVmsOn(host).Except(_staying).FirstOrDefault() is { } vm
                 ? $"VM '{vm}' is still on node {host.Name}"
                 : null)
@@ -105,6 +130,9 @@ internal sealed class UpgradeRun(
             RefusePinned("no further host was rebooted");
         }
     }
+
+    /// <summary>If the user has drained all servers but one, no replica can be made.</summary>
+    private string? MissingReplica() => all.Count(h => !h.StaysDrained && h.Node.Witness != true) > 1 ? Client.MissingReplica() : null;
 
     private ImmutableArray<PinnedVm> PinnedFrom(int step) =>
         new MigrationCheck(Client).PinnedOn(plan.Steps.Skip(step).Where(s => s.Action == UpgradeAction.Drain).Select(s => s.Host.Name));
@@ -125,6 +153,7 @@ internal sealed class UpgradeRun(
             _wait,
             version => Client.Nodes().Any(n => n.Id == host.Node.Id && n.Status == "alive" && n.Version == version) ? null
                 : $"the cluster does not list node {host.Name} with version {version}");
+        _installing = (host, installation);
         if (host.IsWorking && host.Installed == host.Node.Version)
         {
             installation.KeepInstalled();
@@ -136,6 +165,7 @@ internal sealed class UpgradeRun(
     private void Drain(UpgradeHost host)
     {
         hosts.Store(host.Node, host.Mark! with { NeedsRefill = !host.StaysDrained });
+        _drained = host.StaysDrained ? null : host;
         try
         {
             DrainNode.Run(_session, host.Node.Id, new DrainRequest { Move = true });
@@ -188,6 +218,7 @@ internal sealed class UpgradeRun(
     private void Refill(UpgradeHost host)
     {
         DrainNode.Run(_session, host.Node.Id, new DrainRequest { Undo = true, Move = true });
+        _drained = null;
         hosts.Store(host.Node, host.Mark! with { NeedsRefill = false });
 
         // Asks the node itself, because the list may still show the state from before the reboot.

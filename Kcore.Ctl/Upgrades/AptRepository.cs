@@ -32,9 +32,9 @@ internal sealed class AptRepository(Surroundings around) : IDisposable
             : [.. packages];
     }
 
-    public void Dispose() => _directory?.Delete(recursive: true);
-
-    private DebianPackage Download(HostShell shell, string architecture, string? version)
+    /// <summary>Returns one package, through a host that uses the repository.</summary>
+    /// <exception cref="ProblemException">The download has failed.</exception>
+    public DebianPackage Download(HostShell shell, string architecture, string? version)
     {
         _directory ??= Directory.CreateTempSubdirectory("kctl-");
         string path = Path.Combine(_directory.FullName, $"{Guid.NewGuid():N}.deb");
@@ -48,7 +48,9 @@ internal sealed class AptRepository(Surroundings around) : IDisposable
         return code == 0 ? DebianPackage.Read(path, around) : throw new CommandFailure(new Problem(
             ErrorCode.FailedPrecondition,
             $"{shell.Subject} cannot download {(version is null ? "Kcore" : $"version {version}")} for {architecture}; the output of apt is above",
-            ["apt-cache madison kcore lists the versions of the repository", "--package installs a file instead"],
+            ["apt-cache madison kcore lists the versions of the repository", "--package installs a file instead, such as one in /var/lib/kcore/packages"],
             null));
     }
+
+    public void Dispose() => _directory?.Delete(recursive: true);
 }

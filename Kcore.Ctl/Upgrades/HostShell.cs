@@ -13,6 +13,11 @@ internal sealed class HostShell(Surroundings around, string subject, string? des
     /// <summary>The exit code of ssh for a connection that fails or ends.</summary>
     public const int Disconnected = 255;
 
+    /// <summary>A program that a signal has ended has a higher exit code.</summary>
+    private const int SignalBase = 128;
+
+    private static readonly TimeSpan SignalDelay = TimeSpan.FromMilliseconds(200);
+
     private static readonly string Script = ReadScript();
 
     public string Subject => subject;
@@ -36,7 +41,14 @@ internal sealed class HostShell(Surroundings around, string subject, string? des
                     "--", destination, $"sh {string.Join(' ', shell.Select(ShellWord.Of))}",
                 ],
                 input ?? Stream.Null);
-        return around.Run(call with { Output = output });
+        int code = around.Run(call with { Output = output });
+        if (code > SignalBase)
+        {
+            // Ctrl-C reaches the program and kctl at the same time, and the program may end before kctl has noticed it.
+            around.Interrupted.WaitHandle.WaitOne(SignalDelay);
+        }
+
+        return code;
     }
 
     /// <inheritdoc cref="Run" path="/param"/>

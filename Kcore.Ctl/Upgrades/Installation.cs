@@ -17,6 +17,9 @@ internal sealed class Installation(HostShell shell, UpgradeWait wait, Func<strin
     /// <summary>A daemon must answer for this time without a restart, because it can crash after it has begun to answer.</summary>
     private static readonly TimeSpan Probation = TimeSpan.FromSeconds(5);
 
+    /// <summary>True if <see cref="Install"/> has ended before it knew whether the host has a working daemon.</summary>
+    public bool IsUnchecked { get; private set; }
+
     /// <summary>Makes a package of the installed files, to which <see cref="Install"/> can go back.</summary>
     public void KeepInstalled() => shell.Do("keeping the installed package", ["keep"]);
 
@@ -26,20 +29,24 @@ internal sealed class Installation(HostShell shell, UpgradeWait wait, Func<strin
     public void Install(DebianPackage package, string? previous, bool withRecommended)
     {
         using Stream file = DebianPackage.Open(package.Path);
+        IsUnchecked = true;
         int code = shell.Run(["install", "--reinstall", "--allow-downgrades", .. withRecommended ? [] : (string[])["--no-install-recommends"]], file);
         wait.Around.Interrupted.ThrowIfCancellationRequested();
         if (code != 0 && (code == HostShell.Disconnected || IsIntact(previous)))
         {
+            IsUnchecked = code == HostShell.Disconnected;
             shell.Check("the installation", code);
         }
 
         if ((code != 0 ? $"apt has failed with exit code {code}" : StartFailure(package.Version)) is not { } failure)
         {
+            IsUnchecked = false;
             return;
         }
 
-        string[] journal = [.. (shell.Ask(["journal"])?.Lines ?? []).Select(line => $"journal: {line}")];
+        string[] journal = [.. (shell.Ask(["journal"])?.Lines ?? []).Distinct(StringComparer.Ordinal).Select(line => $"journal: {line}")];
         string outcome = GoBack(previous);
+        IsUnchecked = false;
         throw new CommandFailure(new Problem(
             ErrorCode.FailedPrecondition,
             $"version {package.Version} does not start on {shell.Subject}: {failure}",
@@ -61,7 +68,7 @@ internal sealed class Installation(HostShell shell, UpgradeWait wait, Func<strin
 
         wait.Around.Error.WriteLine(Printable.Of($"going back to version {previous} on {shell.Subject}"));
         return shell.Run(["back", previous]) == 0 && StartFailure(previous) is null
-            ? $"{shell.Subject} runs version {previous} again"
+            ? $"{shell.Subject} runs version {previous} again; only a corrected package will get further"
             : $"going back to version {previous} has failed too: {Stranded}";
     }
 

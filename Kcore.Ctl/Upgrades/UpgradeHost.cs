@@ -33,6 +33,9 @@ internal sealed record UpgradeHost(NodeSummary Node, string Architecture, string
     /// <summary>True if a kctl transfers disks there.</summary>
     public bool HasJob { get; init; }
 
+    /// <summary>True while the host ends its maintenance mode by itself.</summary>
+    public bool IsRefilling { get; init; }
+
     public RebootMark? Mark { get; init; }
 
     public string Name => Node.Name;
@@ -56,6 +59,7 @@ internal sealed record UpgradeHost(NodeSummary Node, string Architecture, string
         RequestsReboot = facts["requestsReboot"] is not null,
         HasRepository = facts["hasRepository"] is not null,
         HasJob = facts["job"] is not null,
+        IsRefilling = facts["isRefilling"] is not null,
         Mark = RebootMark.Of(facts["mark"]),
     };
 

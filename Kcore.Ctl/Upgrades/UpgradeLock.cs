@@ -29,7 +29,7 @@ internal sealed class UpgradeLock(Surroundings around, ClusterHosts hosts, Immut
                     ErrorCode.FailedPrecondition,
                     $"another upgrade or reboot of the cluster is running: {answer["owner"] ?? "it has just begun"}",
                     ["if the machine of that kctl has lost its connection, the lock ends within a minute"],
-                    "kctl get nodes -o wide"));
+                    null));
             }
         }
     }

@@ -42,6 +42,8 @@ do_facts() {
   [ "$(id -u)" = 0 ]
   # shellcheck disable=SC2016 # dpkg expands the fields.
   dpkg-query --show --showformat='status=${db:Status-Status}\nversion=${Version}\nlevel=${Kcore-Feature-Level}\n' kcore
+  # After the boot, the unit first has a job, and is then active.
+  if [ -n "$(systemctl list-jobs --no-legend kcore-refill.service)" ] || systemctl --quiet is-active kcore-refill.service; then echo isRefilling=yes; fi
   echo "architecture=$(dpkg --print-architecture)"
   echo "programs=$(cat /usr/bin/kctl /usr/sbin/kcored 2> /dev/null | sha256sum)"
   echo "boot=$(cat /proc/sys/kernel/random/boot_id)"

@@ -6,6 +6,7 @@ internal sealed class FakeCluster : IDisposable
     private readonly string _directory = Directory.CreateTempSubdirectory("upgrade").FullName;
     private readonly List<string> _done = [];
     private FakeDaemon? _daemon;
+    private Action? _interrupt;
 
     public FakeCluster()
     {
@@ -43,6 +44,9 @@ internal sealed class FakeCluster : IDisposable
 
     public Action? OnReboot { get; set; }
 
+    /// <summary>The user presses Ctrl-C during this verb of <c>host.sh</c>.</summary>
+    public string? InterruptedVerb { get; set; }
+
     private bool IsPinned => Refusal is not null || IsTooBusy;
 
     private string VmNode => B.IsDrained && !IsPinned ? "a" : "b";
@@ -62,7 +66,8 @@ internal sealed class FakeCluster : IDisposable
         _done.Clear();
         using var daemon = new FakeDaemon(line => A.HasDaemon ? Answer(line.Split(' ')[1]) : []);
         _daemon = daemon;
-        using var kctl = new Kctl { OnRun = Run, OnPause = OnPause, Etc = _directory };
+        using var kctl = new Kctl { OnRun = Run, OnPause = () => OnPause?.Invoke(), Etc = _directory };
+        _interrupt = kctl.Interrupt.Cancel;
         ExitCode actual = kctl.Invoke(daemon.Path, ["cluster", .. words, "--timeout", "20s"]);
         Assert.True(code == actual, $"{actual}: {kctl.Out}{kctl.Error}");
         Assert.Equal(done, string.Join(", ", _done));
@@ -76,7 +81,7 @@ internal sealed class FakeCluster : IDisposable
     private int Run(ProgramCall call)
     {
         HostCall host = HostCall.Of(call)!;
-        (host.Words is ["reboot"] ? OnReboot : null)?.Invoke();
+        (host.Words[0] == InterruptedVerb ? _interrupt : host.Words is ["reboot"] ? OnReboot : null)?.Invoke();
         return (Array.Find(Hosts, h => host.Destination == $"root@{h.Name}") ?? A).Run(host.Words, call);
     }
 

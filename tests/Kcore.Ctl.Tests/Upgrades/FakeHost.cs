@@ -41,6 +41,8 @@ internal sealed class FakeHost(string name, Action<string> log)
 
     public string? LockOwner { get; set; }
 
+    public bool IsRefilling { get; set; }
+
     public bool LacksDependency { get; set; }
 
     public bool HasDaemon => Programs != "bad";
@@ -118,7 +120,7 @@ internal sealed class FakeHost(string name, Action<string> log)
         ["package", var path] => File.ReadAllText(path),
         ["download", var architecture, .. var version] => Package(version is [{ Length: > 0 } named] ? named : Repository!, architecture: architecture),
         ["facts"] => $"Welcome!\nstatus=installed\nversion={Installed}\nlevel={Level}\narchitecture={Architecture}\nprograms={Programs}\n"
-            + $"boot={Boots}\nmark={Mark}\nhasRepository={Repository}\njob={Job}\n{Health}",
+            + $"boot={Boots}\nmark={Mark}\nhasRepository={Repository}\njob={Job}\nisRefilling={(IsRefilling ? "yes" : "")}\n{Health}",
         ["health"] => PassingStates.TryDequeue(out string? state) ? $"ActiveState={state}\nNRestarts=0\n" : Health,
         ["jobs"] => $"job={Job}\n",
         ["journal"] => "Segmentation fault\n",

@@ -18,7 +18,7 @@ public sealed class UpgradeClusterTests : IDisposable
         Assert.False(_cluster.A.RefillsAtBoot);
         Assert.Equal(
             """
-            all nodes run version 2.0 already, so nothing was changed
+            all nodes run version 2.0 already
             skipped the reboot of a, b, c, which an earlier run has done
             This command reboots all hosts again: kctl cluster reboot
 
@@ -33,6 +33,39 @@ public sealed class UpgradeClusterTests : IDisposable
         Upgrade(ExitCode.Done, $"{Installs}, {Reboots}", "--reboot");
         Assert.False(_cluster.A.RefillsAtBoot);
         _cluster.Expect(ExitCode.Done, "", "reboot", "--finish");
+    }
+
+    [Fact]
+    public void A_host_that_is_just_leaving_maintenance_mode_is_not_taken_for_one_that_the_user_has_drained()
+    {
+        (_cluster.C.IsDrained, _cluster.C.IsRefilling) = (true, true);
+        _cluster.OnPause = () => (_cluster.C.IsDrained, _cluster.C.IsRefilling, _cluster.OnPause) = (false, false, null);
+        Assert.Contains("waiting: node c is leaving maintenance mode", _cluster.Expect(ExitCode.Done, Reboots, "reboot"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void No_replica_is_awaited_if_only_one_server_takes_VMs()
+    {
+        (_cluster.A.IsDrained, _cluster.C.IsDrained, _cluster.IsProtected) = (true, true, false);
+        Upgrade(ExitCode.Done, Installs);
+    }
+
+    [Theory]
+    [InlineData("install", "install b", "node b may get the new package all the same")]
+    [InlineData("reboot", $"{Installs}, drain b, reboot b", "node b stays in maintenance mode, which this ends: kctl node drain b --undo --move")]
+    public void An_interruption_says_what_it_leaves_behind(string verb, string done, string text)
+    {
+        _cluster.InterruptedVerb = verb;
+        Assert.Contains(text, Upgrade(ExitCode.Interrupted, done, "--reboot"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_own_host_is_repaired_from_its_repository()
+    {
+        _cluster.A.Put("1.5", "bad");
+        Assert.Contains("--package is required", _cluster.Expect(ExitCode.Usage, "", "upgrade"), StringComparison.Ordinal);
+        _cluster.A.Repository = "2.0";
+        _cluster.Expect(ExitCode.Done, "install a, install b, install c", "upgrade");
     }
 
     [Fact]
