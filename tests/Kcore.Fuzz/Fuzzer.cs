@@ -11,6 +11,9 @@ internal sealed record FuzzResult(string Target, long Cases, long Accepted, int 
 /// </summary>
 internal sealed class Fuzzer(FuzzTarget target, ulong seed)
 {
+    /// <summary>On a busy machine, the seeds alone can use up the time of a target.</summary>
+    private const int MinCases = 100;
+
     private const int PoolMax = 1024;
 
     /// <summary>Time limit of the search for a smaller input. The failure must be reported before the caller stops the run.</summary>
@@ -51,7 +54,7 @@ internal sealed class Fuzzer(FuzzTarget target, ulong seed)
             }
 
             ulong stream = seed ^ Hash(target.Name);
-            for (; done < cases && Stopwatch.GetElapsedTime(start) < timeMax; done++)
+            for (; done < cases && (done < MinCases || Stopwatch.GetElapsedTime(start) < timeMax); done++)
             {
                 var chance = new Chance(unchecked(stream + ((ulong)done * 0x9e37_79b9_7f4a_7c15)));
                 Try(target.Mutator.Mutate(Material(chance), Material(chance), chance));

@@ -25,7 +25,7 @@ public sealed class LongestFirst : ITestCollectionOrderer
         nameof(BackupDrills), nameof(ProtectedVmServiceTests), nameof(DockerTests), nameof(BookwormPodmanTests), nameof(PageTests), nameof(AppearanceTests),
         nameof(BackupPowerCutTests), nameof(AlertTests), OverlayNodes.Name, SharedHosts.Name, PageNodes.Name, DepartingNodes.Name, DisturbedNodes.Name,
         nameof(HttpsTests), nameof(HostFirewallTests), nameof(LostQuorumDrills), nameof(PowerCutTests), nameof(FullDiskTests), nameof(VmPageTests),
-        nameof(TpmTests), nameof(GuideExampleTests),
+        nameof(UpgradeRepairTests), nameof(TpmTests), nameof(GuideExampleTests),
 
         // These are long only in the layer slow.
         nameof(WeekTests), nameof(LanHostTests), nameof(VmServiceTests), nameof(TrixieTests), nameof(VmShutdownTests), nameof(RotationTests),

@@ -168,7 +168,8 @@ internal static class HostScripts
           [ ! -e /proc/sys/net/bridge/bridge-nf-call-$family ] || echo 0 > /proc/sys/net/bridge/bridge-nf-call-$family
         done
         # Flood multicast to all ports, as a simple switch does.
-        ip link add lan type bridge mcast_snooping 0
+        # Without a MAC of its own, the bridge takes that of a port. The router would then change its MAC when that host loses power.
+        ip link add lan address 02:00:0a:4d:00:fe type bridge mcast_snooping 0
         ip address add "$1" dev lan
         ip link set lan up
         echo ready

@@ -147,7 +147,9 @@ public sealed class HardwareCommandTests
         await using VmBench bench = await VmBench.StartAsync();
         (await ApplyAsync(bench, With("firmware: bios", "firmware: uefi\n  desiredState: stopped"))).OrThrow();
         Has("has no driver for pvscsi", (await bench.TryAsync("set vm db --controller pvscsi")).Stderr);
-        File.Copy(Small, bench.Directories.Of("db").FirmwareVariables, overwrite: true);
+
+        // A running daemon may still be preparing the first start, and would replace a missing or half-written file.
+        await bench.RestartAsync(() => File.Copy(Small, bench.Directories.Of("db").FirmwareVariables, overwrite: true));
 
         await bench.RunAsync("start vm db");
 
