@@ -43,41 +43,34 @@ internal sealed class TaskEndpoints(TaskBoard tasks, DiskTransfers transfers, Ca
 
     private async Task<TaskReport> ListAsync(ApiCall call)
     {
-        var own = new TaskReport(tasks.List(), []);
-        if (call.Flag("local"))
-        {
-            return own;
-        }
-
-        CatalogSnapshot now = catalog.Current.Current;
-        ImmutableArray<NodeReply<TaskReport>> replies = await survey.AskAsync(
-            now.Surveyed.Where(m => now.View.Nodes.GetValueOrDefault(m.Id) is not { Level: < TaskBoard.Level }),
-            Routes.Tasks + "?local=true",
-            ApiJson.Default.TaskReport,
-            _ => Task.FromResult(own),
-            call.Caller,
-            call.Token);
-        return new TaskReport(
-            [.. replies.SelectMany(r => r.Answer?.Tasks ?? []).OrderBy(t => t.StartedAt)], [.. replies.Select(r => r.Failure).OfType<string>()]);
+        (TaskReport[] found, ImmutableArray<string> missing) = await AskAsync(call, Routes.Tasks, TaskBoard.Level, new TaskReport(tasks.List(), []));
+        return new TaskReport([.. found.SelectMany(r => r.Tasks).OrderBy(t => t.StartedAt)], missing);
     }
 
     private async Task<TransferReport> ListTransfersAsync(ApiCall call)
     {
-        var own = new TransferReport(transfers.List(), []);
+        (TransferReport[] found, ImmutableArray<string> missing) =
+            await AskAsync(call, Routes.OpenTransfers, DiskTransfers.Level, new TransferReport(transfers.List(), []));
+        return new TransferReport([.. found.SelectMany(r => r.Transfers).OrderBy(t => t.StartedAt)], missing);
+    }
+
+    /// <param name="level">The first feature level whose nodes serve the path. Older nodes are not asked.</param>
+    private async Task<(T[] Answers, ImmutableArray<string> Missing)> AskAsync<T>(ApiCall call, string path, int level, T own)
+        where T : class
+    {
         if (call.Flag("local"))
         {
-            return own;
+            return ([own], []);
         }
 
         CatalogSnapshot now = catalog.Current.Current;
-        ImmutableArray<NodeReply<TransferReport>> replies = await survey.AskAsync(
-            now.Surveyed.Where(m => now.View.Nodes.GetValueOrDefault(m.Id) is not { Level: < DiskTransfers.Level }),
-            Routes.OpenTransfers + "?local=true",
-            ApiJson.Default.TransferReport,
+        ImmutableArray<NodeReply<T>> replies = await survey.AskAsync(
+            now.Surveyed.Where(m => now.View.Nodes.GetValueOrDefault(m.Id) is not { } node || node.Level >= level),
+            path + "?local=true",
+            ApiMessage.JsonOf<T>(),
             _ => Task.FromResult(own),
             call.Caller,
             call.Token);
-        return new TransferReport(
-            [.. replies.SelectMany(r => r.Answer?.Transfers ?? []).OrderBy(t => t.StartedAt)], [.. replies.Select(r => r.Failure).OfType<string>()]);
+        return ([.. replies.Select(r => r.Answer).OfType<T>()], [.. replies.Select(r => r.Failure).OfType<string>()]);
     }
 }
