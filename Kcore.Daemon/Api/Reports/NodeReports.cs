@@ -93,7 +93,8 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             yield return host switch
             {
                 HostState.Silent => "neither kcored nor the host answers, so other nodes send nothing to its guests",
-                HostState.Answers => "kcored does not answer, but the host does, so its guests stay reachable; check kcored there",
+                HostState.Answers => "kcored does not answer, but the host does, so its guests stay reachable; "
+                    + $"check kcored there: ssh root@{member.Endpoint.Address} systemctl status kcored",
                 HostState.Mute => "kcored does not answer, and the host never answered a ping, so its guests may still run; check the host",
                 _ => "kcored does not answer; its guests may still run",
             };

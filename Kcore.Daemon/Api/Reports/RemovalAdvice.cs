@@ -19,8 +19,15 @@ internal sealed record RemovalAdvice(string Text, string Next)
     public static RemovalAdvice ForRefusal(NodeId node, CatalogSnapshot now) => AtRisk(node, now) is { } row
         ? new RemovalAdvice($"{TextOf(row, now)}; --force gives the VM up", $"kctl failover vm {row.Name}")
         : Restore(node, now, "--force removes the node with its VMs") ?? new RemovalAdvice(
-            "--force is for a node that does not come back: it ends these guests, and only NICs with the same names can request their addresses again",
+            "--force is for a node that does not come back: it ends these guests, and only NICs with the same names can request their addresses again"
+                + ManualRestore(node, now),
             $"kctl node remove {now.NameOf(node)} --force");
+
+    /// <summary>The cluster knows only the backups of its schedules. The user may have made others.</summary>
+    private static string ManualRestore(NodeId node, CatalogSnapshot now) =>
+        now.View.Vms.Where(vm => vm.Node == node).Select(vm => vm.Fact.Name).Min(StringComparer.Ordinal) is { } name
+            ? $". No schedule has a backup of its VMs; if you have made one, restore it first: kctl restore vm {name} --from DIRECTORY"
+            : "";
 
     /// <summary>Finds a VM of the node that has a replica, or a replica on the node whose VM is down too. An outdated replica counts.</summary>
     private static ProtectionFact? AtRisk(NodeId node, CatalogSnapshot now) => now.View.Protections.Values

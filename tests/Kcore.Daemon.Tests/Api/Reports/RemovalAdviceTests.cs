@@ -28,6 +28,14 @@ public sealed class RemovalAdviceTests
             Assert.Equal("kctl node remove node-b --force", RemovalAdvice.ForRefusal(B, now).Next);
         });
 
+    [Fact]
+    public void A_refused_removal_mentions_a_restore_only_if_the_node_has_a_VM()
+    {
+        ProtectionFact ended = Row with { Ending = CopyEnding.Unprotected };
+        Assert.Contains("kctl restore vm db --from", RemovalAdvice.ForRefusal(B, With(ended, Vm(B, VmFact(1, "db")))).Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("restore", RemovalAdvice.ForRefusal(B, With(ended, Vm(A, VmFact(1, "db")))).Text, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("db", "i-1", "kctl restore vm db --from '/mnt/my backups'")]
     [InlineData("db", null, "kctl restore vm db --from '/mnt/my backups'")]
