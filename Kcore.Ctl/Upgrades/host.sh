@@ -3,6 +3,8 @@
 # particular version of Kcore, and no running daemon. Answers are lines of the form NAME=VALUE.
 set -eu
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive
+# The package then does not explain how to join a cluster.
+export KCORE_INSTALLED_BY_KCTL=1
 umask 022
 
 MARK=/var/lib/kcore/upgrade
@@ -15,6 +17,8 @@ KEY=/usr/share/keyrings/kcore-archive-keyring.gpg
 make_work() {
   work=$(mktemp -d /var/tmp/kcore.XXXXXX)
   trap 'rm -rf "$work"' EXIT
+  # Without this, a signal would end dash without the trap above.
+  trap 'exit 1' HUP INT PIPE TERM
   chmod 755 "$work"
 }
 
