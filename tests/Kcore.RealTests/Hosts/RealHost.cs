@@ -39,12 +39,13 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
         await PowerOnAsync();
     }
 
-    public Task PowerOnAsync()
+    public async Task PowerOnAsync()
     {
+        // Without no_timer_check, the kernel panics if this machine is too busy to deliver its first timer interrupts in time.
         _machine = lan.Start(Name, [
             .. qemu.Words, "-m", "3072", "-serial", $"file:{FileOf("console")}", "-device", "virtio-rng-pci", "-kernel", image.Kernel, "-initrd", image.Initrd,
             "-append",
-            $"root=/dev/vda rw console={qemu.Console} quiet mitigations=off net.ifnames=0 systemd.hostname={Name} "
+            $"root=/dev/vda rw console={qemu.Console} quiet mitigations=off no_timer_check net.ifnames=0 systemd.hostname={Name} "
                 + $"address={Address}/24 router={RealLan.Router} {qemu.KernelOptions}",
             .. ((string[])["system", "data"]).SelectMany(disk => (string[])[
                 "-drive", $"id={disk},file={FileOf(disk)},format=qcow2,if=none,cache=unsafe", "-device", $"virtio-blk-pci,drive={disk},serial={Name}-{disk}"]),
@@ -52,7 +53,15 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
                 "-netdev", $"tap,id=eth{card},ifname={Name}eth{card},script=no,downscript=no",
                 "-device", $"virtio-net-pci,netdev=eth{card},romfile=,mac=52:54:00:69:{card:x2}:{number:x2}"]),
         ]);
-        return UntilAsync("true");
+        try
+        {
+            await UntilAsync("true");
+        }
+        catch (NotInTimeException e)
+        {
+            string[] logs = await Task.WhenAll(((string[])[FileOf("console"), _machine.LogPath]).Where(File.Exists).Select(f => File.ReadAllTextAsync(f)));
+            throw new NotInTimeException($"{e.Message}\n{string.Join('\n', logs)}");
+        }
     }
 
     /// <summary>The host loses everything that its kernel has not written to its disks.</summary>
