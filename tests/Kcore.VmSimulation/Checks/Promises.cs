@@ -63,7 +63,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     public List<Wish> Wishes { get; } = [];
 
     /// <summary>
-    /// Whether an operator has taken the log or a database back in time. A VM may then run with an older disk
+    /// Whether an operator has taken the log, a database or a file system back in time. A VM may then run with an older disk
     /// (docs/reference/high-availability.md), but no file with a newer one may be destroyed.
     /// </summary>
     public bool IsRewound { get; set; }
@@ -221,8 +221,10 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     /// <summary>Returns what is wrong if no living node has a VM.</summary>
     private string? Abandoned(Wish wish)
     {
-        VmRecord? vm = cluster.Nodes.Where(node => node.DiedAt is not null).SelectMany(node => node.Records)
-            .FirstOrDefault(record => record.Phase != VmPhase.Standby && Wish.FirstNameOf(record.Name) == wish.Vm);
+        // A host may die after the log has given it the VM, and before it has stored this.
+        VmRecord? vm = cluster.Nodes.Where(node => node.DiedAt is not null)
+            .SelectMany(node => node.Records.Where(r => r.Phase != VmPhase.Standby || cluster.Log.Protections.GetValueOrDefault(r.Id)?.Owner == node.Id))
+            .FirstOrDefault(record => Wish.FirstNameOf(record.Name) == wish.Vm);
         return vm is null ? "no node has the VM"
             : cluster.Log.Protections.GetValueOrDefault(vm.Id) is { Ending: CopyEnding.None } row && cluster[row.Copy] is { DiedAt: null } peer
                 && HasIntactReplica(peer, vm.Id) && vm.Phase == VmPhase.Ready && peer.Find(vm.Name)?.Disks.SequenceEqual(vm.Disks) == true

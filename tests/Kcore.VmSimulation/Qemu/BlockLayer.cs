@@ -32,13 +32,13 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     }
 
     /// <summary>Flushes all disks and NBD clients, as QEMU does when its guest stops. The caller has drained the disks.</summary>
-    /// <returns>False if the flush of a disk has failed.</returns>
+    /// <returns>False if any flush has failed (bdrv_flush_all in block/io.c).</returns>
     public async Task<bool> TryFlushAsync()
     {
         bool areFlushed = true;
         foreach (GraphNode node in Disks.Concat(_nodes.Where(n => n.Target is not null)).ToArray())
         {
-            areFlushed &= await TryAsync(node, BlockRequest.Flush) || node.Target is not null;
+            areFlushed &= await TryAsync(node, BlockRequest.Flush);
         }
 
         return areFlushed;

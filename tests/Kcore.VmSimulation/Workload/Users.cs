@@ -135,8 +135,8 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
         {
             Command.Create => CreateAsync(daemon, NewWish(), Scheduler.OneIn(2), DiskBytes, token),
             Command.Start => power.StartAsync(name, token),
-            Command.Stop => power.StopAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
-            Command.Restart => power.RestartAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) }, token),
+            Command.Stop => power.StopAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) && chosen is null }, token),
+            Command.Restart => power.RestartAsync(name, new StopVmRequest { Force = Scheduler.OneIn(3) && chosen is null }, token),
             Command.Rename => RenameAsync(daemon, vm, token),
             Command.Delete => daemon.Get<VmService>().DeleteAsync(name, force: true, keepDisk: Scheduler.OneIn(3), token),
             Command.Protect => vms.SetAsync(name, new SetVmRequest { Protect = true, CopyOn = Scheduler.OneIn(3) ? other : chosen }, null, token),
@@ -155,7 +155,7 @@ internal sealed class Users(SimulatedCluster cluster, Promises promises, WriteHi
                 name, new AttachDiskRequest { Name = $"d{++_names}", SizeBytes = DiskBytes, StorageName = Scheduler.OneIn(2) ? Machine.Storage : null },
                 token),
             Command.DetachDisk => disks.DetachAsync(name, vm.AllDisks[^1].Name, token),
-            _ when disk.IsBoot => ApplyAsync(daemon, new CreateVmRequest { Name = name, StorageSizeBytes = disk.Bytes + DiskBytes }, token),
+            _ when disk.IsBoot => ApplyAsync(daemon, new CreateVmRequest { Name = name, Os = "linux", StorageSizeBytes = disk.Bytes + DiskBytes }, token),
             _ => disks.SetAsync(name, disk.Name, new SetDiskRequest { SizeBytes = disk.Bytes + DiskBytes }, token),
         };
     }
