@@ -95,7 +95,7 @@ internal sealed class KeptDisks(DiskStore store, VmDirectories directories)
         }
     }
 
-    private string KeptIn(string? storage) => storage is null ? directories.Kept : Path.Combine(store.RootOf(storage), "kept");
+    private string KeptIn(string? storage) => storage is null ? directories.Kept : VmDirectories.KeptIn(store.RootOf(storage));
 
     private static void Move(string from, string to)
     {

@@ -154,12 +154,19 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// </summary>
     public static void MakeDirectory(string directory)
     {
-        string parent = Path.GetDirectoryName(directory)!;
+        string parent = Path.GetDirectoryName(directory)!, root = Path.GetDirectoryName(parent)!;
+        bool isNew = !Host.Files.DirectoryExists(directory);
         Host.Files.CreateDirectory(directory);
         Host.Files.SetMode(directory, OwnerAndGroup);
         HypervisorUser.Give(directory);
+        if (isNew)
+        {
+            // Users delete VMs when the file system is full. It then has no space for the directory that gets their data disks.
+            Host.Files.CreateDirectory(VmDirectories.KeptIn(root), Owner);
+        }
+
         Host.Files.FlushDirectory(parent);
-        Host.Files.FlushDirectory(Path.GetDirectoryName(parent)!);
+        Host.Files.FlushDirectory(root);
     }
 
     /// <summary>Makes a VM the owner of the disks in its directories. From then on, the boot disk is deleted with the VM.</summary>

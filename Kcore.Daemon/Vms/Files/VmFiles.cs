@@ -103,7 +103,7 @@ internal sealed record VmDirectories(string Data, string Runtime)
     public string Images => Path.Combine(Data, "images");
 
     /// <summary>Directory of disks that users kept when they deleted a VM.</summary>
-    public string Kept => Path.Combine(Data, "kept");
+    public string Kept => KeptIn(Data);
 
     /// <summary>Directory with one directory for each VM.</summary>
     public string OfVms => Path.Combine(Data, "vms");
@@ -118,6 +118,9 @@ internal sealed record VmDirectories(string Data, string Runtime)
     public string TakenDevices(string vm) => Path.Combine(Runtime + "-devices", vm + ".devices");
 
     public VmFiles Of(string vm) => new(Path.Combine(OfVms, vm), Path.Combine(Runtime, vm));
+
+    /// <param name="root"><see cref="Data"/>, or the directory of a storage.</param>
+    public static string KeptIn(string root) => Path.Combine(root, "kept");
 
     /// <summary>Returns the directory for the disks of a VM in a storage.</summary>
     /// <param name="storage">The directory of the storage.</param>

@@ -36,6 +36,17 @@ public sealed class DiskStoreTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
+    public void The_deletion_of_a_VM_needs_no_new_directory_because_its_file_system_may_be_full()
+    {
+        Make(hasBootDisk: true);
+        string[] before = Directory.GetDirectories(_directory, "*", SearchOption.AllDirectories);
+
+        _disks.Remove(_db);
+
+        Assert.Empty(Directory.GetDirectories(_directory, "*", SearchOption.AllDirectories).Except(before, StringComparer.Ordinal));
+    }
+
+    [Fact]
     public void Data_disks_of_a_VM_are_kept_in_whatever_way_it_goes()
     {
         (string Way, Action Step)[] losses =
