@@ -102,6 +102,46 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         Assert.Contains("this downgrade is not safe", (await UpgradeAsync(InstalledCluster.PackageInHost)).Stderr, StringComparison.Ordinal);
     }
 
+    [SkippableFact]
+    public async Task VMs_that_cannot_migrate_stop_a_reboot_and_return_after_the_suggested_command()
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        string image = await RequiresVms.TinyAsync();
+        await using SystemdLan lan = await SystemdLan.BootAsync(3);
+        SystemdHost first = lan.Hosts[0];
+        await RootLogin.AllowAsync(first, [.. lan.Hosts]);
+        await InstallAsync(lan, PackageFile.Find(), image);
+
+        // The host of kctl has to finish by itself, so it gets a VM too.
+        SystemdHost[] owners = [first, lan.Hosts[1]];
+        await Task.WhenAll(owners.Select(host => host.RunAsync(["kctl", .. TestVm.CreateWords($"on-{host.Name}", "default", "/root/tiny.raw")])));
+        string[] boots = await Task.WhenAll(owners.Select(BootOfGuestAsync));
+
+        CommandResult refused = await first.TryAsync(["kctl", "cluster", "reboot"], Soon);
+
+        Assert.All(owners, host => Assert.Contains($"VM 'on-{host.Name}'", refused.Stderr, StringComparison.Ordinal));
+        Assert.Equal(boots, await Task.WhenAll(owners.Select(BootOfGuestAsync)));
+
+        await FollowRebootsAsync(lan, first.TryAsync(refused.Stderr.Split("Next: ")[1].Trim().Split(' '), Patience));
+
+        Assert.Empty((await Task.WhenAll(owners.Select(BootOfGuestAsync))).Intersect(boots, StringComparer.Ordinal));
+        await Until.SeenAsync(Soon, "no node is in maintenance mode", async () =>
+            await first.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains("drained", StringComparison.Ordinal) ? nodes : null);
+    }
+
+    /// <summary>Waits until the guest that is named after a host answers there, and returns its boot id.</summary>
+    private static async Task<string> BootOfGuestAsync(SystemdHost host)
+    {
+        string answer = "";
+        await Until.SeenAsync(Soon, $"the guest of {host.Name} answers", async () =>
+        {
+            VmSummary vm = (await DescribeAsync(host, $"on-{host.Name}")).Summary;
+            answer = vm.Address is null ? "" : await GetAsync(host, $"{vm.Address.Split('/')[0]}/cgi-bin/observe");
+            return answer.Length > 0 ? null : $"{vm}";
+        });
+        return answer.Split(' ')[0];
+    }
+
     /// <summary>Boots each host again when it has shut down, the first one last.</summary>
     private async Task FollowRebootsAsync(SystemdLan lan, Task<CommandResult> upgrade)
     {
