@@ -111,6 +111,9 @@ internal sealed record VmDirectories(string Data, string Runtime)
     /// <summary>Exists while units must not start VMs (<see cref="Protection.StartGate"/>). Names of VMs have no dots.</summary>
     public string StartsWait => Path.Combine(Runtime, "starts.wait");
 
+    /// <summary>Exists from the stop of a VM to the start that was requested with it (<see cref="Running.DueStart"/>).</summary>
+    public string StartDue(string vm) => Path.Combine(Runtime, vm + ".start-due");
+
     /// <summary>
     /// Lists the devices that a VM has taken from the host. A hypervisor can change the directories of its VM, and its unit hides the rest of
     /// <see cref="Runtime"/> also from the commands that run as root.

@@ -260,10 +260,10 @@ internal sealed class CopySource(
 
     private static bool IsCheckpointDue(ProtectedVm known) => Host.Uptime - known.FlushedAt >= FlushInterval && known.Disk is { HasChanges: true };
 
-    /// <summary>Whether a hypervisor without a control connection may wait for a mirror that has no relay. Its guest and its move would wait too.</summary>
+    /// <summary>Whether a hypervisor without a control connection may wait for a mirror without a relay. Its guest, stop or move would wait too.</summary>
     private static bool IsBlocked(VmRecord vm, LocalVm local, ProtectedVm known) =>
         vm.Protection!.IsAlone && local.Monitor is null or { Ended.IsCompleted: true }
-        && (known.IsMirroring || vm.Phase is VmPhase.Leaving or VmPhase.RollingBack || local.Status.Current.State == VmState.Running);
+        && (known.IsMirroring || vm.Phase is VmPhase.Leaving or VmPhase.RollingBack || local.Status.Current.State is VmState.Running or VmState.Stopping);
 
     private void BeginEpoch(VmRecord vm)
     {

@@ -351,11 +351,14 @@ internal sealed class ProtectionLoop(
         {
             await (bound is null || HasAll(bound) ? Task.CompletedTask : source.ReleaseAsync(bound, token));
         }
-        else if ((stamps is null || await source.IsUnchangedAsync(bound, stamps, token)) && FeedGuard(bound))
+        else if ((stamps is null || await source.IsUnchangedAsync(bound, stamps, token)) && (IsFrozen(bound) || FeedGuard(bound)))
         {
             await ownership.ProposeAsync(ProtectionRules.Command(OwnerStep.DeclareComplete, row), token);
             await ownership.ReadAsync(token);
         }
+
+        // Nothing would end the guard of a frozen guest. It gets a new one before it continues.
+        bool IsFrozen(VmRecord v) => locals.Of(v).Status.Current.Process is { IsStopped: true };
     }
 
     /// <summary>Tells the log that the copy does not count, and removes a claim of the other node. Then lets the guest go on alone.</summary>

@@ -184,6 +184,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
         await supervisor.RemoveAsync(
             Restarts ? [units.Vm(vm), units.Tap(vm), .. unused.Select(units.Bridge)] : [ProgramOf(vm, null)], TimeSpan.FromSeconds(10), token);
         VmEnds.Clear(units.Directories.Of(vm.Name));
+        DueStart.Clear(units.Directories, vm.Name);
     }
 
     /// <summary>Removes the unit of a network that a VM leaves, unless another NIC uses the network.</summary>

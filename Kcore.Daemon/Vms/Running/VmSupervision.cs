@@ -44,8 +44,11 @@ internal sealed partial class VmSupervision(
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
     private readonly GuestHostDevices _devices = new(local, table, hostDevices, time);
 
-    /// <summary>Null for a new VM, which must start even if it continues with the files of a guest that has powered itself off.</summary>
-    private int? _startsSeen = local.First.Phase == VmPhase.Creating ? null : local.First.Starts;
+    /// <summary>
+    /// Null if an earlier daemon has left a start undone, and for a new VM, which must start even if it continues with the files of a guest that has
+    /// powered itself off.
+    /// </summary>
+    private int? _startsSeen = local.First.Phase == VmPhase.Creating || DueStart.IsNoted(directories, local.First.Name) ? null : local.First.Starts;
     private int _startsTold = local.First.Starts;
     private VmRun? _run;
     private TimeSpan _lookAt;
@@ -75,7 +78,13 @@ internal sealed partial class VmSupervision(
         }
 
         _startsSeen = run.Process is not null && vm.IsWanted ? vm.Starts : _startsSeen;
-        VmStep step = VmRules.Next(vm, run, isAsked: vm.Starts != _startsSeen);
+        bool isAsked = vm.Starts != _startsSeen;
+        if (!isAsked)
+        {
+            DueStart.Clear(directories, vm.Name);
+        }
+
+        VmStep step = VmRules.Next(vm, run, isAsked);
         if (step != VmStep.Start)
         {
             _delay.Reset();
@@ -134,6 +143,7 @@ internal sealed partial class VmSupervision(
             case VmStep.AcceptRestart:
                 // Clear the old end first. Otherwise, it would cancel the requested start if the daemon restarts in between.
                 VmEnds.Clear(_files);
+                DueStart.Note(directories, vm.Name);
                 local.Report(s => s with { State = VmState.Starting, Reason = null });
                 table.Change(vm, r => r with { IsRestarting = false, Starts = r.Starts + 1 });
                 return TimeSpan.Zero;

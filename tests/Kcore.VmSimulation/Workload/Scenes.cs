@@ -23,6 +23,9 @@ internal enum Scene
     OwnerStopsLast,
     OwnerStopsWithoutQuorum,
     ReplicaOfStoppedVmIsCut,
+    QuorumEndsDuringPause,
+    DaemonEndsDuringRestart,
+    DaemonEndsDuringStop,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -72,9 +75,12 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.MoveToReplica => MoveToReplicaAsync(),
         Scene.PeerStopsDuringPause => InterruptPauseAsync(Fault.RestartDaemon),
         Scene.PeerFailsDuringPause => InterruptPauseAsync(Fault.PowerCut),
+        Scene.QuorumEndsDuringPause => InterruptPauseAsync(Fault.Election),
         Scene.OwnerStopsLast => StopOwnerLastAsync(),
         Scene.OwnerStopsWithoutQuorum => faults.CauseAsync(
             Fault.Election, owner, () => Task.WhenAll(owner.Daemon!.StopAsync(), Scheduler.DelayAsync(TimeSpan.FromSeconds(25)))),
+        Scene.DaemonEndsDuringRestart => InterruptRestartAsync(),
+        Scene.DaemonEndsDuringStop => InterruptStopAsync(),
         _ => CutReplicaAsync(),
     };
 
@@ -92,13 +98,39 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         }
     }
 
-    /// <summary>The node of the replica disappears while the guest is paused for the end of a synchronization. QEMU flushes the replica then.</summary>
+    /// <summary>A fault begins while the guest is paused for the end of a synchronization. QEMU then flushes the replica, and the log is told.</summary>
     private async Task InterruptPauseAsync(Fault fault)
     {
         Scheduler.Observe(users.GiveAsync(Command.GrowDisk, wish, owner));
         if (await Scheduler.AtOnceWhenAsync(() => owner.Machine.Hypervisors is [{ State: "paused" }], 30))
         {
             await faults.CauseAsync(fault, peer, () => Scheduler.DelayAsync(TimeSpan.FromSeconds(50)));
+        }
+    }
+
+    /// <summary>The daemon ends when the old hypervisor is gone, and the record no longer shows the restart.</summary>
+    private async Task InterruptRestartAsync()
+    {
+        int starts = owner.Find(wish.Vm)!.Starts;
+        Scheduler.Observe(users.GiveAsync(Command.Restart, wish, owner, peer));
+        if (await Scheduler.AtOnceWhenAsync(() => owner.Find(wish.Vm)?.Starts > starts, 60))
+        {
+            await faults.CauseAsync(Fault.Crash, owner, () => Scheduler.DelayAsync(Scheduler.Between(0.3, 5)));
+            if (!await Scheduler.UntilAsync(() => cluster.Nodes.Exists(node => node.Machine.Hypervisors is [{ State: "running" }]), 120))
+            {
+                Scheduler.Fail($"a restart leaves the VM off ({wish.Vm})");
+            }
+        }
+    }
+
+    /// <summary>The guest needs its disks to shut down, and the relay to their replica ends with the daemon.</summary>
+    private async Task InterruptStopAsync()
+    {
+        Scheduler.Observe(users.GiveAsync(Command.Stop, wish, owner, peer));
+        if (await Scheduler.AtOnceWhenAsync(() => owner.Find(wish.Vm) is { IsWanted: false }, 30))
+        {
+            await faults.CauseAsync(Fault.Crash, owner, () => Scheduler.DelayAsync(Scheduler.Between(2, 5)));
+            await Scheduler.DelayAsync(TimeSpan.FromSeconds(60));
         }
     }
 
