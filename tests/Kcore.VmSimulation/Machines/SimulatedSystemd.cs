@@ -120,7 +120,9 @@ internal sealed class SimulatedSystemd(Machine machine) : IProgramSupervisor
         await machine.Scheduler.UntilAsync(() => machine.Devices.Length > 0, 60);
         await new UnitPrograms(Machine.Directories, _init, TextWriter.Null).PassGateAsync(CancellationToken.None);
         await _init.PauseAsync();
-        if (ReferenceEquals(unit.State, starting))
+
+        // The wait for the devices outlasts a power cut, after which the host has other units.
+        if (ReferenceEquals(unit.State, starting) && _units.GetValueOrDefault(unit.Program.Unit) == unit)
         {
             Execute(unit);
         }
