@@ -20,7 +20,6 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
     /// <summary>After a failure, the timeout of the replica, the pauses between retries and those of QEMU's NBD client can add up.</summary>
     private static readonly TimeSpan LongestRecovery = TimeSpan.FromSeconds(40);
 
-    private static readonly TimeSpan QuestionTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LongestFailover = TimeSpan.FromSeconds(60);
 
     private readonly Dictionary<SimulatedQemu, (TimeSpan RanAt, TimeSpan UnpausedAt, TimeSpan? ExcusedAt)> _guests = [];
@@ -90,10 +89,7 @@ internal sealed class Availability(SimulatedCluster cluster, Promises promises)
         TimeSpan progress = guest.Runs ? guest.Guest.WaitingSince ?? Now : ran;
         (ran, unpaused) = (progress > ran ? progress : ran, guest.State == "paused" && !guest.Process.IsFrozen ? unpaused : Now);
         _guests[guest] = (ran, unpaused, excused);
-
-        // If a replica fails during a snapshot, a question to QEMU may have to time out before the daemon releases the guest.
-        TimeSpan limit = IsTroubled ? LongestRecovery : guest.Blocks.IsReopening ? LongestWait + QuestionTimeout : LongestWait;
-        if (Now - ran > limit || (!IsTroubled && Now - unpaused > LongestPause))
+        if (Now - ran > (IsTroubled ? LongestRecovery : LongestWait) || (!IsTroubled && Now - unpaused > LongestPause))
         {
             string state = guest.Process.IsFrozen ? "frozen" : guest.Runs ? "waiting for its disk" : guest.State;
             Scheduler.Fail($"a guest is {state} for {(Now - ran).TotalSeconds:0} s, and would run without protection ({guest.Vm} on {node.Name})");

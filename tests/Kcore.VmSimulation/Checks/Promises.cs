@@ -63,7 +63,7 @@ internal sealed class Promises(SimulatedCluster cluster, WriteHistory writes)
     public List<Wish> Wishes { get; } = [];
 
     /// <summary>
-    /// Whether an operator has taken the log, a database or a file system back in time. A VM may then run with an older disk
+    /// Whether an operator has taken the log or a database back in time. A VM may then run with an older disk
     /// (docs/reference/high-availability.md), but no file with a newer one may be destroyed.
     /// </summary>
     public bool IsRewound { get; set; }

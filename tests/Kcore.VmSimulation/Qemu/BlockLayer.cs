@@ -18,9 +18,6 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     /// <summary>The disks that the guest can write.</summary>
     public IEnumerable<GraphNode> Disks => _nodes.Where(n => n.Name.StartsWith("disk", StringComparison.Ordinal) && hasDevice(n.Name));
 
-    /// <summary>Whether a change of the graph waits for the disks. QEMU answers no other command meanwhile.</summary>
-    public bool IsReopening { get; private set; }
-
     /// <summary>Waits for the requests in progress, and keeps further ones back.</summary>
     public Task<Turn> DrainAsync() => Turn.TakeAsync(_requests);
 
@@ -211,9 +208,7 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     /// <summary>Gives nodes other children at one moment, after a flush of each (bdrv_reopen_multiple in block.c).</summary>
     private async Task ReopenAsync((GraphNode Node, GraphNode Child)[] changes)
     {
-        IsReopening = true;
         using Turn turn = await DrainAsync();
-        IsReopening = false;
         foreach ((GraphNode node, _) in changes)
         {
             Refuse(!await TryAsync(node, BlockRequest.Flush), "Error flushing drive: Input/output error");

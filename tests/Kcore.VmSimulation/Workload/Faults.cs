@@ -131,10 +131,6 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
                 node.Start();
                 await WhileAsync();
                 await ShutDownAsync(node, node.Daemon!);
-
-                // The mount hides the disk of a VM that has arrived meanwhile, and may show one from an earlier stay.
-                promises.IsRewound |= node.Records.Where(vm => vm.IsHere).Select(vm => Machine.Directories.Of(vm.Name).Disk)
-                    .Any(disk => machine.Find(disk) is not null && machine.Data.Names.ContainsKey(disk));
                 promises.NoteHarm(node, isDamage: true);
                 promises.NoteLoss();
                 break;
