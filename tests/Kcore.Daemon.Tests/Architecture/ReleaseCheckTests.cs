@@ -73,6 +73,18 @@ public sealed class ReleaseCheckTests : IDisposable
     }
 
     [Fact]
+    public async Task A_commit_voids_a_part_whose_files_have_a_long_common_directory()
+    {
+        Write("tests/Simulation/Story.cs", "");
+        await CreateAsync("files sim tests/Simulation\npart sim 1 sim 'echo sim >> out/ran'");
+        await RunsAsync(0, "sim");
+        Write("tests/Simulation/Story.cs", "changed");
+        await RunsAsync(2, "");
+        await CommitAsync();
+        await RunsAsync(0, "sim");
+    }
+
+    [Fact]
     public async Task Another_command_voids_the_pass_of_its_part()
     {
         await CreateAsync(TwoParts);
