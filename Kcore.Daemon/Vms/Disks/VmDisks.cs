@@ -39,6 +39,25 @@ internal sealed partial class VmDisks(VmDirectories directories)
                 ["the VMs start by themselves when it is mounted", $"if the disks are lost, the VMs can be deleted: {string.Join(", ", made.Select(v => v.Name))}"],
                 $"df {directories.Data}");
         }
+
+        CheckReplicasMounted(known);
+    }
+
+    /// <summary>
+    /// As <see cref="CheckMounted"/>, for a node that may have only replicas. One of them can be the former disk of a VM, which must not appear in place of a
+    /// newer one. An empty file system that is mounted is a new drive, which gets the replicas again.
+    /// </summary>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public void CheckReplicasMounted(VmSet known)
+    {
+        if (known.Records.Values.Any(v => v.Phase == VmPhase.Standby) && !Host.Files.DirectoryExists(directories.OfVms) && !IsMountPoint(directories.Data))
+        {
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition,
+                $"{directories.Data} has none of this node's replicas, so its file system is probably not mounted",
+                [$"if that file system is gone for good, create the directory {directories.OfVms}"],
+                $"df {directories.Data}");
+        }
     }
 
     /// <summary>Whether the disk in the directory of the VM is its own. True if there is none.</summary>
@@ -288,6 +307,10 @@ internal sealed partial class VmDisks(VmDirectories directories)
         using HostFile? disk = Host.Files.TryOpen(path, OpenMode.Read);
         return disk is null ? $"its disk {path} is missing" : null;
     }
+
+    private static bool IsMountPoint(string directory) => Host.Files.DirectoryExists(directory)
+        && Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(directory)) is { } parent
+        && Host.Files.FileSystemOf(directory) != Host.Files.FileSystemOf(parent);
 
     private static VmDisk ExistingOf(DiskFile file) => new(file.Name, Host.Files.LengthOf(file.Path), Port: 0) { Storage = file.Storage };
 

@@ -210,27 +210,34 @@ internal sealed class CopySource(
         (ProtectedVm known, LocalVm local) = (vms.Of(vm), locals.Of(vm));
         RunningProcess? process = local.Status.Current.Process is { IsAlive: true } alive ? alive : null;
         DiskMirror? mirror = process is { IsStopped: false } ? await MirrorOfAsync(vm) : null;
-        if (mirror is not null)
-        {
-            await LookAsync(vm, process!, mirror, token);
-        }
-        else if (process is not null && IsBlocked(vm, local, known))
-        {
-            await UnblockAsync(vm, local, token);
-        }
 
-        if (NeedsAnnouncement(vm, known))
-        {
-            await AnnounceAsync(vm.Protection!.Peer!.Value, vm, history: null, token);
-        }
+        // The step that releases the guest from a silent copy waits for this one.
+        await (mirror is not null && !vm.Protection!.IsAlone ? mirror.UntilSilentAsync(WorkAsync, token) : WorkAsync(token));
 
-        if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.Whole && IsCheckpointDue(known))
+        async Task WorkAsync(CancellationToken ended)
         {
-            await TimeLimit.TryAsync(mirror.CheckpointAsync, CheckpointTimeout, time, token);
-            known.FlushedAt = Host.Uptime;
-            if (disks.FaultOf(vm) is null)
+            if (mirror is not null)
             {
-                _labels.Own(vm, h => h.NextFlush());
+                await LookAsync(vm, process!, mirror, ended);
+            }
+            else if (process is not null && IsBlocked(vm, local, known))
+            {
+                await UnblockAsync(vm, local, ended);
+            }
+
+            if (NeedsAnnouncement(vm, known))
+            {
+                await AnnounceAsync(vm.Protection!.Peer!.Value, vm, history: null, ended);
+            }
+
+            if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.Whole && IsCheckpointDue(known))
+            {
+                await TimeLimit.TryAsync(mirror.CheckpointAsync, CheckpointTimeout, time, ended);
+                known.FlushedAt = Host.Uptime;
+                if (disks.FaultOf(vm) is null)
+                {
+                    _labels.Own(vm, h => h.NextFlush());
+                }
             }
         }
     }

@@ -29,6 +29,8 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
     /// <summary>How long a synchronization may make no progress. Flushing a new copy takes longest.</summary>
     private static readonly TimeSpan CopyTimeout = TimeSpan.FromMinutes(5);
 
+    private static readonly TimeSpan SilenceLook = TimeSpan.FromMilliseconds(250);
+
     private volatile bool _isCopying;
 
     public QmpMonitor Guest => guest;
@@ -164,6 +166,28 @@ internal sealed class DiskMirror(QmpMonitor guest, UInt128 copy, ImmutableArray<
 
         Array.ForEach([.. disks], d => d.Resume());
         return MirrorState.Whole;
+    }
+
+    /// <summary>Performs work, and cancels it if the other node becomes silent. QEMU may then answer nothing until <see cref="ReleaseAsync"/>.</summary>
+    public async Task UntilSilentAsync(Func<CancellationToken, Task> work, CancellationToken token)
+    {
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(token);
+        Task working = work(ended.Token);
+        do
+        {
+            await working.WaitAsync(SilenceLook, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        while (!working.IsCompleted && !IsSilent);
+
+        await ended.CancelAsync();
+        try
+        {
+            await working;
+        }
+        catch (OperationCanceledException) when (!token.IsCancellationRequested)
+        {
+            // The caller repeats the work if the mirror recovers.
+        }
     }
 
     /// <summary>

@@ -270,6 +270,8 @@ internal sealed class VmStandby(
     /// <inheritdoc cref="DiskDisposal.Discard"/>
     private async Task<TimeSpan> RemoveAsync(VmRecord vm, DiskWarrant? warrant, string reason)
     {
+        // The record is all that tells of the files that a later mount shows.
+        disks.CheckReplicasMounted(table.Current.Current);
         await store.CloseAsync(vm.Id);
         WhileStandby(vm, () => disposal.Discard(vm, warrant, reason));
         table.Remove(vm, VmPhase.Standby);

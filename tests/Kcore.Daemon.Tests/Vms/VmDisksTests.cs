@@ -71,6 +71,23 @@ public sealed class VmDisksTests : IDisposable
     }
 
     [Fact]
+    public void Nothing_is_created_below_the_mount_point_of_a_node_that_has_only_replicas()
+    {
+        VmSet replicas = new(ImmutableSortedDictionary<string, VmRecord>.Empty.Add(_db.Name, _db with { Phase = VmPhase.Standby }));
+        Directory.CreateDirectory(_directories.Images);
+
+        Problem problem = Assert.Throws<RefusedException>(() => _disks.CheckMounted(replicas)).Problem;
+        Assert.Contains("none of this node's replicas", problem.Message, StringComparison.Ordinal);
+
+        // The advice for a file system that is gone.
+        Directory.CreateDirectory(_directories.OfVms);
+        _disks.CheckMounted(replicas);
+
+        // A new drive is empty too, but mounted.
+        new VmDisks(new VmDirectories("/proc", _directories.Runtime)).CheckMounted(replicas);
+    }
+
+    [Fact]
     public void A_kept_disk_has_a_place_where_no_later_VM_finds_it()
     {
         Make(_db);

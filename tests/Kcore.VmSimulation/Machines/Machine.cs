@@ -71,6 +71,9 @@ internal sealed class Machine
 
     public Volume VolumeOf(string path) => Mounts.Find(v => path.StartsWith(v.Root, StringComparison.Ordinal)) ?? Mounts[^1];
 
+    /// <summary>An unused mount point belongs to the root file system.</summary>
+    public ulong FileSystemOf(string path) => (ulong)Mounts.IndexOf(VolumeOf(path) == _mountPoint ? Mounts[^1] : VolumeOf(path));
+
     public Inode? Find(string path) => VolumeOf(path).Names.TryGetValue(path, out Inode? file) ? file : null;
 
     public void Boot(bool mountsData = true)

@@ -22,7 +22,7 @@ internal sealed class SimulatedFiles(SimulatedProcess process) : IFileSystem
 
     public long UsedBytes(string path) => Find(path)?.Content.Pages.Count * FileContent.PageBytes ?? 0;
 
-    public ulong FileSystemOf(string path) => (ulong)process.Machine.Mounts.IndexOf(VolumeOf(path));
+    public ulong FileSystemOf(string path) => process.Machine.FileSystemOf(path);
 
     public (long Total, long Free) SpaceOf(string directory) => (VolumeBytes, VolumeOf(directory).IsFull ? 0 : VolumeBytes / 2);
 

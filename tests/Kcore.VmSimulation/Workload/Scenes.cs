@@ -26,6 +26,8 @@ internal enum Scene
     QuorumEndsDuringPause,
     DaemonEndsDuringRestart,
     DaemonEndsDuringStop,
+    FrozenGuestMoves,
+    OwnerReturnsUnmounted,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -77,8 +79,10 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.PeerFailsDuringPause => InterruptPauseAsync(Fault.PowerCut),
         Scene.QuorumEndsDuringPause => InterruptPauseAsync(Fault.Election),
         Scene.OwnerStopsLast => StopOwnerLastAsync(),
-        Scene.OwnerStopsWithoutQuorum => faults.CauseAsync(
-            Fault.Election, owner, () => Task.WhenAll(owner.Daemon!.StopAsync(), Scheduler.DelayAsync(TimeSpan.FromSeconds(25)))),
+        Scene.OwnerStopsWithoutQuorum => StopWithoutQuorumAsync(),
+        Scene.FrozenGuestMoves => InterruptMoveAsync(
+            (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsAlone: false }, _ => StopWithoutQuorumAsync()),
+        Scene.OwnerReturnsUnmounted => ReturnUnmountedAsync(),
         Scene.DaemonEndsDuringRestart => InterruptRestartAsync(),
         Scene.DaemonEndsDuringStop => InterruptStopAsync(),
         _ => CutReplicaAsync(),
@@ -133,6 +137,23 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
             await Scheduler.DelayAsync(TimeSpan.FromSeconds(60));
         }
     }
+
+    /// <summary>The daemon cannot release the guest from its replica, so it leaves the guest frozen.</summary>
+    private Task StopWithoutQuorumAsync() =>
+        faults.CauseAsync(Fault.Election, owner, () => Task.WhenAll(owner.Daemon!.StopAsync(), Scheduler.DelayAsync(TimeSpan.FromSeconds(25))));
+
+    /// <summary>After a failover, the former node boots without the file system that has the old disk. A user moves the VM back.</summary>
+    private Task ReturnUnmountedAsync() => faults.CauseAsync(Fault.PowerCut, owner, async () =>
+    {
+        await HasAsync(peer, VmPhase.Ready);
+        owner.Machine.Boot(mountsData: false);
+        owner.Start();
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(40));
+        await users.GiveAsync(Command.Move, wish, peer, owner);
+        await Scheduler.DelayAsync(TimeSpan.FromSeconds(20));
+        await owner.Daemon!.StopAsync();
+        owner.Machine.PowerOff(isOrderly: true);
+    });
 
     /// <summary>The quorum ends while the replica still works.</summary>
     private async Task StopOwnerLastAsync()

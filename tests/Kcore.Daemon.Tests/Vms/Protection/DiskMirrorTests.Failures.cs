@@ -55,6 +55,23 @@ public sealed partial class DiskMirrorTests
     }
 
     [SkippableFact]
+    public async Task A_question_to_a_QEMU_that_waits_for_its_copy_is_cancelled_when_the_copy_is_silent()
+    {
+        WrittenDisk disk = await DiskAsync(1);
+        await SynchronizeAsync(disk);
+        _copy.Hang();
+        Task writing = disk.WriteAsync(3), question = Task.CompletedTask;
+
+        // This command waits for the write, as the beginning of a snapshot does. Its own timeout would be an IOException.
+        await Task.Delay(TimeSpan.FromSeconds(1));
+        await _mirror.UntilSilentAsync(token => question = _monitor.PauseAsync(token), CancellationToken.None);
+
+        Assert.True(question.IsCanceled);
+        await _mirror.ReleaseAsync(CancellationToken.None);
+        await writing;
+    }
+
+    [SkippableFact]
     public async Task A_QEMU_that_waits_for_the_relay_of_an_earlier_daemon_answers_again_when_a_relay_discards_its_writes()
     {
         WrittenDisk disk = await DiskAsync(1);
