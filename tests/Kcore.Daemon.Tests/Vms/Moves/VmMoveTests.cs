@@ -167,6 +167,7 @@ public sealed class VmMoveTests : IAsyncLifetime
         using VmArrivals arrivals = Arrivals(hypervisors);
         VmRecord vm = VmSample.Record with { MemoryBytes = 1 };
         VmRecord copy = _table.Change(_ => vm with { Phase = VmPhase.Standby, Protection = new VmProtection(TestFacts.B, 1) { FlushedSinceBoot = "boot" } })!;
+        Directory.CreateDirectory(_directories.Of(vm.Name).Directory);
 
         await arrivals.AnnounceAsync(TestFacts.B, vm with { Move = new VmMove(0, _node.Self.Id, MoveStage.Copying) }, [1], RuntimeInformation.OSArchitecture, default);
 

@@ -233,6 +233,7 @@ public sealed class CopyStoreTests : IAsyncLifetime
     {
         var owner = new NodeFact("node-b", IPAddress.Loopback, false, "", 1500, "", Votes: true) { Level = level };
         _node.Know(TestFacts.Entry(TestFacts.B, FactKeys.Node, FactKind.Node, FactCodec.Encode(owner)));
+        Directory.CreateDirectory(_node.Directories.Of("db-01").Directory);
 
         HaveOtherDisks(limit);
         await RefusedAsync(Vm with { Disks = [] });
