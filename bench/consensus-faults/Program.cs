@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using Kcore.TestKit;
 using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 
@@ -69,7 +70,17 @@ foreach (int nodes in sizes)
         Fault[] faults = [.. FaultCourse.Possible];
         random.Shuffle(faults);
         faults = faults[..2];
-        Count(await course.RunAsync(faults, TimeSpan.FromSeconds(2 + (random.NextDouble() * 3)), Clients, Math.Min(PhaseOperations, goal - done)));
+        try
+        {
+            Count(await course.RunAsync(faults, TimeSpan.FromSeconds(2 + (random.NextDouble() * 3)), Clients, Math.Min(PhaseOperations, goal - done)));
+        }
+        catch (Exception e) when (e is TimeoutException or NotInTimeException)
+        {
+            Console.WriteLine($"{nodes} nodes, phase {phases + 1}, seed {seed}: the cluster has not recovered in time: {e}");
+            Console.WriteLine(string.Join('\n', lan.Nodes.Select(node => $"--- {node.Name}\n{node.LogTail(40)}")));
+            return 1;
+        }
+
         foreach (Fault fault in faults)
         {
             happened[fault] = happened.GetValueOrDefault(fault) + 1;
