@@ -153,6 +153,8 @@ move_leases() {
   esac
 }
 
+delete_leases() { rm -f "/var/lib/dhcp/dhclient.$bridge.leases" "/var/lib/dhcp/dhclient6.$bridge.leases" "/var/lib/dhcpcd/$bridge".lease*; }
+
 # Starts the saved commands for a device. Both clients derive their IAID from the MAC, which card and bridge share.
 start_clients() {
   options=
@@ -308,7 +310,8 @@ back() {
   fi
   move_leases "$bridge" "$card"
   start_clients "$card"
-  rm -rf "$state" "/var/lib/dhcp/dhclient.$bridge.leases" "/var/lib/dhcp/dhclient6.$bridge.leases"
+  delete_leases
+  rm -rf "$state"
 }
 
 # The steps write their errors to a file, because many of them are expected, and the caller may be dead.
@@ -343,7 +346,8 @@ case $verb in
     ;;
   back)
     lock
-    [ ! -d "$state" ] || back >>"$log" 2>&1
+    # A reboot has undone everything, except the files of the DHCP client.
+    if [ -d "$state" ]; then back; else delete_leases; fi >>"$log" 2>&1
     [ ! -d "$state" ] || fail "the state of $bridge could not be removed"
     ;;
   *) fail "unknown verb: $verb" ;;

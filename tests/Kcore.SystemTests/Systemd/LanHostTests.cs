@@ -109,7 +109,7 @@ public sealed class LanHostTests
         await ShellAsync(host, "systemctl start kcored");
         await StatusAsync(host, "stopped during the check");
 
-        await ShellAsync(host, $"kctl node retry-bridge; {UntilMoved}");
+        await ShellAsync(host, $"kctl node retry-bridge; {UntilMoved}; until [ -f /var/lib/dhcp/dhclient.{Bridge}.leases ]; do sleep 0.1; done");
         await host.PowerOffAsync();
         await lan.ResumeServerAsync();
         await host.PowerOnAsync(Until.Patience);
