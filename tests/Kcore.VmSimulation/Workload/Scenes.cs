@@ -81,7 +81,12 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         Scene.OwnerStopsLast => StopOwnerLastAsync(),
         Scene.OwnerStopsWithoutQuorum => StopWithoutQuorumAsync(),
         Scene.FrozenGuestMoves => InterruptMoveAsync(
-            (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsAlone: false }, _ => StopWithoutQuorumAsync()),
+            (source, _) => source is { Phase: VmPhase.Leaving, Protection.IsAlone: false },
+            async _ =>
+            {
+                await StopWithoutQuorumAsync();
+                await DemandGuestAsync("a guest stays frozen in its move");
+            }),
         Scene.OwnerReturnsUnmounted => ReturnUnmountedAsync(),
         Scene.DaemonEndsDuringRestart => InterruptRestartAsync(),
         Scene.DaemonEndsDuringStop => InterruptStopAsync(),
@@ -89,6 +94,15 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
     };
 
     private Task<bool> HasAsync(SimulatedNode node, VmPhase phase) => Scheduler.UntilAsync(() => node.Find(wish.Vm)?.Phase == phase, 90);
+
+    /// <summary>The checks at the end are not enough, because a later command or fault can start the guest, or excuse it.</summary>
+    private async Task DemandGuestAsync(string violation)
+    {
+        if (!await Scheduler.UntilAsync(() => cluster.Nodes.Exists(node => node.Machine.Hypervisors is [{ Runs: true }]), 120))
+        {
+            Scheduler.Fail($"{violation} ({wish.Vm})");
+        }
+    }
 
     /// <param name="isMoment">Receives the records of the source and the target.</param>
     /// <param name="interrupt">Receives the target.</param>
@@ -120,10 +134,7 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
         if (await Scheduler.AtOnceWhenAsync(() => owner.Find(wish.Vm)?.Starts > starts, 60))
         {
             await faults.CauseAsync(Fault.Crash, owner, () => Scheduler.DelayAsync(Scheduler.Between(0.3, 5)));
-            if (!await Scheduler.UntilAsync(() => cluster.Nodes.Exists(node => node.Machine.Hypervisors is [{ State: "running" }]), 120))
-            {
-                Scheduler.Fail($"a restart leaves the VM off ({wish.Vm})");
-            }
+            await DemandGuestAsync("a restart leaves the VM off");
         }
     }
 
