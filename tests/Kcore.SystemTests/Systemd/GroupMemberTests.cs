@@ -46,8 +46,7 @@ public sealed class GroupMemberTests
         await RefusedAsync(b, "db", from: "other", at: "db", "tcp 80");
 
         // The virtual machine sends packets to the guest that asks for them.
-        await Until.SeenAsync(Patience, "the virtual machine takes the request", async () =>
-            await FetchAsync(a, web, $"http://{db}/cgi-bin/observe") is { ExitCode: not 0 } failed ? failed.ToString() : null);
+        Assert.Equal(0, (await FetchAsync(a, web, $"http://{db}/cgi-bin/observe")).ExitCode);
         string next = await RefusedAsync(a, "web", from: "db", at: "web", "udp 7001");
         Assert.Equal("kctl set group web --allow db:7001/udp", next);
         await a.RunAsync(next.Split(' '));
