@@ -33,7 +33,7 @@ public sealed class FullDiskTests(ITestOutputHelper output)
                 await vm.ServesAsync(guest, VmTimes.Boot);
 
                 disk.FillUpTo(freeMebibytes: 10);
-                Task<CommandResult> writing = vm.GetAsync(guest, "cgi-bin/fill?40", TimeSpan.FromSeconds(50));
+                Task<CommandResult> writing = FillAsync(vm, guest);
                 await Until.SeenAsync(TimeSpan.FromSeconds(30), "the VM is paused and the reason names the disk", async () =>
                 {
                     VmSummary now = await vm.SummaryAsync();
@@ -44,6 +44,8 @@ public sealed class FullDiskTests(ITestOutputHelper output)
                 Assert.Contains(await node.EventsAsync(), e => e.Type == "VmPaused");
 
                 disk.Free();
+                await Until.SeenAsync(TimeSpan.FromSeconds(30), "the VM continues", async () =>
+                    await vm.SummaryAsync() is { State: not "Running" } now ? $"{now.State}, {now.Reason ?? "no reason"}" : null);
                 CommandResult written = await writing;
                 Assert.True(written.Stdout.StartsWith("wrote 40 MiB\n", StringComparison.Ordinal), written.ToString());
                 Assert.Equal("Running", (await vm.SummaryAsync()).State);
@@ -56,4 +58,10 @@ public sealed class FullDiskTests(ITestOutputHelper output)
             }
         });
     }
+
+    /// <summary>Lets the guest write 40 MiB and read them back. An emulated guest may need as long for this as for its boot.</summary>
+    private static Task<CommandResult> FillAsync(TestVm vm, Guest from) => Command.RunAsync(
+        "ip",
+        ["netns", "exec", from.Namespace, "curl", "--silent", "--show-error", "--fail", "--noproxy", vm.Address, $"http://{vm.Address}/cgi-bin/fill?40"],
+        limit: VmTimes.Boot);
 }
