@@ -18,6 +18,12 @@ internal static class RollingUpgrade
     private const string Network = "private";
     private const int Clients = 4;
 
+    /// <summary>
+    /// From d4ee113 on, a daemon that gets SIGTERM gives this answer to the requests that it has begun. Earlier ones close the connection. Both mean
+    /// that the result is unknown, and the check of the history covers such requests.
+    /// </summary>
+    private const string Interrupted = "kcored stops before the request is complete";
+
     // Less than the number of addresses in the clients' network.
     private const int Operations = 1600;
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(400);
@@ -98,7 +104,9 @@ internal static class RollingUpgrade
             CultureInfo.InvariantCulture,
             $"{phase.Operations} attaches and detaches: {phase.Granted} addresses, {phase.Released} released, {phase.Late} addresses known only later; longest time without a new address {phase.LongestGap.TotalSeconds:0.0} s"));
         found.Wrong.AddRange(phase.Violations);
-        found.Wrong.AddRange(phase.Refusals.Select(r => $"refused: {r}"));
+        ILookup<bool, string> refusals = phase.Refusals.ToLookup(r => r.Contains(Interrupted, StringComparison.Ordinal));
+        found.Seen.AddRange(refusals[true].Select(r => $"interrupted by the end of a released daemon: {r}"));
+        found.Wrong.AddRange(refusals[false].Select(r => $"refused: {r}"));
         found.Expect(phase.LongestGap <= LeaderChange, "no node got an address for longer than a change of the leader takes");
         found.Expect(restarts == 0, $"{restarts} daemons ended by themselves");
     }
