@@ -53,6 +53,9 @@ internal sealed class SimulatedQemu
         }
     } = "";
 
+    /// <summary>The last command that has arrived. QEMU executes it also if its sender has ended since.</summary>
+    public string? LastCommand { get; private set; }
+
     public bool Runs => State == "running" && Process.IsWorking;
 
     /// <summary>The number in the UEFI variables. Zero if there are none.</summary>
@@ -154,6 +157,7 @@ internal sealed class SimulatedQemu
         while (await reader.ReadLineAsync() is { } line)
         {
             JsonNode request = JsonNode.Parse(line)!;
+            LastCommand = (string?)request["execute"];
             Process.Spawn(
                 () => request["execute"] is null ? AnswerAsync(monitor, request, Task.CompletedTask) : earlier = AnswerAsync(monitor, request, earlier));
         }

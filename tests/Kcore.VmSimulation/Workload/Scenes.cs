@@ -28,6 +28,7 @@ internal enum Scene
     DaemonEndsDuringStop,
     FrozenGuestMoves,
     OwnerReturnsUnmounted,
+    DaemonEndsDuringRelease,
 }
 
 /// <summary>Sequences of commands and faults that chance rarely finds. Each waits for the moment that matters, and ends if it does not come.</summary>
@@ -89,6 +90,7 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
             }),
         Scene.OwnerReturnsUnmounted => ReturnUnmountedAsync(),
         Scene.DaemonEndsDuringRestart => InterruptRestartAsync(),
+        Scene.DaemonEndsDuringRelease => InterruptReleaseAsync(),
         Scene.DaemonEndsDuringStop => InterruptStopAsync(),
         _ => CutReplicaAsync(),
     };
@@ -148,6 +150,18 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
             await Scheduler.DelayAsync(TimeSpan.FromSeconds(60));
         }
     }
+
+    /// <summary>A move first releases the guest from its replica. The command for this flushes the replica, so QEMU hangs if the relay ends.</summary>
+    private Task InterruptReleaseAsync() => InterruptMoveAsync(
+        (source, _) => source is { Phase: VmPhase.Leaving } && owner.Machine.Hypervisors is [{ LastCommand: "blockdev-reopen" }],
+        async _ =>
+        {
+            await faults.CauseAsync(Fault.Crash, owner, () => Scheduler.DelayAsync(Scheduler.Between(2, 5)));
+            if (!await Scheduler.UntilAsync(() => owner.Find(wish.Vm) is not { Phase: VmPhase.Leaving or VmPhase.RollingBack }, 120))
+            {
+                Scheduler.Fail($"a move waits for a hypervisor that waits for its mirror ({wish.Vm})");
+            }
+        });
 
     /// <summary>The daemon cannot release the guest from its replica, so it leaves the guest frozen.</summary>
     private Task StopWithoutQuorumAsync() =>
