@@ -81,6 +81,26 @@ internal sealed class VmDeparture(
         }
     }
 
+    /// <summary>
+    /// Asks the hypervisor whether it still has a part of the mirror to a replica. After a start of the daemon, nobody else knows this. The pause of a
+    /// migration flushes such a part, and would wait for it for ever.
+    /// </summary>
+    /// <returns>Also true if the hypervisor does not answer.</returns>
+    public async Task<bool> MayHaveMirrorAsync(VmRecord vm, LocalVm local, CancellationToken token)
+    {
+        try
+        {
+            QmpMonitor guest = await local.ConnectQemuAsync(directories.Of(vm.Name), token);
+            return (await guest.Blocks.NodesAsync(token)).Any(node => DiskGraph.IsOfQuorum(node.Name));
+        }
+        catch (IOException)
+        {
+            // It may be waiting for the mirror already. Only a hypervisor without a control connection is freed from this.
+            await local.CloseMonitorAsync();
+            return local.Status.Current.Process is { IsAlive: true };
+        }
+    }
+
     /// <summary>Asks for the move to be undone. Returns false if the other node is taking the VM over already.</summary>
     public bool TryCancel(VmRecord vm) => Advance(vm, MoveNews.Failed)?.Move is { Stage: MoveStage.TakingBack or MoveStage.Asking };
 
