@@ -17,6 +17,7 @@ internal sealed class GatewayWatch
 
     private IPAddress? _gateway;
     private TimeSpan? _silentSince;
+    private bool _isDead;
 
     // False until an entry was seen that had not failed. The age of an earlier failure is unknown.
     private bool _isFailureNew;
@@ -28,10 +29,21 @@ internal sealed class GatewayWatch
     {
         if (!Equals(gateway?.Address, _gateway))
         {
-            (_gateway, _silentSince, _isFailureNew) = (gateway?.Address, null, false);
+            (_gateway, _silentSince, _isFailureNew, _isDead) = (gateway?.Address, null, false, false);
         }
 
-        if (gateway?.Entry is not (NeighbourState.Incomplete or NeighbourState.Failed))
+        // The kernel removes failed entries, and only the next request creates one again. That is no answer.
+        if (_isDead && gateway?.Entry is null or NeighbourState.None)
+        {
+            return true;
+        }
+
+        return _isDead = IsSilent(gateway?.Entry, now);
+    }
+
+    private bool IsSilent(NeighbourState? entry, TimeSpan now)
+    {
+        if (entry is not (NeighbourState.Incomplete or NeighbourState.Failed))
         {
             (_silentSince, _isFailureNew) = (null, true);
             return false;
@@ -39,7 +51,7 @@ internal sealed class GatewayWatch
 
         // If many packets are sent, the kernel starts new requests right after each failure. The entry is then rarely seen as failed, so count the
         // time without an answer too.
-        _silentSince = _isFailureNew && gateway.Entry == NeighbourState.Failed ? now - Patience : _silentSince ?? now;
+        _silentSince = _isFailureNew && entry == NeighbourState.Failed ? now - Patience : _silentSince ?? now;
         return now - _silentSince >= Patience;
     }
 }

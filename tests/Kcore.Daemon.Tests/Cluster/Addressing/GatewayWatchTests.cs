@@ -19,6 +19,7 @@ public sealed class GatewayWatchTests
     [InlineData("FIR", "...")] // An entry may have failed long before the daemon started.
     [InlineData("FFFF", "..xx")]
     [InlineData("RFS-", ".x..")]
+    [InlineData("RF--IF-R", ".xxxxxx.")] // The kernel has removed the failed entry.
     [InlineData("-I-IR--", ".......")]
     public void A_gateway_that_does_not_answer_is_dead_until_it_answers(string states, string dead)
     {
