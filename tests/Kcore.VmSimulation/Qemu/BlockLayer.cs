@@ -21,6 +21,9 @@ internal sealed class BlockLayer(SimulatedProcess qemu, Func<string, bool> hasDe
     /// <summary>Waits for the requests in progress, and keeps further ones back.</summary>
     public Task<Turn> DrainAsync() => Turn.TakeAsync(_requests);
 
+    /// <summary>Returns whether a quorum exists, also one that no disk uses.</summary>
+    public bool HasQuorum() => _nodes.Exists(node => node.HasQuorum);
+
     /// <summary>Performs a request of the guest. A mirror gets no flushes. The caller has drained the disks.</summary>
     public async Task PerformAsync(GraphNode disk, BlockRequest request)
     {

@@ -154,9 +154,15 @@ internal sealed class Scenes(SimulatedCluster cluster, Users users, Faults fault
     /// <summary>A move first releases the guest from its replica. The command for this flushes the replica, so QEMU hangs if the relay ends.</summary>
     private Task InterruptReleaseAsync() => InterruptMoveAsync(
         (source, _) => source is { Phase: VmPhase.Leaving } && owner.Machine.Hypervisors is [{ LastCommand: "blockdev-reopen" }],
-        async _ =>
+        async target =>
         {
             await faults.CauseAsync(Fault.Crash, owner, () => Scheduler.DelayAsync(Scheduler.Between(2, 5)));
+            if (await Scheduler.AtOnceWhenAsync(() => target.Find(wish.Vm) is { Phase: VmPhase.Arriving }, 60)
+                && owner.Machine.Hypervisors.Exists(qemu => qemu.Blocks.HasQuorum()))
+            {
+                Scheduler.Fail($"a migration begins while the hypervisor has a mirror, for which its pause could wait ({wish.Vm})");
+            }
+
             if (!await Scheduler.UntilAsync(() => owner.Find(wish.Vm) is not { Phase: VmPhase.Leaving or VmPhase.RollingBack }, 120))
             {
                 Scheduler.Fail($"a move waits for a hypervisor that waits for its mirror ({wish.Vm})");
