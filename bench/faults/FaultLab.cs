@@ -107,7 +107,11 @@ internal sealed partial class FaultLab : IAsyncDisposable
     public Task OccupyAsync(string servers, string port) => BehindItsBackAsync(async () =>
     {
         await SignalAsync(servers, Signal.Kill);
-        Start("socat", "-u", $"UDP4-RECVFROM:{port}", "OPEN:/dev/null");
+
+        // A killed server keeps its port until it has ended, and socat does not try again.
+        await Until.SeenAsync("the port is free", async () =>
+            (await Netns.ExecAsync(Affected.Namespace, ["ss", "-Hlnu", $"sport = :{port.Split(',')[0]}"])).Stdout is { Length: > 0 } used ? used : null);
+        Start("socat", "-u", $"UDP4-RECV:{port}", "OPEN:/dev/null");
         await Until.SeenAsync("socat has the port", async () =>
             (await Netns.ExecAsync(Affected.Namespace, ["ss", "-Hlnup"])).Stdout.Contains("socat", StringComparison.Ordinal) ? null : "not yet");
     });
