@@ -37,7 +37,7 @@ internal static class RebootCluster
             using var change = new RollingChange(session, settings);
             ImmutableArray<UpgradeHost> hosts = change.Inspect();
             var plan = UpgradePlan.OfReboot(hosts, change.ServingNode);
-            return change.Perform(plan, hosts, obstacles => obstacles with { Next = "kctl cluster reboot --restart-vms" });
+            return change.Perform(plan, hosts, obstacles => obstacles with { Next = settings.WithKeptFlags("kctl cluster reboot --restart-vms") });
         });
     }
 

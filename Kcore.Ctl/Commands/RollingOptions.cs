@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.CommandLine;
 
 namespace Kcore.Ctl.Commands;
@@ -15,8 +16,17 @@ internal sealed class RollingOptions
         HelpName = "DURATION",
     };
 
-    public RollingSettings Read(ParseResult parsed) =>
-        new(parsed.GetValue(RestartVms), parsed.GetValue(DryRun), Durations.Parse(parsed.GetValue(Timeout) ?? "30m"));
+    public RollingSettings Read(ParseResult parsed)
+    {
+        bool isDryRun = parsed.GetValue(DryRun);
+        string? timeout = parsed.GetValue(Timeout);
+        ImmutableArray<string> kept = timeout is null ? [] : [Timeout.Name, CommandText.Quoted(timeout)];
+        return new RollingSettings(parsed.GetValue(RestartVms), isDryRun, Durations.Parse(timeout ?? "30m"), isDryRun ? kept.Add(DryRun.Name) : kept);
+    }
 }
 
-internal sealed record RollingSettings(bool RestartsVms, bool IsDryRun, TimeSpan Timeout);
+/// <param name="KeptFlags">The words that a suggested command repeats. Without them, the advice of a dry run would restart VMs.</param>
+internal sealed record RollingSettings(bool RestartsVms, bool IsDryRun, TimeSpan Timeout, ImmutableArray<string> KeptFlags)
+{
+    public string WithKeptFlags(string next) => string.Join(' ', KeptFlags.Prepend(next));
+}

@@ -63,9 +63,10 @@ internal static class UpgradeCluster
         ImmutableArray<DebianPackage> packages = given.IsEmpty ? repository.Download(change.Hosts, hosts, version) : given;
         var plan = UpgradePlan.OfUpgrade(hosts, packages, change.ServingNode, reboots);
         string paths = string.Join(" --package ", files.Select(ShellWord.Of));
-        return change.Perform(plan, hosts, obstacles => files.IsEmpty
-            ? obstacles with { Next = $"kctl cluster upgrade --to {plan.Version} --reboot --restart-vms" }
-            : obstacles with { Next = $"kctl cluster upgrade --package {paths} --reboot --restart-vms" });
+        string next = files.IsEmpty
+            ? $"kctl cluster upgrade --to {plan.Version} --reboot --restart-vms"
+            : $"kctl cluster upgrade --package {paths} --reboot --restart-vms";
+        return change.Perform(plan, hosts, obstacles => obstacles with { Next = settings.WithKeptFlags(next) });
     }
 
     private static ImmutableArray<DebianPackage> Read(Session session, ImmutableArray<string> files) =>

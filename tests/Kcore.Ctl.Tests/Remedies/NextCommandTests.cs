@@ -16,7 +16,7 @@ public sealed partial class NextCommandTests
 
     /// <summary>Methods that return a command. <see cref="The_daemon_writes_requests_with_options_that_exist"/> and the other tests check their results.</summary>
     private static readonly string[] Composers =
-        ["KctlCommand.Of", "CommandWithExamples.Of", "Example", "Corrected", "Correction.Find", "ToString", "again", "instead"];
+        ["KctlCommand.Of", "CommandWithExamples.Of", "Example", "Corrected", "Correction.Find", "ToString", "WithKeptFlags", "again", "instead"];
 
     /// <summary>Other programs whose commands errors may suggest.</summary>
     private static readonly ImmutableHashSet<string> Programs =

@@ -68,7 +68,8 @@ internal sealed class FakeCluster : IDisposable
         _daemon = daemon;
         using var kctl = new Kctl { OnRun = Run, OnPause = () => OnPause?.Invoke(), Etc = _directory };
         _interrupt = kctl.Interrupt.Cancel;
-        ExitCode actual = kctl.Invoke(daemon.Path, ["cluster", .. words, "--timeout", "20s"]);
+        string[] timeout = Array.Exists(words, word => word == "--timeout") ? [] : ["--timeout", "20s"];
+        ExitCode actual = kctl.Invoke(daemon.Path, ["cluster", .. words, .. timeout]);
         Assert.True(code == actual, $"{actual}: {kctl.Out}{kctl.Error}");
         Assert.Equal(done, string.Join(", ", _done));
         return kctl.Out + kctl.Error;

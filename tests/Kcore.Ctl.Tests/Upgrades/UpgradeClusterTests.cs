@@ -138,6 +138,20 @@ public sealed class UpgradeClusterTests : IDisposable
         Assert.Contains("VMs that cannot migrate: web-01", _cluster.Expect(ExitCode.Done, $"{Installs}, {Reboots}", next), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("upgrade")]
+    [InlineData("reboot")]
+    public void The_command_that_a_dry_run_suggests_is_a_dry_run_with_the_same_timeout(string verb)
+    {
+        _cluster.Refusal = "it has a device of its host";
+        string[] words = verb == "reboot" ? [verb] : [verb, "--package", _cluster.Package("2.0"), "--reboot"];
+
+        string next = _cluster.Expect(ExitCode.Refused, "", [.. words, "--dry-run", "--timeout", "2m"]).Split("Next: kctl cluster ")[1].Trim();
+
+        Assert.Contains(" --timeout 2m", next, StringComparison.Ordinal);
+        Assert.Contains("would restart VM 'web-01' with node b\n", _cluster.Expect(ExitCode.Done, "", next.Split(' ')), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void An_earlier_build_gets_no_dry_run_and_its_VMs_are_checked_before_the_first_drain()
     {
