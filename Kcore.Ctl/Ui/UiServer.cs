@@ -9,6 +9,10 @@ using Kcore.Web;
 namespace Kcore.Ctl.Ui;
 
 /// <summary>Serves the page on loopback, and passes its requests on to the daemon. Ends with the command.</summary>
+/// <remarks>
+/// Only the end of the process closes the port and its connections, because <see cref="HttpListener"/> writes "200 OK" to each connection that it closes.
+/// A browser would take this as the answer to an open request. On a spare connection, it would show an empty page after the next start of the command.
+/// </remarks>
 internal sealed class UiServer : IDisposable
 {
     private const int PortAttempts = 10;
@@ -72,25 +76,20 @@ internal sealed class UiServer : IDisposable
 
     public async Task RunAsync(CancellationToken stopping)
     {
-        using CancellationTokenRegistration ended = stopping.Register(_listener.Stop);
-        while (!stopping.IsCancellationRequested)
+        try
         {
-            try
+            while (true)
             {
-                _ = ServeAsync(await _listener.GetContextAsync(), stopping);
+                _ = ServeAsync(await _listener.GetContextAsync().WaitAsync(stopping), stopping);
             }
-            catch (Exception e) when (e is HttpListenerException or ObjectDisposedException or InvalidOperationException && stopping.IsCancellationRequested)
-            {
-                return;
-            }
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // The user has ended the command.
         }
     }
 
-    public void Dispose()
-    {
-        ((IDisposable)_listener).Dispose();
-        _daemon.Dispose();
-    }
+    public void Dispose() => _daemon.Dispose();
 
     private static int FreePort()
     {
@@ -139,7 +138,10 @@ internal sealed class UiServer : IDisposable
         catch (Exception e) when (e is HttpListenerException or IOException or ObjectDisposedException or OperationCanceledException or HttpRequestException)
         {
             // The browser closed the connection, or the daemon ended it. The page tries again.
-            response.Abort();
+            if (!stopping.IsCancellationRequested)
+            {
+                response.Abort();
+            }
         }
     }
 

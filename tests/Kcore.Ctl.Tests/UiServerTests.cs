@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Net;
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using Kcore.Client;
 using Kcore.Ctl.Ui;
 
@@ -55,16 +56,59 @@ public sealed class UiServerTests
         Assert.Contains("Content-Type: application/octet-stream", daemon.LastHead, StringComparison.Ordinal);
     });
 
+    [Fact]
+    public async Task The_end_of_the_server_sends_nothing_on_a_connection_that_the_browser_opened_in_advance()
+    {
+        using TcpClient spare = new();
+
+        await WithPageAsync(async (client, _) =>
+        {
+            await spare.ConnectAsync(IPAddress.Loopback, client.BaseAddress!.Port);
+
+            // The server accepts connections in their order. After an answer on a later one, it has the spare one too.
+            using HttpClient later = NewClient();
+            (await later.GetAsync(client.BaseAddress)).Dispose();
+        });
+
+        Assert.Equal(0, spare.Available);
+    }
+
+    [Fact]
+    public async Task The_end_of_the_server_does_not_confirm_a_change_that_the_daemon_has_not_answered()
+    {
+        TaskCompletionSource asked = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var silent = new FakeDaemon(_ => []) { HoldOpen = true, AfterAnswer = (_, _) => asked.SetResult() };
+        using HttpClient client = NewClient();
+        Task change = Task.CompletedTask;
+
+        await ServeAsync(client, silent, () =>
+        {
+            change = client.DeleteAsync("v1/networks/private");
+            return Task.WhenAny(change, asked.Task);
+        });
+
+        await Assert.ThrowsAsync<TimeoutException>(() => change.WaitAsync(TimeSpan.FromSeconds(1)));
+    }
+
+    private static HttpClient NewClient() => new(new SocketsHttpHandler { UseProxy = false });
+
     private static async Task WithPageAsync(Func<HttpClient, FakeDaemon, Task> use)
     {
         using var daemon = new FakeDaemon(_ => FakeDaemon.Reply("{}"));
+        using HttpClient client = NewClient();
+        await ServeAsync(client, daemon, () => use(client, daemon));
+    }
+
+    /// <summary>Starts a server, logs the client in, and ends the server after the use.</summary>
+    private static async Task ServeAsync(HttpClient client, FakeDaemon daemon, Func<Task> use)
+    {
         using var server = UiServer.Start(0, new SocketEndpoint(daemon.Path), UiSecrets.New());
         using CancellationTokenSource end = new();
         Task running = server.RunAsync(end.Token);
-        using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(server.Access.Origin + server.Access.Root) };
+        client.BaseAddress = new Uri(server.Access.Origin + server.Access.Root);
         client.DefaultRequestHeaders.Add("Origin", server.Access.Origin);
         await client.GetStringAsync(server.Access.Address);
-        await use(client, daemon);
+        await use();
         await end.CancelAsync();
         await running;
     }

@@ -68,10 +68,12 @@ internal sealed class Browser : IAsyncDisposable
         return await new Browser(Chromium.Start(Patience, await Chromium.InNamespaceAsync(netns, lan.Directory)), server: null, link).EnterAsync();
     }
 
-    /// <summary>Ends <c>kctl ui</c> and starts it again.</summary>
+    /// <summary>Lets <c>kctl ui</c> end in an orderly way, as after Ctrl-C, and starts it again.</summary>
     public async Task RestartServerAsync(string socket, string directory, int port)
     {
-        await StopAsync(_server);
+        _server!.Signal(Signal.Terminate);
+        Assert.Equal(0, await _server.WaitForExitAsync(Patience));
+        await _server.DisposeAsync();
         (_server, _) = await ServeAsync(socket, directory, port);
     }
 
