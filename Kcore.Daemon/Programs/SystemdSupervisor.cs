@@ -169,9 +169,9 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
 
     private async Task<string?> StartTransientAsync(ProgramDescription program, CancellationToken token)
     {
-        // If the transient unit is still loaded, it has failed, waits for its restart, or another program is about to start or stop it.
-        (string loaded, _) = await _commands.AnswerAsync("systemctl", ["show", "--property=LoadState,ExecStart", program.Unit], token);
-        if (loaded.Contains("LoadState=loaded", StringComparison.Ordinal))
+        // If the transient unit is still loaded, it has failed, waits for its restart, another unit refers to it, or another program is about to
+        // start or stop it.
+        if (await ShowIfLoadedAsync(program, token) is { } loaded)
         {
             bool same = loaded.Contains($"argv[]={string.Join(' ', EscapedArguments(program).Prepend(program.Path))} ;", StringComparison.Ordinal);
             if (!same)
@@ -185,9 +185,43 @@ internal sealed class SystemdSupervisor(UnitFiles files, TimeProvider time, stri
             }
 
             _ = await SystemctlAsync(["reset-failed", program.Unit], token);
+            if (!same && await UnloadAsync(program, token) is { } failure)
+            {
+                return failure;
+            }
         }
 
         return (await _commands.AnswerAsync("systemd-run", TransientArguments(program), token)).Failure;
+    }
+
+    /// <summary>Returns the properties of a unit that contain its command line, or null if the unit is not loaded.</summary>
+    private async Task<string?> ShowIfLoadedAsync(ProgramDescription program, CancellationToken token)
+    {
+        (string shown, _) = await _commands.AnswerAsync("systemctl", ["show", "--property=LoadState,ExecStart", program.Unit], token);
+        return shown.Contains("LoadState=loaded", StringComparison.Ordinal) ? shown : null;
+    }
+
+    /// <summary>
+    /// Frees the name of a stopped transient unit. systemd keeps it while another unit refers to it, as the unit of a VM's NICs does to the DHCP server.
+    /// systemctl has no command for this.
+    /// </summary>
+    private async Task<string?> UnloadAsync(ProgramDescription program, CancellationToken token)
+    {
+        if (await ShowIfLoadedAsync(program, token) is null)
+        {
+            return null;
+        }
+
+        try
+        {
+            files.RemoveTransient(program);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return $"a unit file cannot be removed: {e.Message}";
+        }
+
+        return await ReloadAsync(token);
     }
 
     private Task<string?> StopAsync(IReadOnlyCollection<ProgramDescription> programs, TimeSpan limit, CancellationToken token)

@@ -5,7 +5,8 @@ namespace Kcore.Daemon.Programs;
 
 /// <summary>Manages the unit files of this daemon. A file is written only if its text changes.</summary>
 /// <param name="directory"><c>/etc/systemd/system</c>, or a test directory.</param>
-internal sealed class UnitFiles(string directory)
+/// <param name="transientDirectory">Where systemd stores transient units ("UNIT FILE LOAD PATH" in systemd.unit(5)).</param>
+internal sealed class UnitFiles(string directory, string transientDirectory = "/run/systemd/transient")
 {
     private readonly string _wants = Path.Combine(directory, "multi-user.target.wants");
 
@@ -44,6 +45,9 @@ internal sealed class UnitFiles(string directory)
     /// <summary>Removes a unit file and its link. Returns whether either existed.</summary>
     public bool Remove(ProgramDescription program) =>
         Delete(Path.Combine(_wants, program.Unit)) | Delete(Path.Combine(directory, program.Unit));
+
+    /// <summary>Removes the file that systemd has written for a transient unit.</summary>
+    public void RemoveTransient(ProgramDescription program) => Delete(Path.Combine(transientDirectory, program.Unit));
 
     private static bool Delete(string path)
     {

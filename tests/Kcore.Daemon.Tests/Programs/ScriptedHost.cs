@@ -24,7 +24,7 @@ internal sealed class ScriptedHost : TimeProvider, IDisposable
         return PathOf(name);
     }
 
-    public SystemdSupervisor Systemd() => new(new UnitFiles(_directory), this, _directory);
+    public SystemdSupervisor Systemd() => new(new UnitFiles(_directory, transientDirectory: _directory), this, _directory);
 
     public void Advance(TimeSpan by) => _time.Advance(by);
 

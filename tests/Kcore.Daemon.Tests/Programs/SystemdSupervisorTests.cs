@@ -55,6 +55,27 @@ public sealed class SystemdSupervisorTests : IDisposable
         Assert.Equal(["systemctl daemon-reload", "systemctl daemon-reload"], _host.Calls);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_transient_unit_with_other_arguments_is_replaced_with_a_reload_only_if_another_unit_keeps_it_loaded(bool isReferenced)
+    {
+        await File.WriteAllTextAsync(_host.PathOf(Server.Unit), "");
+        await File.WriteAllTextAsync(_host.PathOf("state"), "LoadState=loaded\nExecStart={ argv[]=/bin/true earlier ; }\n");
+        _host.Script("systemd-run", "[ ! -s state ]");
+        _host.Script("systemctl", $"""
+            case $1 in
+              show) cat state ;;
+              stop) {(isReferenced ? "" : ": > state")} ;;
+              daemon-reload) [ -e {Server.Unit} ] || : > state ;;
+            esac
+            """);
+
+        Assert.Null(await _host.Systemd().StartAsync(Server, CancellationToken.None));
+
+        Assert.Equal(isReferenced, _host.Calls.Contains("systemctl daemon-reload", StringComparer.Ordinal));
+    }
+
     [Fact]
     public async Task A_start_that_is_refused_while_the_host_shuts_down_waits_for_the_end_of_the_daemon()
     {

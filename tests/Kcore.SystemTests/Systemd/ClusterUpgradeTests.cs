@@ -129,6 +129,42 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
             await first.RunAsync("kctl", "get", "nodes") is var nodes && nodes.Contains("drained", StringComparison.Ordinal) ? nodes : null);
     }
 
+    /// <summary>The upgrade changes the command line of the DHCP server, whose transient unit a running VM keeps loaded.</summary>
+    [SkippableTheory]
+    [InlineData(DebianRelease.Bookworm)]
+    [InlineData(DebianRelease.Trixie)]
+    public async Task A_network_with_a_running_VM_has_DHCP_after_an_upgrade_without_a_reboot(DebianRelease release)
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        string image = await RequiresVms.GenericAsync(), released = await ReleasedAsync("--deb", "18e2f6a");
+        await using SystemdLan lan = await SystemdLan.BootAsync(1, release);
+        SystemdHost host = lan.Hosts[0];
+        await (release is DebianRelease.Bookworm ? HypervisorFiles.InstallAsync(host) : Task.CompletedTask);
+        File.Copy(image, host.PathOf("/root/guest.raw"));
+        File.Copy(PackageFile.Find(), host.PathOf("/root/new.deb"));
+        await InstalledCluster.InstallAsync(host, released, NewKey());
+        await GetsLeaseAsync("before");
+        string commandLine = await CommandLineAsync();
+
+        (await host.TryAsync(["dpkg", "--install", "/root/new.deb"], Soon)).OrThrow();
+
+        await GetsLeaseAsync("after");
+        Assert.NotEqual(commandLine, await CommandLineAsync(), StringComparer.Ordinal);
+
+        Task<string> CommandLineAsync() => host.RunAsync("sh", "-c", "cat /proc/$(systemctl show -P MainPID kcore-dhcp-default)/cmdline");
+
+        async Task GetsLeaseAsync(string vm)
+        {
+            (await host.TryAsync(["kctl", .. TestVm.CreateWords(vm, "default", "/root/guest.raw")], Soon)).OrThrow();
+            await Until.SeenAsync(Soon, $"VM '{vm}' has a lease", async () =>
+                (await host.TryAsync("kctl", "console", "vm", vm, "--log")).Stdout.Contains(" by DHCP", StringComparison.Ordinal)
+                    ? null
+                    : $"{await host.TryAsync("kctl", "status")}");
+        }
+    }
+
+    private static string NewKey() => Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
+
     /// <summary>Waits until the guest that is named after a host answers there, and returns its boot id.</summary>
     private static async Task<string> BootOfGuestAsync(SystemdHost host)
     {
@@ -186,7 +222,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
 
     private static async Task InstallAsync(SystemdLan lan, string package, string image)
     {
-        string key = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n";
+        string key = NewKey();
         await Task.WhenAll(lan.Hosts.Select(async host =>
         {
             await HypervisorFiles.InstallAsync(host);

@@ -16,6 +16,8 @@ internal static class RequiresVms
 
     public static Task<string> TinyAsync() => OrSkipAsync(GuestImages.TinyAsync);
 
+    public static Task<string> GenericAsync() => OrSkipAsync(GuestImages.GenericAsync);
+
     public static Task<string> DebianAsync() => OrSkipAsync(GuestImages.DebianAsync);
 
     public static Task<string> SettledAsync() => OrSkipAsync(GuestImages.SettledAsync);
