@@ -31,8 +31,9 @@ public sealed class FailedCopyTests(ITestOutputHelper output)
             LanNode node = await StartNodeAsync(lan, site);
             await FailsAsync(node, site, "may be full", () => Command.OutputAsync("mount", "-o", "remount,size=64M", site.Store));
 
+            // restic sometimes ends before it has passed on the message of ssh.
             await site.StopServerAsync();
-            await FailsAsync(node, site, "Connection refused", site.StartServerAsync);
+            await FailsAsync(node, site, "Connection refused|the server may be down", site.StartServerAsync);
 
             await ChangePasswordAsync(site, site.Password, "another");
             await FailsAsync(node, site, "another password", () => ChangePasswordAsync(site, "another", site.Password));
@@ -99,15 +100,15 @@ public sealed class FailedCopyTests(ITestOutputHelper output)
         Assert.All(texts, text => Assert.DoesNotMatch($"{site.Password}|{site.SecretKey}", text));
     }
 
-    /// <param name="cause">A part of the finding.</param>
+    /// <param name="cause">A pattern for a part of the finding.</param>
     private async Task FailsAsync(LanNode node, SftpSite site, string cause, Func<Task> repair)
     {
         Assert.NotNull((await BackUpAsync(node)).CopyFailure);
         await Until.SeenAsync("the failed copy is a finding", async () => await FindingsAsync(node) is [] ? "there is none" : null);
         string status = (await node.KctlAsync("status")).Stdout;
         output.WriteLine(status);
-        Assert.Contains(cause, Assert.Single(await FindingsAsync(node)).Text, StringComparison.Ordinal);
-        Assert.Contains(cause, status, StringComparison.Ordinal);
+        Assert.Matches(cause, Assert.Single(await FindingsAsync(node)).Text);
+        Assert.Matches(cause, status);
         await ShowsNoCredentialAsync(node, site);
 
         await repair();
