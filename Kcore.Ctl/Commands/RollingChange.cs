@@ -147,7 +147,7 @@ internal sealed class RollingChange : IDisposable
         return plan.Rebooted.IsEmpty ? result : result.Concat(
             [
                 $"skipped the reboot of {string.Join(", ", plan.Rebooted)}, which an earlier run has done",
-                "This command reboots all hosts again: kctl cluster reboot",
+                "To reboot all hosts once more, run this afterwards: kctl cluster reboot",
             ]);
     }
 }

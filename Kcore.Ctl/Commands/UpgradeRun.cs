@@ -127,7 +127,7 @@ internal sealed class UpgradeRun(
                 Pinned = PinnedFrom(step);
                 return null;
             });
-            RefusePinned("no further host was rebooted");
+            RefusePinned($"the command has stopped before the reboot of node {host.Name}");
         }
     }
 

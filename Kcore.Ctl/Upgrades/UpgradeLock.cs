@@ -17,20 +17,31 @@ internal sealed class UpgradeLock(Surroundings around, ClusterHosts hosts, Immut
     /// <exception cref="ProblemException">Another kctl has the lock, or a host cannot be reached.</exception>
     public void Take()
     {
+        // Another kctl may be rebooting one of the hosts. Ask the other host too, so that the refusal names that kctl.
+        NodeSummary? unreachable = null;
         foreach (NodeSummary node in nodes.OrderBy(n => n.Id, StringComparer.Ordinal).Take(2).Where(n => _holders.GetValueOrDefault(n.Id)?.HasEnded != false))
         {
             _holders.GetValueOrDefault(node.Id)?.Dispose();
             _holders[node.Id] = new Holder(hosts.ShellOf(node), around.Time);
             HostAnswer? answer = _holders[node.Id].ReadAnswer();
             around.Interrupted.ThrowIfCancellationRequested();
-            if (answer?["locked"] is null)
+            if (answer is null)
             {
-                throw answer is null ? hosts.Unreachable(node) : new CommandFailure(new Problem(
+                unreachable ??= node;
+            }
+            else if (answer["locked"] is null)
+            {
+                throw new CommandFailure(new Problem(
                     ErrorCode.FailedPrecondition,
                     $"another upgrade or reboot of the cluster is running: {answer["owner"] ?? "it has just begun"}",
                     ["if the machine of that kctl has lost its connection, the lock ends within a minute"],
                     null));
             }
+        }
+
+        if (unreachable is not null)
+        {
+            throw hosts.Unreachable(unreachable);
         }
     }
 

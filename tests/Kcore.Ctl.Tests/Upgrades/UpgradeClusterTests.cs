@@ -20,7 +20,7 @@ public sealed class UpgradeClusterTests : IDisposable
             """
             all nodes run version 2.0 already
             skipped the reboot of a, b, c, which an earlier run has done
-            This command reboots all hosts again: kctl cluster reboot
+            To reboot all hosts once more, run this afterwards: kctl cluster reboot
 
             """,
             Upgrade(ExitCode.Done, "", "--reboot"));
@@ -255,6 +255,9 @@ public sealed class UpgradeClusterTests : IDisposable
         Assert.Contains($"is running: process {Environment.ProcessId} on ", _cluster.Expect(ExitCode.Refused, "", "reboot"), StringComparison.Ordinal);
         Assert.Null(_cluster.A.LockOwner);
         _cluster.Expect(ExitCode.Done, "", "reboot", "--dry-run");
+
+        _cluster.A.IsReachable = false;
+        Assert.Contains($"is running: {owner}", _cluster.Expect(ExitCode.Refused, "", "reboot"), StringComparison.Ordinal);
     }
 
     [Fact]
