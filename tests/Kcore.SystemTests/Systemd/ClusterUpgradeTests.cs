@@ -143,6 +143,8 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         File.Copy(image, host.PathOf("/root/guest.raw"));
         File.Copy(PackageFile.Find(), host.PathOf("/root/new.deb"));
         await InstalledCluster.InstallAsync(host, released, NewKey());
+        await Until.SeenAsync(Soon, "the network default exists", async () =>
+            await host.TryAsync("kctl", "describe", "network", "default") is { ExitCode: not 0 } failed ? failed.ToString() : null);
         await GetsLeaseAsync("before");
         string commandLine = await CommandLineAsync();
 
