@@ -1,8 +1,11 @@
+using Kcore.SystemTests.Lab;
 using Kcore.SystemTests.Vms;
 using Kcore.TestKit;
 
 namespace Kcore.SystemTests.Systemd;
 
+/// <summary>Two emulated guests with Debian need a CPU each. Beside other tests, their services time out during the boot.</summary>
+[Collection(Alone.Name)]
 [Trait("Category", "slow")]
 public sealed class AnsibleTests
 {
