@@ -43,12 +43,13 @@ namespace Kcore.Daemon.Cluster;
 /// <item><term>18</term><description>
 /// The features of CPUs; several NICs of a VM on one network; links that are down; changed hardware; devices of hosts; the list of transfers.
 /// </description></item>
+/// <item><term>19</term><description>The creators of tokens; the DHCP identity of VMs.</description></item>
 /// </list>
 /// </summary>
 internal static class FeatureLevel
 {
     /// <summary>The level of this version.</summary>
-    public const int Current = 18;
+    public const int Current = 19;
 }
 
 /// <summary>The software of a node, as the node itself reports it.</summary>
