@@ -27,4 +27,8 @@ internal sealed record MeshIntent(IPAddress Address, int Mtu, ImmutableArray<Mes
 /// <summary>Another node of the mesh.</summary>
 /// <param name="Endpoint">The address and port that the node published.</param>
 /// <param name="Address">The node's tunnel address inside the mesh. WireGuard accepts only packets with this source address from it.</param>
-internal sealed record MeshPeer(string NodeName, WireguardKey Key, IPEndPoint Endpoint, IPAddress Address);
+internal sealed record MeshPeer(string NodeName, WireguardKey Key, IPEndPoint Endpoint, IPAddress Address)
+{
+    /// <summary>True while this node leaves the first handshake to the peer (<see cref="HandshakeOrder"/>).</summary>
+    public bool StartsFirst { get; init; }
+}

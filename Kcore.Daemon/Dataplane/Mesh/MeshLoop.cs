@@ -45,6 +45,7 @@ internal sealed partial class MeshLoop(
     private readonly MeshPort _port = new(keys.Directory, home, time);
     private readonly Dictionary<WireguardKey, IPEndPoint> _told = [];
     private readonly RepairThrottle _repairs = new();
+    private readonly HandshakeOrder _order = new();
     private MadeDevice? _made;
     private TimeSpan? _missingSince;
     private TimeSpan _fullAt;
@@ -88,6 +89,7 @@ internal sealed partial class MeshLoop(
         // If the device is missing now, it counts as missing since this moment.
         _missingSince ??= Now;
         MadeDevice made = await _keeper.KeepAsync(mesh.Mtu, token);
+        mesh = _order.Apply(mesh, Now);
         bool fresh = !made.IsSame(_made);
         if (!made.Link.IsUp || fresh || !mesh.Equals(_settled) || key != _settledKey || Now >= _fullAt)
         {
@@ -172,6 +174,7 @@ internal sealed partial class MeshLoop(
 
         (_made, _settled, _settledKey, _missingSince) = (null, null, null, null);
         _told.Clear();
+        _order.Clear();
         Publish(MeshStatus.None);
     }
 

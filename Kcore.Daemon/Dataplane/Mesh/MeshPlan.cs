@@ -69,7 +69,7 @@ internal static class MeshPlan
         {
             Endpoint = wanted.Endpoint.Equals(seen?.Endpoint) || roamed ? null : wanted.Endpoint,
             AllowedIps = seen is { AllowedIps: [var allowed] } && allowed.Equals(only) ? null : [only],
-            Keepalive = seen?.Keepalive == Keepalive ? null : Keepalive,
+            Keepalive = wanted.StartsFirst || seen?.Keepalive == Keepalive ? null : Keepalive,
         };
         return change is { Endpoint: null, AllowedIps: null, Keepalive: null } ? null : change;
     }

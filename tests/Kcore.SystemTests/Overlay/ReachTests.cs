@@ -204,11 +204,8 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
         return string.Join('\n', lines);
     }
 
-    /// <summary>
-    /// WireGuard repeats a lost handshake after 5 s, and replaces a session that gets no answers after 15 s (section 6.5 of its paper). Each attempt
-    /// takes 1 s.
-    /// </summary>
-    private const int HandshakeAttempts = 30;
+    /// <summary>WireGuard repeats a lost handshake after 5 s. Each attempt takes 1 s.</summary>
+    private const int HandshakeAttempts = 10;
 
     private static async Task<string> CellAsync(Source source, Guest target)
     {

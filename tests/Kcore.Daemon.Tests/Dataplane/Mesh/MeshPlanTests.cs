@@ -37,6 +37,32 @@ public sealed class MeshPlanTests
     }
 
     [Fact]
+    public void Of_two_new_peers_only_the_one_with_the_higher_address_starts_at_once()
+    {
+        HandshakeOrder order = new();
+        MeshIntent mesh = Mesh(Peer(2), Peer(4)) with { Address = Peer(3).Address };
+        TimeSpan later = HandshakeOrder.HeadStart;
+
+        Assert.Equal([true, false], Starts(mesh, TimeSpan.Zero));
+        Assert.Equal([true, false], Starts(mesh, later / 2));
+        Assert.Equal([true, true], Starts(mesh, later));
+        Assert.Equal([true, false], Starts(mesh with { Peers = [Peer(4) with { Key = Key(7) }, Peer(5)] }, later));
+        order.Clear();
+        Assert.Equal([true, false], Starts(mesh, later));
+
+        IEnumerable<bool> Starts(MeshIntent wanted, TimeSpan at) =>
+            MeshPlan.Between(order.Apply(wanted, at), Own, Device(), Nothing, Now).Peers.Select(p => p.Keepalive is not null);
+    }
+
+    [Fact]
+    public void A_restarted_daemon_leaves_the_keepalive_of_a_peer_on()
+    {
+        MeshIntent mesh = new HandshakeOrder().Apply(Mesh(Peer(2)), TimeSpan.Zero);
+
+        Assert.True(MeshPlan.Between(mesh, Own, Device(Seen(Peer(2))), Nothing, Now).IsEmpty);
+    }
+
+    [Fact]
     public void The_chosen_port_is_set_and_its_change_is_one_of_the_mesh()
     {
         MeshIntent moved = Mesh() with { ListenPort = 3 };
