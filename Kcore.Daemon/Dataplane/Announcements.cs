@@ -45,7 +45,8 @@ internal static class Announcements
             {
                 told.Add(new Announcement(moved.Device, moved.Mac, V4(moved.Address)));
             }
-            else if (step is DataplaneStep.CreateLink or DataplaneStep.ChangeLink { From: null } or DataplaneStep.SetEntry { Entry: BridgeEntry } && step.Origin.Nic is not null)
+            else if (step is DataplaneStep.CreateLink or DataplaneStep.ChangeLink { From: null }
+                or DataplaneStep.SetEntry { Entry: BridgeEntry, Old: not BridgeEntry { IsStatic: true } } && step.Origin.Nic is not null)
             {
                 arrived.Add(step.Device);
                 networks.Add(step.Origin.Overlay);
@@ -76,6 +77,26 @@ internal static class Announcements
 
         // A NIC that waits for its hand-over is still announced by the node that has it.
         IEnumerable<LocalNicIntent> Arrived(ImmutableArray<LocalNicIntent> nics) => nics.Where(n => arrived.Contains(n.Device) && !n.Arriving);
+    }
+
+    /// <summary>
+    /// Returns the announcements that are no longer true. They would direct switches to a node that the NIC has left, or guests to the
+    /// former holder of an address.
+    /// </summary>
+    public static IEnumerable<Announcement> Outdated(IEnumerable<Announcement> announcements, DataplaneIntent intent) =>
+        from bridge in announcements.GroupBy(a => a.Bridge, StringComparer.Ordinal)
+        let nics = NicsBehind(bridge.Key, intent).DistinctBy(n => n.Mac).ToDictionary()
+        from told in bridge
+        where !nics.TryGetValue(told.Mac, out IPAddress? address) || told.Address?.Equals(address) == false
+        select told;
+
+    private static IEnumerable<(PhysicalAddress Mac, IPAddress? Address)> NicsBehind(string bridge, DataplaneIntent intent)
+    {
+        OverlayIntent[] overlays = [.. intent.Overlays.Where(o => o.Bridge == bridge)];
+        return overlays.SelectMany(o => o.LocalNics).Concat(intent.Locals.Where(l => l.Bridge == bridge).SelectMany(l => l.LocalNics))
+            .Where(n => !n.Arriving)
+            .Select(n => (n.Mac, V4(n.Address)))
+            .Concat(overlays.SelectMany(o => o.RemoteNics).Select(n => (n.Mac, V4(n.Address))));
     }
 
     /// <summary>Narrow ranges come first, because a wide one usually has few VLANs that exist.</summary>
@@ -116,6 +137,18 @@ internal sealed class AnnouncementQueue
                 // The many tagged frames of a trunk must not delay the untagged ones of the same pass.
                 _waiting.Enqueue((announcement, false), announcement.Vlan is null ? now : now + TimeSpan.FromTicks(1));
             }
+        }
+    }
+
+    /// <summary>Removes the announcements that contradict a new intent. If their NIC returns, it is announced at once again.</summary>
+    public void RemoveOutdated(DataplaneIntent intent)
+    {
+        _known.ExceptWith([.. Announcements.Outdated(_known, intent)]);
+        if (_known.Count < _waiting.Count)
+        {
+            ((Announcement, bool), TimeSpan)[] kept = [.. _waiting.UnorderedItems.Where(w => _known.Contains(w.Element.Announcement))];
+            _waiting.Clear();
+            _waiting.EnqueueRange(kept);
         }
     }
 

@@ -17,6 +17,9 @@ namespace Kcore.Daemon.Dataplane;
 /// <param name="HasRefusals">True if a foreign object blocks a step. Then a change of any device may have removed the obstacle.</param>
 internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Names, bool HasRefusals)
 {
+    /// <summary>The bridges on which Kcore has ports, including those of the host.</summary>
+    public HashSet<int> Bridges { get; init; } = [];
+
     /// <summary>Ports that lead to a physical network. Entries that their bridge learns there do not belong to Kcore.</summary>
     public HashSet<int> Learning { get; init; } = [];
 
@@ -117,6 +120,9 @@ internal sealed record ChangeFilter(HashSet<int> OwnIndexes, HashSet<string> Nam
         KernelChange.Route route when VlanRoute.IsTable(route.Info.Table) => true,
         // Hosts that use BGP receive thousands of route changes. If a route replaces one of Kcore's, the kernel reports it as a new route.
         KernelChange.Route route => (route.Removed && route.Info.LinkIndex is { } index && OwnIndexes.Contains(index)) || Networks.Contains(route.Info.Destination),
+        // If the entry of a NIC moves, the kernel reports only the new port, which can belong to the host.
+        KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb, Master: { } master } entry }
+            when Bridges.Contains(master) && entry.State.HasFlag(NeighbourState.NoArp) => true,
         // Guest traffic constantly creates and removes ARP entries. Only entries that Kcore sets are permanent.
         KernelChange.Neighbour { Info: { Table: NeighbourTable.Fdb } learnt } when Learning.Contains(learnt.LinkIndex) => learnt.State.HasFlag(NeighbourState.NoArp),
         KernelChange.Neighbour { Removed: false, Info: { Table: NeighbourTable.Fdb } first } when Silent.Contains(first.LinkIndex) => true,

@@ -317,6 +317,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
         Nics = ImmutableDictionary.CreateRange(ChangeFilter.IndexesOf(desired.Networks.SelectMany(n => n.Nics).Where(n => n.IsSeparable).Select(n => n.Nic!.Device), observed)),
         Subnets = [.. desired.Addresses.Where(a => !a.Value.Local.IsIPv6LinkLocal).Select(a => Subnets.Of(a.Value.Local, a.Value.PrefixLength))],
         Networks = AddressRoutes.Destinations(observed.Owned.Addresses).ToHashSet(),
+        Bridges = [.. ChangeFilter.IndexesOf(observed.Owned.Links.Select(l => l.Master).OfType<string>(), observed).Select(b => b.Key)],
         Silent = observed.GuestPorts.Where(p => p.Heard.IsEmpty).Select(p => observed.Indexes[p.Device]).ToHashSet(),
         Learning = desired.Ports.Where(p => p.Value.Learning && observed.Indexes.ContainsKey(p.Value.Device)).Select(p => observed.Indexes[p.Value.Device]).ToHashSet(),
     };

@@ -84,6 +84,9 @@ public sealed partial class RouteBatch
             tunnelEnd);
 
     /// <summary>Binds the MAC address of a local NIC to its bridge port with a static entry. Only the table of the bridge is changed.</summary>
+    /// <remarks>
+    /// The entry is sticky. Otherwise one frame with this source at a learning port would move it there (<c>br_fdb_update</c>).
+    /// </remarks>
     public int ReplaceFdbLocal(int portIndex, PhysicalAddress mac)
     {
         CheckMac(mac);
@@ -94,7 +97,7 @@ public sealed partial class RouteBatch
             Family.Bridge,
             portIndex,
             NeighbourState.NoArp,
-            NeighbourFlags.Master,
+            NeighbourFlags.Master | NeighbourFlags.Sticky,
             mac,
             null);
     }

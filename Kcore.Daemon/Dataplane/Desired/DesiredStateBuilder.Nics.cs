@@ -228,7 +228,7 @@ internal sealed partial class DesiredStateBuilder
         // A locked port without an entry accepts no frames from the guest. Frames for its MAC still go to the node that has the NIC.
         if (!nic.Arriving)
         {
-            _bridgeEntries.Add(new(new BridgeEntry(nic.Device, nic.Mac, BridgeEntryKind.Static), origin));
+            _bridgeEntries.Add(new(new BridgeEntry(nic.Device, nic.Mac, BridgeEntryKind.Sticky), origin));
         }
 
         SilenceIPv6(nic.Device, origin);

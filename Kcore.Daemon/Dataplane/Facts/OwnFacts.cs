@@ -209,7 +209,7 @@ internal static class OwnFacts
         }
 
         return nic.Failure is { } failure ? (ObjectState.Failed, Shortened(failure))
-            : record.IsArriving(catalog.View, catalog.Gossip.Members.Self) ? (ObjectState.Prepared, null)
+            : nic.IsClosed || record.IsArriving(catalog.View, catalog.Gossip.Members.Self) ? (ObjectState.Prepared, null)
             : (
                 ObjectState.Ready,
                 record.State != NicState.Reserved ? null : "its address is from the emergency reserve; the Raft log records it when there is a quorum");

@@ -83,8 +83,9 @@ internal sealed class ForwardingReader(RouteSocket socket)
                 {
                     bridge.Add(new BridgeEntry(link.Name, mac,
                         entry.State.HasFlag(NeighbourState.Permanent) ? BridgeEntryKind.Local
-                        : entry.State.HasFlag(NeighbourState.NoArp) ? BridgeEntryKind.Static
-                        : BridgeEntryKind.Dynamic));
+                        : !entry.State.HasFlag(NeighbourState.NoArp) ? BridgeEntryKind.Dynamic
+                        : entry.Flags.HasFlag(NeighbourFlags.Sticky) ? BridgeEntryKind.Sticky
+                        : BridgeEntryKind.Static));
                 }
             }
             else if (link is Link.Vxlan { Local: var local })

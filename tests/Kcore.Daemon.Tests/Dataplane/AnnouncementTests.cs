@@ -73,6 +73,32 @@ public sealed class AnnouncementTests
     }
 
     [Fact]
+    public void A_NIC_that_has_left_is_not_announced_again_until_it_returns()
+    {
+        LocalNicIntent pc = Intents.Tap("pc", 8), other = Intents.Tap("other", 9);
+        Announcement leaves = new("kbr-office", pc.Mac, null), stays = new("kbr-office", other.Mac, other.Address);
+        AnnouncementQueue queue = new();
+        queue.Add([leaves, leaves with { Vlan = 20 }, stays], TimeSpan.Zero);
+        Assert.Equal(3, queue.Due(TimeSpan.FromSeconds(1)).Length);
+
+        queue.RemoveOutdated(Intents.With() with { Locals = [Intents.Office with { LocalNics = [pc with { Arriving = true }, other] }] });
+        queue.Add([leaves], TimeSpan.FromSeconds(2));
+
+        Assert.Equal(leaves, Assert.Single(queue.Due(TimeSpan.FromSeconds(2))));
+        Assert.Equal(stays, Assert.Single(queue.Due(TimeSpan.FromSeconds(3))));
+    }
+
+    [Fact]
+    public void An_announcement_is_outdated_if_its_bridge_no_longer_has_the_MAC_with_this_address()
+    {
+        Announcement local = new("kbr-prod", Intents.Mac(1), Intents.Guest(1)), remote = new("kbr-prod", Intents.Mac(2), Intents.Guest(2));
+        Announcement[] outdated =
+            [local with { Mac = Intents.Mac(9) }, remote with { Address = Intents.Guest(9) }, local with { Bridge = "kbr-gone" }];
+
+        Assert.Equal(outdated, Announcements.Outdated([local, remote, .. outdated], Intents.With(Intents.Prod)));
+    }
+
+    [Fact]
     public void Thousands_of_NICs_at_once_are_no_more_than_a_hundred_frames_a_second()
     {
         AnnouncementQueue queue = new();

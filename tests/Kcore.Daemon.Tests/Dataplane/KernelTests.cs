@@ -81,7 +81,7 @@ public sealed class KernelTests
         Assert.Equal(
             ["00:00:00:00:00:00 dst 192.0.2.12 self permanent", "52:54:00:00:00:02 dst 192.0.2.12 self static", "52:54:00:00:00:02 master kbr-prod static"],
             Fdb(a, "vxlan14458"));
-        Assert.Equal(["52:54:00:00:00:05 master kbr-prod static"], Fdb(a, "tap-00000005"));
+        Assert.Equal(["52:54:00:00:00:05 sticky master kbr-prod static"], Fdb(a, "tap-00000005"));
         string devices = KernelLab.Ip(a.Namespace, "-d link show vxlan14458");
         Assert.Contains("id 14458 ", devices, StringComparison.Ordinal);
         Assert.Contains("dstport 4789 nolearning", devices, StringComparison.Ordinal);

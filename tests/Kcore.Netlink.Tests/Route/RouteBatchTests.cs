@@ -50,7 +50,7 @@ public sealed class RouteBatchTests
     {
         _batch.ReplaceFdbLocal(5, Mac);
         Hex.Equal(
-            "28000000 1C00 0105" + Unstamped + "07000000 05000000 4000 04 00" + "0A00 0200 026B00000009 0000",
+            "28000000 1C00 0105" + Unstamped + "07000000 05000000 4000 44 00" + "0A00 0200 026B00000009 0000",
             _batch.Message(0));
     }
 

@@ -112,7 +112,7 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
             Assert.Equal("Prepared", after.Nic.State);
             await Command.OutputAsync("ip", "-n", after.Namespace, "addr", "add", "10.77.0.78/24", "dev", "eth0");
             (await A.KctlAsync("move", "nic", "pc", "--network", "floor", "--complete")).OrThrow();
-            await after.PingAfterMoveAsync(C.Address);
+            await after.PingAsync(C.Address);
             PingReport report = await ping.StopAsync();
             Output.WriteLine(report.ToString());
             Assert.True(report.Lost.Count < 100, report.ToString());

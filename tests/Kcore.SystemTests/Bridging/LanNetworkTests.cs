@@ -35,7 +35,7 @@ public sealed class LanNetworkTests(ThreeNodes three, ITestOutputHelper output) 
             guests.Add(pc);
             Assert.Equal((B.Name, guests[0].Nic.Mac), (Assert.Single(await C.NicsAsync(Network)).Node, pc.Nic.Mac));
             await Command.OutputAsync("ip", "-n", pc.Namespace, "addr", "add", "10.77.0.79/24", "dev", "eth0");
-            await pc.PingAfterMoveAsync("10.77.0.254");
+            await pc.PingAsync("10.77.0.254");
 
             (await C.KctlAsync("set", "network", Network, "--uplink", "lan2", "--target-node", B.Name)).OrThrow();
             await HasAsync("lan2", "Ready");

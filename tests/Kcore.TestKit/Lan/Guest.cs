@@ -38,14 +38,5 @@ public sealed class Guest
         }
     }
 
-    /// <summary>As <see cref="PingAsync"/>, but first waits for one answer, because a NIC in a LAN can lose frames right after it has moved.</summary>
-    public async Task PingAfterMoveAsync(string target)
-    {
-        await Until.SeenAsync(
-            $"{Name} reaches {target}",
-            async () => await ExecAsync("ping", "-n", "-c", "1", "-W", "1", target) is { ExitCode: not 0 } lost ? lost.Stdout : null);
-        await PingAsync(target);
-    }
-
     public PacketSocket OpenPacket(ushort etherType) => PacketSocket.Open(Namespace, "eth0", etherType);
 }

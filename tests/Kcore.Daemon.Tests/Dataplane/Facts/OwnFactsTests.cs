@@ -142,6 +142,16 @@ public sealed class OwnFactsTests
     }
 
     [Fact]
+    public void A_NIC_that_was_handed_over_is_not_ready_while_its_port_is_closed()
+    {
+        ReconcileStatus open = Kernel(null, null);
+        NetworkHealth prod = open.Networks["prod"];
+        NetworkHealth closed = prod with { Nics = prod.Nics.SetItem(Web.Name, prod.Nics[Web.Name] with { IsClosed = true }) };
+
+        Assert.Equal((ObjectState.Prepared, null), State(Web, open with { Networks = open.Networks.SetItem("prod", closed) }));
+    }
+
+    [Fact]
     public void A_NIC_on_a_network_that_lost_its_VNI_fails_with_the_reason()
     {
         CatalogSnapshot snapshot = Snapshot([Claim(Created(B, "overlay0", 1, uid: 9)), Claim(Created(B, "overlay", 2, uid: 1))]);
