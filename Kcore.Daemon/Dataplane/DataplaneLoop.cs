@@ -339,7 +339,7 @@ internal sealed partial class DataplaneLoop(
         {
             if (_status.Error != e.Message)
             {
-                Log.PassFailed(logger, e);
+                Log.PassFailed(logger, e.Message);
             }
 
             _status = _status with { At = time.GetUtcNow(), Error = e.Message };
@@ -458,8 +458,8 @@ internal sealed partial class DataplaneLoop(
         [LoggerMessage(5004, LogLevel.Debug, "A NIC could not be announced on {Bridge}: {Cause}")]
         public static partial void NotAnnounced(ILogger logger, string bridge, string cause);
 
-        [LoggerMessage(5002, LogLevel.Error, "The kernel could not be read or changed; trying again")]
-        public static partial void PassFailed(ILogger logger, Exception cause);
+        [LoggerMessage(5002, LogLevel.Error, "The kernel could not be read or changed; trying again: {Cause}")]
+        public static partial void PassFailed(ILogger logger, string cause);
 
         [LoggerMessage(5003, LogLevel.Warning, "{Step} ({Reason}) failed: {Error}")]
         public static partial void StepFailed(ILogger logger, string step, string reason, string error);

@@ -77,7 +77,7 @@ internal sealed partial class KernelListener(
                 if (told != e.Message)
                 {
                     told = e.Message;
-                    Log.MonitorFailed(logger, e);
+                    Log.MonitorFailed(logger, e.Message);
                 }
 
                 await Task.Delay(pause.Next(), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -87,7 +87,7 @@ internal sealed partial class KernelListener(
 
     private static partial class Log
     {
-        [LoggerMessage(5001, LogLevel.Warning, "The kernel's notifications cannot be received; trying again")]
-        public static partial void MonitorFailed(ILogger logger, Exception cause);
+        [LoggerMessage(5001, LogLevel.Warning, "The kernel's notifications cannot be received; trying again: {Cause}")]
+        public static partial void MonitorFailed(ILogger logger, string cause);
     }
 }

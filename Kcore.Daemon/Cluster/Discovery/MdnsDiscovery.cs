@@ -140,7 +140,7 @@ internal sealed partial class MdnsDiscovery(
             if (_notScanned != e.Message)
             {
                 _notScanned = e.Message;
-                Log.NotScanned(logger, e);
+                Log.NotScanned(logger, e.Message);
             }
 
             return;
@@ -196,7 +196,7 @@ internal sealed partial class MdnsDiscovery(
             // Log this once for each interface, not at every scan.
             if (_refused.Add(candidate.Name))
             {
-                Log.Refused(logger, candidate.Name, e);
+                Log.Refused(logger, candidate.Name, e.Message);
             }
         }
     }
@@ -215,7 +215,7 @@ internal sealed partial class MdnsDiscovery(
                     catch (SocketException e)
                     {
                         // The link is down or its queue is full. The message is repeated later.
-                        Log.NotSent(logger, listener.Interface.Name, e);
+                        Log.NotSent(logger, listener.Interface.Name, e.Message);
                     }
 
                     break;
@@ -286,13 +286,13 @@ internal sealed partial class MdnsDiscovery(
         [LoggerMessage(1102, LogLevel.Information, "Discovery no longer listens on {Interface}")]
         public static partial void Closed(ILogger logger, string @interface);
 
-        [LoggerMessage(1103, LogLevel.Warning, "Discovery can't listen on {Interface}; it keeps trying")]
-        public static partial void Refused(ILogger logger, string @interface, Exception cause);
+        [LoggerMessage(1103, LogLevel.Warning, "Discovery can't listen on {Interface}, and keeps trying: {Cause}")]
+        public static partial void Refused(ILogger logger, string @interface, string cause);
 
-        [LoggerMessage(1104, LogLevel.Debug, "Discovery could not send on {Interface}")]
-        public static partial void NotSent(ILogger logger, string @interface, Exception cause);
+        [LoggerMessage(1104, LogLevel.Debug, "Discovery could not send on {Interface}: {Cause}")]
+        public static partial void NotSent(ILogger logger, string @interface, string cause);
 
-        [LoggerMessage(1105, LogLevel.Warning, "Discovery can't list the network interfaces; it keeps trying")]
-        public static partial void NotScanned(ILogger logger, Exception cause);
+        [LoggerMessage(1105, LogLevel.Warning, "Discovery can't list the network interfaces, and keeps trying: {Cause}")]
+        public static partial void NotScanned(ILogger logger, string cause);
     }
 }
