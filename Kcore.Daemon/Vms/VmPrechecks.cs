@@ -70,7 +70,7 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
             CheckAddresses(nic.NameIn(vm.Name), nic);
         }
 
-        return CheckIsosAsync(vm.Name, request.Isos.ExceptBy(vm.Isos.Select(i => i.Asked), i => i.Asked), token);
+        return CheckIsosAsync(vm.Name, request.Isos.Where(iso => !vm.Isos.Any(has => ShownUrl.Names(iso.Asked, has.Asked))), token);
     }
 
     private async Task CheckIsosAsync(string vm, IEnumerable<VmImage> isos, CancellationToken token)

@@ -26,7 +26,8 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             ("restart", restart is not null && restart != vm.Restart),
             ("desiredState", wanted is not null && wanted != vm.IsWanted),
             ("machine", (machine is not null && machine != vm.Machine) || (identity is not null && vm.Identity is null)),
-            ("isos", isos is { } files && !(files.Length == vm.Isos.Length && files.Zip(vm.Isos).All(p => p.First.Asked == p.Second.Asked && (p.First.Sha256 ?? p.Second.Sha256) == p.Second.Sha256))),
+            ("isos", isos is { } files && !(files.Length == vm.Isos.Length && files.Zip(vm.Isos).All(p =>
+                ShownUrl.Names(p.First.Asked, p.Second.Asked) && (p.First.Sha256 ?? p.Second.Sha256) == p.Second.Sha256))),
             ("allowSpoofing", vm.Nics.Any(n => n != Wanted(n))),
             ("boot", bootsFromIso is not null && bootsFromIso != vm.BootsFromIso));
         return new VmComparison(changed, [], v => (wanted == true && !v.IsWanted ? v.Started() : v) with
@@ -79,7 +80,8 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
                 .Any(p => (p.wanted.Mac is { } mac && !mac.Equals(p.present.Mac)) || (p.wanted.Address is { } ip && !ip.Equals(p.present.Address))
                     || !p.present.HasCardOf(vm.Hardware is null ? p.wanted : p.wanted with { Model = null }))),
             ("hardware", request.Hardware?.Matches(vm) == false),
-            ("disks", request.Image.Asked != vm.Image.Asked || (request.Image.Sha256 is { } sha256 && sha256 != vm.Image.Sha256)),
+            ("disks", !ShownUrl.Names(request.Image.Asked, vm.Image.Asked)
+                || (request.Image.Sha256 is { } sha256 && sha256 != vm.Image.Sha256)),
             ("os", asked.Os is not null && request.Os != vm.Os),
             ("firmware", request.Firmware is { } firmware && firmware != vm.Firmware),
 
