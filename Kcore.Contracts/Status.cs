@@ -91,4 +91,8 @@ public sealed record DataplaneStatus(
     bool DeletionsHeld,
     ImmutableArray<string> Refusals);
 
-public sealed record VersionInfo(string Version, string Node);
+public sealed record VersionInfo(string Version, string Node)
+{
+    /// <summary>The runtime that is compiled into the daemon, for example <c>.NET 10.0.12</c>. Null for 0.2.0 and older.</summary>
+    public string? Runtime { get; init; }
+}

@@ -52,6 +52,17 @@ library_dependencies() {
   echo "$found"
 }
 
+# split_symbols NAME.deb SYSTEM PROGRAM...: moves the symbols of the programs of a package to NAME.symbols/PROGRAM.debug.
+split_symbols() {
+  local symbols=${1%.deb}.symbols objcopy=$2-objcopy program
+  mkdir -p "$symbols"
+  for program in "${@:3}"; do
+    "$objcopy" --only-keep-debug "$program" "$symbols/${program##*/}.debug"
+    # The section .comment names the compilers. Packages of Debian do not contain it.
+    "$objcopy" --strip-unneeded --remove-section=.comment "$program"
+  done
+}
+
 # pack ROOT CONTROL DEB TIME [NAME=VALUE]...: writes the package DEB with the files in ROOT. Each value replaces @NAME@ in the file CONTROL.
 # All files get the time TIME, so that the same sources give the same package.
 pack() {
@@ -76,6 +87,7 @@ pack() {
 replace_earlier() {
   local directory=${1%/*} file=${1##*/}
   find "$directory" -maxdepth 1 -name "${file%%_*}_*.deb" -not -name "$file" -delete
+  find "$directory" -maxdepth 1 -name "${file%%_*}_*.symbols" -not -name "${file%.deb}.symbols" -exec rm -r {} +
   ln -sf "$file" "$directory/${file%%_*}.deb"
   echo "deb: $1 ($(du -h "$1" | cut -f1))"
 }

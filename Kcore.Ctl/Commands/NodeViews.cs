@@ -66,10 +66,14 @@ internal static class NodeViews
                 session.Out.Flush();
             }
 
-            session.Print(
-                session.Client.GetVersion(),
-                (output, version) => output.WriteLine(Printable.Of($"kcored {version.Version} on node {version.Node}")),
-                name: null);
+            session.Print(session.Client.GetVersion(), Write, name: null);
         });
+
+        static void Write(TextWriter output, VersionInfo daemon)
+        {
+            output.WriteLine(Printable.Of($"kcored {daemon.Version} on node {daemon.Node}"));
+            string other = daemon.Runtime == ProgramVersion.Runtime ? "" : $" (daemon: {daemon.Runtime ?? "not known"})";
+            output.WriteLine(Printable.Of($"runtime {ProgramVersion.Runtime}{other}"));
+        }
     }
 }

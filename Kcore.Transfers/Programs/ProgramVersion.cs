@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+
 namespace Kcore.Transfers.Programs;
 
 /// <summary>The version of the running program.</summary>
@@ -11,6 +13,9 @@ public static class ProgramVersion
     /// <c>0.2.0</c>.
     /// </summary>
     public static string Current { get; } = Read(AppContext.BaseDirectory);
+
+    /// <summary>The runtime of the program, for example <c>.NET 10.0.12</c>.</summary>
+    public static string Runtime => RuntimeInformation.FrameworkDescription;
 
     /// <summary>Returns the version of the package to which a program in this directory belongs.</summary>
     /// <remarks>

@@ -9,6 +9,7 @@ using Kcore.Daemon.Api.Reports;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Usage;
 using Kcore.Daemon.Catalog;
+using Kcore.Transfers.Programs;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -25,7 +26,7 @@ internal sealed class StatusEndpoints(
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<VersionInfo>(Viewer, "/v1/version", "getVersion", "Returns version and name of this node.")
-            .Answers(_ => new VersionInfo(self.Version, self.Name)).Shows(Shown.All),
+            .Answers(_ => new VersionInfo(self.Version, self.Name) { Runtime = ProgramVersion.Runtime }).Shows(Shown.All),
         Get<JsonObject>(Viewer, "/v1/openapi.json", "getOpenApi", "Returns this description.")
             .Writes(call => DescribeAsync(call.Http)).Shows(Shown.All),
         Get<StatusReport>(Viewer, "/v1/status", "getStatus", "Returns this node's view of cluster, log and data plane.")

@@ -32,6 +32,7 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         string version = await host.RunAsync("dpkg-query", "--show", "--showformat=${Version}", "kcore");
         Assert.Equal(version + "\n", await host.RunAsync("kcored", "--version"));
         Assert.Contains($"kcored {version} on node {host.Name}\n", await host.RunAsync("kctl", "version"), StringComparison.Ordinal);
+        Assert.Matches(@"\nruntime \.NET \d+\.\d+\.\d+\n$", await host.RunAsync("kctl", "version"));
     }
 
     [SkippableFact]
