@@ -145,7 +145,7 @@ internal sealed class BackupVm
             throw ProblemException.Invalid($"the name of a series consists of letters, digits, '-' and '_': '{series}'", Help);
         }
 
-        CopyJob? copy = ReadCopy(parsed, session, directory);
+        CopyJob? copy = ReadCopy(parsed, session, directory, series ?? keep?.Series);
         target += copy is null ? "" : $" --copy-to {ShellWord.Of(copy.Repository.Address)} --password-file {ShellWord.Of(parsed.Required(_passwordFile))}";
         ImmutableArray<string>? vms = parsed.GetValue(_all) ? null
             : parsed.GetValue(_names) is { Length: > 0 } given ? [.. given]
@@ -171,7 +171,7 @@ internal sealed class BackupVm
     }
 
     /// <returns>A job without VMs. Null if nothing is copied.</returns>
-    private CopyJob? ReadCopy(ParseResult parsed, Session session, string directory)
+    private CopyJob? ReadCopy(ParseResult parsed, Session session, string directory, string? series)
     {
         (string? file, int? days) = (GivenText.Of(parsed.GetValue(_passwordFile)), RepositoryOptions.Days(parsed, _copyKeepDays));
         if (GivenText.Of(parsed.GetValue(_copyTo)) is not { } target)
@@ -183,6 +183,6 @@ internal sealed class BackupVm
 
         string address = ResticRepository.Check(target);
         string secret = RepositoryOptions.Secret(session, file ?? throw RepositoryOptions.NeedsPassword(address));
-        return new CopyJob(directory, [], new ResticRepository(address, secret)) { KeepDays = days };
+        return new CopyJob(directory, [], new ResticRepository(address, secret)) { KeepDays = days, Series = series };
     }
 }

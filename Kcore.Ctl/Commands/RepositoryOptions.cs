@@ -32,7 +32,7 @@ internal static class RepositoryOptions
 
     public static Option<int?> KeepDays() => new("--copy-keep-days")
     {
-        Description = "prune offsite copies that are this many days older than the latest one of their VM; 0, the default, prunes nothing",
+        Description = "prune offsite copies this many days older than the latest of their VM and series; 0, the default, prunes nothing",
         HelpName = "DAYS",
     };
 

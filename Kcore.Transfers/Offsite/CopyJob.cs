@@ -11,17 +11,20 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
     /// <inheritdoc cref="CreateBackupRequest.CopyKeepDays"/>
     public int? KeepDays { get; init; }
 
+    /// <summary>As <see cref="BackupSeries.Name"/>. <see cref="KeepDays"/> applies only to the copies of this series.</summary>
+    public string? Series { get; init; }
+
     /// <exception cref="ProblemException">The repository cannot be opened.</exception>
     public ImmutableArray<CopiedVm> Run(TransferContext context)
     {
         var restic = new Restic(context, Repository);
         restic.Open(creates: true);
-        ImmutableArray<CopiedVm> copies = [.. Vms.Select(vm => Copy(context, restic, vm))];
-        VmIdentity[] done = [.. Vms.Where((_, i) => copies[i].Problem is null)];
+        List<CopyTags> done = [];
+        ImmutableArray<CopiedVm> copies = [.. Vms.Select(vm => Copy(context, restic, vm, done))];
         try
         {
             // Without a VM, restic would prune all snapshots.
-            if (KeepDays is { } days && done.Length > 0)
+            if (KeepDays is { } days && done.Count > 0)
             {
                 restic.Prune(done, days);
             }
@@ -34,7 +37,7 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
         return copies;
     }
 
-    private CopiedVm Copy(TransferContext context, Restic restic, VmIdentity vm)
+    private CopiedVm Copy(TransferContext context, Restic restic, VmIdentity vm, List<CopyTags> done)
     {
         try
         {
@@ -53,7 +56,9 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
             }
 
             long bytes = new DirectoryInfo(folder).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
-            long added = restic.Save(Directory, name, vm with { Instance = record.Instance }, bytes);
+            var tags = CopyTags.Of(vm.Name, Directory, new BackupSeries(record.Cluster, record.Instance, Series));
+            long added = restic.Save(Directory, name, vm, tags, bytes);
+            done.Add(tags);
             context.Report.Note($"copied the backups of VM '{vm.Name}' to {Repository} ({ByteSize.Text(added)} new)");
             return new CopiedVm(vm.Name, BackupFolder.MadeAt(latest), added, null);
         }

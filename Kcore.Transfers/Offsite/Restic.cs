@@ -10,8 +10,8 @@ using Kcore.Transfers.Store;
 namespace Kcore.Transfers.Offsite;
 
 /// <summary>
-/// Runs restic 0.14 or later (https://restic.readthedocs.io/en/stable/075_scripting.html). Each snapshot has the folder of one VM, and a tag with its
-/// identity. The repository and all credentials are passed in the environment, which other users cannot read.
+/// Runs restic 0.14 or later (https://restic.readthedocs.io/en/stable/075_scripting.html). Each snapshot has the folder of one VM, and two
+/// <see cref="CopyTags"/>. The repository and all credentials are passed in the environment, which other users cannot read.
 /// </summary>
 internal sealed class Restic(TransferContext context, ResticRepository repository)
 {
@@ -22,9 +22,6 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
     private const int Incomplete = 3;
 
     private readonly RepositorySecret _secret = RepositorySecret.Parse(repository.Secret);
-
-    /// <summary>Returns the tag of the snapshots of a machine.</summary>
-    public static string TagOf(VmIdentity vm) => $"vm-{string.Concat((vm.Instance ?? vm.Name).Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'))}";
 
     /// <summary>Checks that the repository can be opened with the password.</summary>
     /// <param name="creates">Whether a missing repository is created.</param>
@@ -57,11 +54,11 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
 
     /// <summary>Saves a folder without its unfinished files.</summary>
     /// <returns>The number of bytes that the repository did not have yet.</returns>
-    public long Save(string directory, string folder, VmIdentity vm, long bytes)
+    public long Save(string directory, string folder, VmIdentity vm, CopyTags tags, long bytes)
     {
         ResticLine? last = null;
         using ChildProgram restic = Start(
-            ["backup", "--json", "--host", Host, "--tag", TagOf(vm), "--exclude", $"*{BackupFolder.Unfinished}*", "--", folder], directory);
+            ["backup", "--json", "--host", Host, "--tag", $"{tags}", "--exclude", $"*{BackupFolder.Unfinished}*", "--", folder], directory);
         int code = restic.Wait(
             line => last = TryRead(line, ResticJson.Default.ResticLine) ?? last,
             _ => context.Report.Progress(new TransferProgress($"offsite copy of {vm.Name}", Math.Min(last?.BytesDone ?? 0, bytes), bytes)));
@@ -75,12 +72,12 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
         return code == 0 ? last?.DataAdded ?? 0 : throw Failure(restic, $"has not got the backups of VM '{vm.Name}'");
     }
 
-    /// <summary>Deletes the snapshots of some machines that are much older than their latest one, and the data that only these need.</summary>
-    public void Prune(IEnumerable<VmIdentity> vms, int days)
+    /// <summary>Deletes the snapshots of some series that are much older than their latest one, and the data that only these need.</summary>
+    public void Prune(IEnumerable<CopyTags> series, int days)
     {
         // A restic that was killed has left its lock. This removes only the locks of processes that have ended.
         Run(["unlock"], "was not pruned");
-        string[] tags = [.. vms.SelectMany(vm => (string[])["--tag", TagOf(vm)])];
+        string[] tags = [.. series.SelectMany(own => (string[])["--tag", $"{own}"])];
         Run(["forget", "--host", Host, .. tags, "--group-by", "tags", "--keep-within", $"{days}d", "--prune"], "was not pruned");
     }
 

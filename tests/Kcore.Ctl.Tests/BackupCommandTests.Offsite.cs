@@ -60,7 +60,7 @@ public sealed partial class BackupCommandTests
     }
 
     [SkippableFact]
-    public async Task Old_copies_are_pruned_only_when_asked()
+    public async Task Old_copies_are_pruned_only_when_asked_and_only_by_their_own_series_and_directory()
     {
         _beforeProgram = start =>
         {
@@ -70,15 +70,23 @@ public sealed partial class BackupCommandTests
             }
         };
         BackUp(0, CopyOptions());
+        BackUp(0.5, [.. CopyOptions(), "--series", "monthly"]);
+        string archive = _root.CreateSubdirectory("archive").FullName;
+        Assert.Equal(ExitCode.Done, Run(0.6, ["backup", "vm", Vm, "--to", archive, "--new", .. CopyOptions()]).Item1);
         _beforeProgram = null;
 
         BackUp(1, CopyOptions());
-        Assert.Equal(2, await CountAsync());
+        Assert.Equal(4, await CountAsync());
 
         Made last = BackUp(2, [.. CopyOptions(), "--copy-keep-days", "30"]);
         Assert.Equal("", last.Error);
-        Assert.DoesNotContain("2020-01-01", await SnapshotsAsync(), StringComparison.Ordinal);
-        Assert.Equal(2, await CountAsync());
+        Assert.Equal(
+            [$"{archive}/{Vm} none", $"{Share}/{Vm} monthly"],
+            JsonNode.Parse(await SnapshotsAsync())!.AsArray()
+                .Where(snapshot => ((DateTimeOffset)snapshot!["time"]!).Year == 2020)
+                .Select(snapshot => $"{snapshot!["paths"]![0]} {((string)snapshot["tags"]![1]!).Split('-')[1]}")
+                .Order(StringComparer.Ordinal));
+        Assert.Equal(4, await CountAsync());
 
         async Task<int> CountAsync() => JsonNode.Parse(await SnapshotsAsync())!.AsArray().Count;
         Task<string> SnapshotsAsync() =>

@@ -70,6 +70,7 @@ internal sealed class ScheduledCopies(
         var job = new CopyJob(schedule.Spec.To!, [.. due.Select(vm => new VmIdentity(vm.Vm, vm.Instance))], repository)
         {
             KeepDays = schedule.Spec.CopyKeepDays,
+            Series = schedule.Name,
         };
         try
         {
