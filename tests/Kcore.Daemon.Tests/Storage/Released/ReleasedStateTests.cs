@@ -5,6 +5,7 @@ using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Alerts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
@@ -45,6 +46,7 @@ public sealed class ReleasedStateTests : IDisposable
         ["ad5b5cc.tar.xz"] = (NodeSubnets.Level, NodeSubnets.Level),
         ["d4ee113.tar.xz"] = (9, 3),
         ["18e2f6a.tar.xz"] = (13, 4),
+        ["b4e8cc8.tar.xz"] = (18, 4),
     };
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-released-");
@@ -131,6 +133,11 @@ public sealed class ReleasedStateTests : IDisposable
             CheckTeam(team, view);
             CheckLabelsAndHardware(team, $"n{number}", database);
         }
+
+        if (Directory.Exists(Path.Combine(Root, "offsite")))
+        {
+            CheckOffice(view);
+        }
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
@@ -199,6 +206,13 @@ public sealed class ReleasedStateTests : IDisposable
         Account? account = new StoredAccounts(view).Verify((string)team["token"]!, soonAfter)?.Account;
         Assert.Equal(("ci", Role.Viewer), (account?.Name, account?.Role));
         Assert.Equal("ops", Assert.Single(new AlertSettings(view.Settings).Alerts).Spec.Name);
+    }
+
+    private static void CheckOffice(CatalogView view)
+    {
+        var accounts = new StoredAccounts(view);
+        Assert.True(accounts.PasswordOf(accounts.Find("owner")!)!.Hash.Matches("the password of this test"));
+        Assert.Equal("192.168.40.50", $"{ClusterAddress.Of(view)}");
     }
 
     /// <summary>n1 has the VM with a label, and the replica of the VM of n2. n3 has the imported VM.</summary>

@@ -13,9 +13,10 @@ public sealed class ReleasedBackupTests
     private const int DiskBytes = 4 << 20;
 
     [SkippableTheory]
-    [InlineData("d4ee113")]
-    [InlineData("18e2f6a")]
-    public async Task A_new_cluster_checks_restores_and_continues_the_backups(string version)
+    [InlineData("d4ee113", 2)]
+    [InlineData("18e2f6a", 2)]
+    [InlineData("b4e8cc8", 3)]
+    public async Task A_new_cluster_checks_restores_and_continues_the_backups(string version, int count)
     {
         await using VmBench bench = await VmBench.StartAsync();
         string archive = Path.Combine(Repository.Root, $"tests/Kcore.Daemon.Tests/Storage/Released/{version}.tar.xz"), share = bench.PathOf("backup");
@@ -24,7 +25,7 @@ public sealed class ReleasedBackupTests
         // The backups bring their own network of this name.
         await bench.RunAsync($"delete network {VmBench.Network}");
         SingleBackup[] released = await ReadAsync(bench, $"list --from {share}");
-        Assert.Equal(2, released.Length);
+        Assert.Equal(count, released.Length);
         Assert.All(await ReadAsync(bench, $"check --from {share}"), backup => Assert.Null(backup.Damage));
 
         await bench.RunAsync($"restore vm --all --from {share}");
@@ -45,6 +46,24 @@ public sealed class ReleasedBackupTests
         Assert.Equal(await ContentAsync(bench, Vm), await ContentAsync(bench, "latest"));
         await bench.RunAsync($"restore vm {Vm} --from {share} --backup {released[0].Name} --as oldest");
         Assert.Equal([DiskWith(), DiskWith("FIRST")], await ContentAsync(bench, "oldest"));
+    }
+
+    [SkippableFact]
+    public async Task A_new_cluster_restores_and_continues_the_offsite_copy()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string archive = Path.Combine(Repository.Root, "tests/Kcore.Daemon.Tests/Storage/Released/b4e8cc8.tar.xz");
+        await Command.OutputAsync("tar", "-xJf", archive, "-C", bench.PathOf(""), "offsite", "offsite.password");
+        string offsite = $"local:{bench.PathOf("offsite")} --password-file {bench.PathOf("offsite.password")}";
+        await bench.RunAsync($"delete network {VmBench.Network}");
+
+        await bench.RunAsync($"restore vm --all --from {offsite}");
+        Assert.Equal([DiskWith(), DiskWith("FIRST", "SECOND")], await ContentAsync(bench, Vm));
+
+        // The series of the released snapshot is not known, so it stays.
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.RunAsync($"backup vm {Vm} --to {share} --new --copy-to {offsite} --copy-keep-days 1");
+        Assert.Equal(2, Directory.GetFiles(bench.PathOf("offsite/snapshots")).Length);
     }
 
     /// <summary>Returns the checksum of a disk that has each word in the block with the number of its length.</summary>
