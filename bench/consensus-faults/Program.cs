@@ -102,7 +102,7 @@ foreach (int nodes in sizes)
 
     Console.WriteLine(string.Create(
         CultureInfo.InvariantCulture,
-        $"{nodes} nodes: {done} operations in {phases} phases and {Stopwatch.GetElapsedTime(begun).TotalSeconds:0} s; {granted} addresses, {late} of them known only after the faults, {released} released; faults: {string.Join(", ", happened.Select(h => $"{h.Key} × {h.Value}"))}; daemons that ended by themselves: {course.Restarts}; seed {seed}"));
+        $"{nodes} nodes: {done} operations in {phases} phases and {Stopwatch.GetElapsedTime(begun).TotalSeconds:0} s; {granted} addresses, {late} of them known only after the faults, {released} released; faults: {string.Join(", ", happened.Select(h => $"{h.Key} × {h.Value}"))}; seed {seed}"));
 
     void Count(PhaseReport report)
     {

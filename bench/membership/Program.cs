@@ -82,14 +82,7 @@ async Task MeasureAsync(string side, int nodes, bool isScale)
     await using NodeLan lan = await NodeLan.CreateAsync(nodes);
     await using Interruption interruption = new(lan);
     await using IAgents agents = side == "serf" ? new SerfAgents(lan, isScale) : new KcoreAgents(lan, options.Mdns, isScale);
-    try
-    {
-        await (isScale
-            ? new ScaleCourse(agents, lan, results, isFilled: side == Options.Filled).RunAsync(options.PowerCuts)
-            : new Course(agents, lan, options, results).RunAsync());
-    }
-    catch (DirectoryNotFoundException e) when (lan.Nodes.FirstOrDefault(n => !n.IsRunning && File.Exists(n.LogPath)) is { } ended)
-    {
-        throw new InvalidOperationException($"The daemon of {ended.Name} has ended. The last lines of its log:\n{ended.LogTail(40)}", e);
-    }
+    await (isScale
+        ? new ScaleCourse(agents, lan, results, isFilled: side == Options.Filled).RunAsync(options.PowerCuts)
+        : new Course(agents, lan, options, results).RunAsync());
 }

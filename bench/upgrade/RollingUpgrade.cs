@@ -76,7 +76,7 @@ internal static class RollingUpgrade
 
             await using var course = new FaultCourse(lan, [], new Random(1), Console.Error.WriteLine);
             PhaseReport phase = await course.RunWhileAsync(() => UpgradeAsync(lan, isLeaderFirst, vms, found), Pace, Clients, Operations);
-            Judge(phase, course.Restarts, found);
+            Judge(phase, found);
             foreach ((string way, ContinuousPing ping) in pings)
             {
                 PingReport report = await ping.StopAsync();
@@ -98,7 +98,7 @@ internal static class RollingUpgrade
         return found;
     }
 
-    private static void Judge(PhaseReport phase, int restarts, Findings found)
+    private static void Judge(PhaseReport phase, Findings found)
     {
         found.Seen.Add(string.Create(
             CultureInfo.InvariantCulture,
@@ -108,7 +108,6 @@ internal static class RollingUpgrade
         found.Seen.AddRange(refusals[true].Select(r => $"interrupted by the end of a released daemon: {r}"));
         found.Wrong.AddRange(refusals[false].Select(r => $"refused: {r}"));
         found.Expect(phase.LongestGap <= LeaderChange, "no node got an address for longer than a change of the leader takes");
-        found.Expect(restarts == 0, $"{restarts} daemons ended by themselves");
     }
 
     private static async Task UpgradeAsync(NodeLan lan, bool isLeaderFirst, RunningVms vms, Findings found)

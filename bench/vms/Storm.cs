@@ -62,6 +62,7 @@ internal sealed class Storm(NodeLan lan, List<PowerCutHost> hosts, Random random
             }
 
             await Task.WhenAll(work);
+            lan.ThrowIfCrashed();
             foreach (StormGuest guest in _guests)
             {
                 await SettleAsync(guest);

@@ -16,7 +16,7 @@ public sealed class Arm64Tests(RealCluster cluster, ITestOutputHelper output) : 
         await arm.CreateAsync();
         Assert.Equal("aarch64", await arm.RunAsync("uname -m"));
         await H1.ReceiveAsync(package, "arm64.deb");
-        await ChangeAsync(arm, "true", "kctl node leave --force; systemctl poweroff");
+        await ChangeAsync(arm, "true", "kctl node leave --force; systemctl stop kcored");
 
         await H1.RunAsync($"kctl node install --ssh root@{arm.Address} --package arm64.deb");
 

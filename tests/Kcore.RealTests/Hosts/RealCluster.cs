@@ -52,6 +52,8 @@ public sealed class RealCluster : IAsyncLifetime
         }
     }
 
+    internal Task ThrowIfCrashedAsync() => _lan?.ThrowIfCrashedAsync() ?? Task.CompletedTask;
+
     /// <summary>Waits until no host reports a problem.</summary>
     internal Task HealthyAsync() => Task.WhenAll(Hosts.Select(host => host.UntilAsync("kctl status")));
 

@@ -1,4 +1,5 @@
 using Kcore.TestKit;
+using Kcore.TestKit.Crashes;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.RealTests.Hosts;
@@ -14,6 +15,7 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
 
     private const int Cards = 4;
 
+    private readonly CrashRecord _crashes = new($"h{number}");
     private BackgroundProcess? _machine;
 
     public string Name => $"h{number}";
@@ -37,6 +39,7 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
         }
 
         await PowerOnAsync();
+        lan.Hosts.Add(this);
     }
 
     public async Task PowerOnAsync()
@@ -67,6 +70,7 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
     /// <summary>The host loses everything that its kernel has not written to its disks.</summary>
     public async Task CutPowerAsync()
     {
+        await ReadCrashesAsync();
         _machine!.Signal(Signal.Kill);
         await _machine.WaitForExitAsync();
         await DisconnectAsync();
@@ -81,6 +85,17 @@ internal sealed class RealHost(RealLan lan, HostQemu qemu, RealImage image, int 
         await TryAsync("systemctl reboot");
         await DisconnectAsync();
         await UntilAsync($"! grep {before} {BootId}");
+    }
+
+    /// <summary>Updates the record of crashes from the journal, if the host runs.</summary>
+    public async Task<CrashRecord> ReadCrashesAsync()
+    {
+        if (_machine is { HasExited: false })
+        {
+            _crashes.ReadJournal(await RunAsync(CrashRecord.Journal));
+        }
+
+        return _crashes;
     }
 
     /// <summary>Runs a script of bash as root. The first command that fails ends it.</summary>

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Security.Cryptography;
+using Kcore.TestKit.Crashes;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.RealTests.Hosts;
@@ -24,6 +26,9 @@ internal sealed class RealLan : IAsyncDisposable
 
     /// <summary>Has the disks and the logs of the hosts.</summary>
     public string Directory { get; }
+
+    /// <summary>The hosts that have booted.</summary>
+    public ConcurrentBag<RealHost> Hosts { get; } = [];
 
     public static async Task<RealLan> CreateAsync()
     {
@@ -82,7 +87,23 @@ internal sealed class RealLan : IAsyncDisposable
         return [.. (await File.ReadAllLinesAsync(capture.LogPath)).Where(line => line.Contains(" > ", StringComparison.Ordinal))];
     }
 
+    /// <inheritdoc cref="CrashRecord.ThrowIfAny"/>
+    public async Task ThrowIfCrashedAsync() => CrashRecord.ThrowIfAny(await Task.WhenAll(Hosts.Select(host => host.ReadCrashesAsync())));
+
+    /// <exception cref="DaemonCrashedException">A daemon has crashed. The LAN is removed nevertheless.</exception>
     public async ValueTask DisposeAsync()
+    {
+        try
+        {
+            await ThrowIfCrashedAsync();
+        }
+        finally
+        {
+            await RemoveAsync();
+        }
+    }
+
+    private async Task RemoveAsync()
     {
         // This includes the connections of ssh that stay open in the background.
         await Command.RunAsync("sh", ["-c", "ip netns pids \"$0\" | xargs -r kill -9", Netns]);

@@ -38,6 +38,8 @@ public abstract class RealTest(RealCluster cluster, ITestOutputHelper output) : 
                 output.WriteLine((failed with { Line = step.Script }).ToString());
             }
         }
+
+        await cluster.ThrowIfCrashedAsync();
     }
 
     /// <summary>Runs <paramref name="script"/> now, and <paramref name="undo"/> after the test.</summary>

@@ -6,7 +6,6 @@ namespace Kcore.SystemTests.Drills;
 /// <summary>A protected VM loses its host or its disk.</summary>
 public sealed class ProtectedVmDrills(ITestOutputHelper output)
 {
-    [Trait("Category", "slow")]
     [Trait(Drill.Procedure, "A host")]
     [SkippableFact]
     public Task A_host_dies() => Drill.RunAsync(3, output, async drill =>

@@ -10,6 +10,9 @@ public abstract class SharedFixture : IAsyncLifetime
     /// <summary>Removes the hosts. Idempotent.</summary>
     public abstract Task DisposeAsync();
 
+    /// <summary>Must be called after each test, so that a crash fails the test that has caused it.</summary>
+    public abstract Task ThrowIfCrashedAsync();
+
     /// <summary>Must be called before each test.</summary>
     protected async Task RenewAsync()
     {

@@ -45,7 +45,7 @@ public abstract class SharedLanTest(ThreeNodes three, ITestOutputHelper output) 
             }
         }
 
-        return Task.CompletedTask;
+        return Three.ThrowIfCrashedAsync();
     }
 
     private static string[] Lines(LanNode node) => File.Exists(node.LogPath) ? File.ReadAllLines(node.LogPath) : [];

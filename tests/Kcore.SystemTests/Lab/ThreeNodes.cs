@@ -60,6 +60,12 @@ public sealed class ThreeNodes : SharedFixture
     /// <summary>Returns the first three numbers of a /24 subnet that no other test uses.</summary>
     public string NextSubnet() => $"10.{_subnet++}.0";
 
+    public override Task ThrowIfCrashedAsync()
+    {
+        _lan?.ThrowIfCrashed();
+        return Task.CompletedTask;
+    }
+
     public override async Task DisposeAsync()
     {
         await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);

@@ -25,11 +25,10 @@ public sealed class StartTests(ITestOutputHelper output)
         });
 
         node.Start();
-        await Until.SeenAsync(Patience, "the daemon ends", () => Task.FromResult(node.IsRunning ? "it runs" : null));
+        await node.EndsWithAsync(1);
 
         string log = await File.ReadAllTextAsync(node.LogPath);
         Assert.Contains("TCP 7946 is in use by", log, StringComparison.Ordinal);
-        Assert.DoesNotContain("   at ", log, StringComparison.Ordinal);
     });
 
     [SkippableFact]

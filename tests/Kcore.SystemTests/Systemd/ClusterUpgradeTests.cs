@@ -79,6 +79,7 @@ public sealed class ClusterUpgradeTests(ITestOutputHelper output)
         string settings = await first.RunAsync("sh", "-euc", ListSettings), before = await VersionsAsync(first);
         File.Copy(PackageFile.Find(), first.PathOf("/root/new.deb"));
         await first.RunAsync("sh", "-euc", "cd /root; dpkg-deb --extract new.deb new");
+        PackageVariant.PlanBrokenDaemon(lan);
         string broken = await PackageVariant.MakeAsync(first, "/root/new.deb", ".1", PackageVariant.BreakDaemon);
         Task<CommandResult> UpgradeAsync(string package) =>
             first.TryAsync(["/root/new/usr/bin/kctl", "cluster", "upgrade", "--package", package, "--reboot", "--timeout", "3m"], Patience);

@@ -18,6 +18,7 @@ internal static class HostScripts
     /// Arguments: host name, image, directory, notification socket, process in the switch's namespace, address/prefix,
     /// default router, MAC, control groups (the unified one first). Environment: FIRST, the text of <see cref="First"/>,
     /// BOOT, that of <see cref="Boot"/>, and DISK, which is "journalled" for a disk that loses unflushed data when the power fails.
+    /// JOURNAL is a command of journalctl. Its output before each such loss is kept in the file <c>journal</c> of the directory.
     /// </remarks>
     public const string Owner = """
         set -eu
@@ -28,6 +29,7 @@ internal static class HostScripts
         mkdir -p "$dir"
         mount -t tmpfs -o mode=0755 tmpfs "$dir"
         mkdir "$dir/disk" "$dir/root"
+        touch "$dir/journal"
 
         # The disk is in memory. With a journal, it loses what was not flushed when the power fails.
         attach() {
@@ -61,6 +63,7 @@ internal static class HostScripts
           # Freeze the host first. Otherwise, its processes would notice that the disk is gone, and end by themselves.
           echo 1 > "$1/cgroup.freeze"
           until grep -q 'frozen 1' "$1/cgroup.events"; do sleep 0.02; done
+          $JOURNAL --directory "$dir/root/var/log/journal" >> "$dir/journal"
           # EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH (linux/ext4.h): nothing more reaches the disk.
           perl -e 'open F, "<", shift or die $!; $mode = pack "L", 2; ioctl F, 0x8004587D, $mode or die $!' "$dir/disk"
           off "$@"
@@ -77,7 +80,7 @@ internal static class HostScripts
         on "$@"
         while read -r order; do
           case $order in
-            power-off) if [ "$DISK" = journalled ]; then cut "$@"; detach; attach; else off "$@"; fi ;;
+            power-off) if [ "$DISK" = journalled ]; then (flock 9; cut "$@"; detach; attach) 9< "$dir/journal"; else off "$@"; fi ;;
             power-on) on "$@" ;;
           esac
         done

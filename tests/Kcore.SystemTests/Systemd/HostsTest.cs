@@ -9,5 +9,5 @@ public abstract class HostsTest(InstalledCluster cluster) : IAsyncLifetime
 
     public Task InitializeAsync() => Cluster.ReadyAsync();
 
-    public Task DisposeAsync() => Task.CompletedTask;
+    public Task DisposeAsync() => Cluster.ThrowIfCrashedAsync();
 }

@@ -47,9 +47,11 @@ public class InstalledCluster : SharedFixture
     /// <summary>Prepares a host before the package is installed.</summary>
     private protected virtual Task LookBeforeAsync(SystemdHost host) => Task.CompletedTask;
 
+    public override Task ThrowIfCrashedAsync() => _lan?.ThrowIfCrashedAsync() ?? Task.CompletedTask;
+
     public override async Task DisposeAsync()
     {
-        await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);
+        await using SystemdLan? ended = _lan;
         (_lan, _guests) = (null, null);
     }
 

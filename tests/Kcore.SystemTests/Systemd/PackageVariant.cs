@@ -26,4 +26,7 @@ internal static class PackageVariant
         (await host.TryAsync(["sh", "-euc", Make, package, suffix, change, path], TimeSpan.FromMinutes(2))).OrThrow();
         return path;
     }
+
+    /// <summary>Declares the exits that <see cref="BreakDaemon"/> causes.</summary>
+    public static void PlanBrokenDaemon(SystemdLan lan) => lan.Hosts.ToList().ForEach(host => host.Crashes.Plan("1/FAILURE"));
 }

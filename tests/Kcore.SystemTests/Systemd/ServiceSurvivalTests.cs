@@ -23,6 +23,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         await host.RunAsync("kctl", "get", "nodes");
         Assert.Equal(before, await PropertyAsync(host, "MainPID"));
 
+        host.Crashes.Plan("0/SUCCESS");
         await host.RunAsync("kill", "-TERM", before);
         await RestartedAsync(host, before);
     }
@@ -38,6 +39,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
 
         string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[0]), async () =>
         {
+            host.Crashes.Plan("9/KILL");
             await host.RunAsync("kill", "-KILL", before);
             await RestartedAsync(host, before);
             await Cluster.AgreeAsync(Patience);
@@ -70,6 +72,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
 
             string said = await InstalledCluster.PingWhileAsync(host, InstalledCluster.AddressOf(nics[0]), async () =>
             {
+                host.Crashes.Plan("6/ABRT");
                 await host.RunAsync("kill", "-STOP", before);
                 await RestartedAsync(host, before);
                 await Cluster.AgreeAsync(Patience);
@@ -94,6 +97,7 @@ public sealed class ServiceSurvivalTests(InstalledCluster cluster) : HostsTest(c
         string shipped = await File.ReadAllTextAsync(file);
         try
         {
+            host.Crashes.Plan("2/INVALIDARGUMENT");
             await File.WriteAllTextAsync(file, shipped.Replace("cluster:\n", "cluster:\n  gosipPort: 7946\n", StringComparison.Ordinal));
             Assert.NotEqual(0, (await host.TryAsync("systemctl", "restart", Unit)).ExitCode);
             await Task.Delay(TimeSpan.FromSeconds(2));

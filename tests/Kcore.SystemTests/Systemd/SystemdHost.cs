@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using Kcore.TestKit.Crashes;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
@@ -23,6 +24,7 @@ internal sealed class SystemdHost : IAsyncDisposable
         _owner = owner;
         _notify = notify;
         Leader = leader;
+        Crashes = new CrashRecord(name);
     }
 
     /// <summary>Part of the names of everything that the host has on this machine. Hosts of different LANs can have the same <see cref="Name"/>.</summary>
@@ -31,6 +33,8 @@ internal sealed class SystemdHost : IAsyncDisposable
     public string Name { get; }
 
     public IPAddress Address { get; }
+
+    public CrashRecord Crashes { get; }
 
     /// <summary>Process id of the host's PID 1 on this machine.</summary>
     public int Leader { get; private set; }
@@ -58,7 +62,13 @@ internal sealed class SystemdHost : IAsyncDisposable
                 $"{address}/{SystemdLan.PrefixLength}", SystemdLan.Router.ToString(), string.Create(CultureInfo.InvariantCulture, $"02:00:00:77:00:{number:00}"),
                 .. groups.For(key),
             ],
-            new Dictionary<string, string>(StringComparer.Ordinal) { ["FIRST"] = HostScripts.First, ["BOOT"] = HostScripts.Boot, ["DISK"] = losesUnflushed ? "journalled" : "" });
+            new Dictionary<string, string>(StringComparer.Ordinal)
+            {
+                ["FIRST"] = HostScripts.First,
+                ["BOOT"] = HostScripts.Boot,
+                ["DISK"] = losesUnflushed ? "journalled" : "",
+                ["JOURNAL"] = CrashRecord.Journal,
+            });
         try
         {
             return new SystemdHost(key, name, address, owner, notify, await WaitReadyAsync(socket, owner, name, within));
@@ -137,6 +147,17 @@ internal sealed class SystemdHost : IAsyncDisposable
     /// <summary>The journal of a unit, for the message of a failed expectation.</summary>
     public async Task<string> JournalAsync(string unit) =>
         $"journal of {unit} on {Name}:\n{(await TryAsync("journalctl", "--no-pager", "-o", "short-precise", "-n", "60", "-u", unit)).Stdout}";
+
+    /// <summary>Updates <see cref="Crashes"/> from the journals of all boots. The host may be off.</summary>
+    public async Task<CrashRecord> ReadCrashesAsync()
+    {
+        // The lock waits for the end of a power cut, during which the disk is not mounted.
+        string directory = DirectoryOf(Key);
+        Crashes.ReadJournal(await Command.OutputAsync(
+            "nsenter", "--target", $"{_owner.Pid}", "--mount", "flock", $"{directory}/journal",
+            "sh", "-ec", $"cat {directory}/journal; {CrashRecord.Journal} --directory {directory}/root/var/log/journal"));
+        return Crashes;
+    }
 
     public ValueTask DisposeAsync() => _owner.DisposeAsync();
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using Kcore.TestKit;
+using Kcore.TestKit.Crashes;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -82,10 +83,21 @@ internal sealed class SystemdLan : IAsyncDisposable
         }
     }
 
+    /// <inheritdoc cref="CrashRecord.ThrowIfAny"/>
+    public async Task ThrowIfCrashedAsync() => CrashRecord.ThrowIfAny(await Task.WhenAll(_hosts.Select(host => host.ReadCrashesAsync())));
+
+    /// <exception cref="DaemonCrashedException">A daemon has crashed. The LAN is removed nevertheless.</exception>
     public async ValueTask DisposeAsync()
     {
-        await Task.WhenAll(_hosts.Select(host => host.DisposeAsync().AsTask()));
-        await _switch.DisposeAsync();
+        try
+        {
+            await ThrowIfCrashedAsync();
+        }
+        finally
+        {
+            await Task.WhenAll(_hosts.Select(host => host.DisposeAsync().AsTask()));
+            await _switch.DisposeAsync();
+        }
     }
 
     private static bool IsInstalled(string tool) =>

@@ -18,6 +18,7 @@ public sealed class UpgradeRepairTests
         (SystemdHost first, SystemdHost second) = (lan.Hosts[0], lan.Hosts[1]);
         string version = await VersionAsync(second);
         await second.RunAsync("sh", "-c", $"echo '# edited' >> {Settings}");
+        PackageVariant.PlanBrokenDaemon(lan);
         string broken = await PackageVariant.MakeAsync(first, Package, ".1", PackageVariant.BreakDaemon);
         string corrected = await PackageVariant.MakeAsync(first, Package, ".2", $"echo '# new' >> .{Settings}");
 

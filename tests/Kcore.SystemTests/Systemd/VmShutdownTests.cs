@@ -75,6 +75,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
     {
         await RunAsync(["systemctl", "stop", .. Units]);
         await StoppedOnHostAsync();
+        Host.Crashes.Plan("9/KILL");
         await RunAsync("systemctl", "kill", "--kill-who=main", "--signal=KILL", "kcored");
         await StoppedOnHostAsync();
         await RunAsync("systemctl", "start", UnitOf(Protected));

@@ -70,6 +70,12 @@ public sealed class VmNodes : SharedFixture
         return _web;
     }
 
+    public override Task ThrowIfCrashedAsync()
+    {
+        _lan?.ThrowIfCrashed();
+        return Task.CompletedTask;
+    }
+
     public override async Task DisposeAsync()
     {
         await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);

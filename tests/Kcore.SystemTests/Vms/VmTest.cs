@@ -40,6 +40,8 @@ public abstract class VmTest(VmNodes nodes, ITestOutputHelper output) : IAsyncLi
         {
             Output.WriteLine($"The VMs that are left cannot be shown: {e.Message}");
         }
+
+        await Nodes.ThrowIfCrashedAsync();
     }
 
     /// <summary>Returns what tells a hanging guest from one that is cut off.</summary>

@@ -51,9 +51,6 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
     private readonly NodeApi[] _apis = [.. lan.Nodes.Select(n => new NodeApi(n.Socket, CallPatience))];
     private int _phases;
 
-    /// <summary>Number of daemons that ended by themselves and were started again, as a supervisor does.</summary>
-    public int Restarts { get; private set; }
-
     /// <summary>All faults that this machine can produce.</summary>
     public static ImmutableArray<Fault> Possible { get; } =
         [.. Enum.GetValues<Fault>().Where(f => f != Fault.SlowDisk || SmallDisk.NotSlowBecause is null)];
@@ -117,7 +114,7 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
 
         await Task.WhenAll(working).WaitAsync(Patience);
         await over.CancelAsync();
-        RestartEnded();
+        lan.ThrowIfCrashed();
         (ImmutableArray<string> violations, int released) = await CheckAsync(network, subnet, [.. calls]);
         await DeleteAsync(network);
         return new PhaseReport(
@@ -236,7 +233,7 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
             default: disks[victim].Free(); break;
         }
 
-        RestartEnded();
+        lan.ThrowIfCrashed();
     }
 
     private async Task<int?> LeaderAsync()
@@ -251,16 +248,6 @@ public sealed class FaultCourse(NodeLan lan, IReadOnlyList<SmallDisk> disks, Ran
         }
 
         return null;
-    }
-
-    private void RestartEnded()
-    {
-        foreach (LanNode node in Present.Where(n => !n.IsRunning))
-        {
-            say($"{node.Name} has ended by itself and is started again:\n{node.LogTail(25)}");
-            Restarts++;
-            node.Start();
-        }
     }
 
     private async Task WorkAsync(string network, string name, Random mine, TimeSpan pace, Budget left, ConcurrentBag<Call> calls, CancellationToken over)

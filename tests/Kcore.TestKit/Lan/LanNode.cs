@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Kcore.Contracts;
+using Kcore.TestKit.Crashes;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.TestKit.Lan;
@@ -49,7 +50,11 @@ public sealed class LanNode : IAsyncDisposable
     private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(30);
 
     private readonly string _sharedKey;
+    private readonly CrashRecord _crashes;
     private BackgroundProcess? _daemon;
+
+    /// <summary>The exit codes that the test has asked for since the last start.</summary>
+    private ImmutableArray<int> _plannedExits = [];
 
     internal LanNode(string name, string netns, string address, string directory, string sharedKey)
     {
@@ -58,6 +63,7 @@ public sealed class LanNode : IAsyncDisposable
         Address = address;
         Directory = directory;
         _sharedKey = sharedKey;
+        _crashes = new CrashRecord(name);
     }
 
     public string Name { get; }
@@ -100,6 +106,7 @@ public sealed class LanNode : IAsyncDisposable
     }
 
     /// <summary>Starts the daemon without waiting until it answers.</summary>
+    /// <exception cref="DaemonCrashedException">The previous daemon has crashed.</exception>
     public void Start(DaemonSettings? settings = null)
     {
         if (IsRunning)
@@ -107,6 +114,7 @@ public sealed class LanNode : IAsyncDisposable
             throw new InvalidOperationException($"{Name} runs already (pid {Pid})");
         }
 
+        CrashRecord.ThrowIfAny(ReadCrashes());
         Settings = settings ?? Settings;
         System.IO.Directory.CreateDirectory(DataDirectory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         if (!File.Exists(KeyPath) && (Settings.SharedKey || Settings.Key is not null))
@@ -147,6 +155,7 @@ public sealed class LanNode : IAsyncDisposable
         ImmutableDictionary<string, string> variables =
             Settings.LocksTables ? Settings.Variables : Settings.Variables.SetItem("KCORE_DATAPLANE__LOCKTABLES", "false");
         _daemon = BackgroundProcess.Start("ip", ["netns", "exec", Namespace, .. command], LogPath, variables);
+        _plannedExits = [];
     }
 
     public void Pause() => _daemon!.Signal(Signal.Stop);
@@ -158,6 +167,13 @@ public sealed class LanNode : IAsyncDisposable
 
     /// <summary>Sends SIGTERM, waits until the process has ended, and returns its exit code.</summary>
     public Task<int> TerminateAsync() => EndAsync(Signal.Terminate);
+
+    /// <summary>Waits until the daemon ends by itself. Any other exit code is a crash.</summary>
+    public Task EndsWithAsync(int code)
+    {
+        _plannedExits = [code];
+        return _daemon!.WaitForExitAsync();
+    }
 
     /// <summary>Waits until the daemon answers as a member of a cluster.</summary>
     public Task<TimeSpan> AnswersAsync(TimeSpan? within = null) => Until.SeenAsync(
@@ -295,16 +311,41 @@ public sealed class LanNode : IAsyncDisposable
     {
         if (_daemon is not null)
         {
+            await KillAsync();
             await _daemon.DisposeAsync();
+            _daemon = null;
         }
+    }
+
+    /// <summary>Updates the record from the exit code of the daemon, its log, and the log of its web process.</summary>
+    internal CrashRecord ReadCrashes()
+    {
+        if (_daemon?.ExitCode is { } code && !_plannedExits.Contains(code))
+        {
+            _crashes.AddExit(Pid, code, LogTail(40));
+        }
+
+        foreach (string log in ((string[])[LogPath, Path.Combine(Directory, "kcored.web", "log")]).Where(File.Exists))
+        {
+            _crashes.ReadLog(File.ReadAllLines(log));
+        }
+
+        return _crashes;
     }
 
     private async Task<int> EndAsync(Signal signal)
     {
         BackgroundProcess daemon = _daemon ?? throw new InvalidOperationException($"{Name} was never started");
+        if (IsRunning)
+        {
+            _plannedExits = [0, 128 + (int)signal];
+        }
+
         daemon.Signal(signal);
         // A paused process handles SIGTERM only after it continues.
         daemon.Signal(Signal.Continue);
-        return await daemon.WaitForExitAsync();
+        int code = await daemon.WaitForExitAsync();
+        ReadCrashes();
+        return code;
     }
 }

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
+using Kcore.TestKit.Crashes;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.TestKit.Lan;
@@ -218,6 +219,10 @@ public sealed class NodeLan : IAsyncDisposable
 
     public Task HealAsync() => NftAsync("add table bridge fault\ndelete table bridge fault\n");
 
+    /// <inheritdoc cref="CrashRecord.ThrowIfAny"/>
+    public void ThrowIfCrashed() => CrashRecord.ThrowIfAny(_nodes.Select(node => node.ReadCrashes()));
+
+    /// <exception cref="DaemonCrashedException">A daemon has crashed. The LAN is removed nevertheless.</exception>
     public async ValueTask DisposeAsync()
     {
         foreach (LanNode node in _nodes)
@@ -240,6 +245,8 @@ public sealed class NodeLan : IAsyncDisposable
         {
             System.IO.Directory.Delete(_directory, recursive: true);
         }
+
+        ThrowIfCrashed();
     }
 
     private static string Ports(IReadOnlyList<LanNode> nodes) => $"{{ {string.Join(", ", nodes.Select(Port))} }}";

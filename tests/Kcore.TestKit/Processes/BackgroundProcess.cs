@@ -28,6 +28,9 @@ public sealed partial class BackgroundProcess : IAsyncDisposable
 
     public bool HasExited => _process.HasExited;
 
+    /// <summary>Null while the process runs.</summary>
+    public int? ExitCode => _process.HasExited ? _process.ExitCode : null;
+
     /// <param name="logPath">Output is appended here.</param>
     public static BackgroundProcess Start(
         string file,
