@@ -24,11 +24,8 @@ internal sealed record PassResult(
     ChangeFilter Filter,
     NftTables? Nft)
 {
-    /// <summary>Foreign firewall rules that drop packets that Kcore needs, as of the last time they were read.</summary>
-    public ImmutableArray<FirewallBlock> Blocks { get; init; } = [];
-
-    /// <inheritdoc cref="ReconcileStatus.NeededTraffic"/>
-    public FrozenSet<string>? NeededTraffic { get; init; }
+    /// <inheritdoc cref="ReconcileStatus.Firewall"/>
+    public FirewallReview Firewall { get; init; } = FirewallReview.None;
 
     public string? ForeignError { get; init; }
 
@@ -60,8 +57,7 @@ internal sealed record PassResult(
         Plan.HeldBackReason,
         ForeignError is null ? Plan.Advisories : [.. Plan.Advisories, ForeignError])
     {
-        Blocks = Blocks,
-        NeededTraffic = NeededTraffic,
+        Firewall = Firewall,
         Unrouted = Plan.Refusals.FirstOrDefault(r => r.Overlay == TransitIntent.Name)?.Reason
             ?? Failures.FirstOrDefault(f => f.Step.Origin.Overlay == TransitIntent.Name)?.Error,
         Drops = Drops(intent, Nft),

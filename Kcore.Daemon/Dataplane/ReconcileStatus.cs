@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
@@ -25,10 +24,10 @@ internal sealed record ReconcileStatus(
     ImmutableArray<string> Advisories)
 {
     /// <summary>Foreign firewall rules that drop packets that Kcore needs.</summary>
-    public ImmutableArray<FirewallBlock> Blocks { get; init; } = [];
+    public ImmutableArray<FirewallBlock> Blocks => Firewall.Blocks;
 
-    /// <summary>The packets that must pass the firewalls of other programs (<see cref="FirewallBlock.Traffic"/>). Null if there is no such firewall.</summary>
-    public FrozenSet<string>? NeededTraffic { get; init; }
+    /// <summary>The firewalls of other programs, as of the last time they were read.</summary>
+    public FirewallReview Firewall { get; init; } = FirewallReview.None;
 
     /// <summary>Why guests of other hosts cannot be reached from here by routing. Null if they can be reached, or if routing is not needed.</summary>
     public string? Unrouted { get; init; }

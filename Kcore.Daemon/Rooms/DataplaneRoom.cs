@@ -80,6 +80,8 @@ internal static class DataplaneRoom
         .AddSingleton<ReachProbe>()
         .AddSingleton<LanBridgeTrial>()
         .AddSingleton<LanBridgeRecords>()
+        .AddSingleton<BridgeFirewall>()
+        .AddUpkeep<BridgeFirewallCheck>()
         .AddUpkeep<HostBridgeLoop>()
         .AddUpkeep<LanBridgeLoop>();
 

@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Dataplane.Apply;
 internal sealed class JsonRecordFile<T>(string path, JsonTypeInfo<T> type)
     where T : class
 {
-    private const int FileMax = 64 * 1024;
+    private const int FileMax = 1024 * 1024;
 
     /// <returns>Null if there is no record, or if the file is damaged. Then nothing is undone, which is harmless.</returns>
     /// <exception cref="IOException">The file exists but cannot be read.</exception>

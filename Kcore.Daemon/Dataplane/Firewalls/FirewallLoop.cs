@@ -27,19 +27,37 @@ internal sealed partial class FirewallLoop(
     private readonly FailedAttempts<FirewallPermit> _attempts = new(FirstRetry, LongestRetry);
     private ImmutableArray<AddedPermit> _added = [.. file.Read() ?? []];
 
+    public override IEnumerable<Finding> Findings => [.. base.Findings, .. OfWildcards(status.Current.Firewall)];
+
+    /// <summary>The suggested commands first add the exact rules, and then remove the wildcard.</summary>
+    private static IEnumerable<Finding> OfWildcards(FirewallReview firewall)
+    {
+        string[] exact = [.. firewall.BehindWildcards.Select(b => b.Next).OfType<string>().Distinct(StringComparer.Ordinal)];
+        string first = exact.Length == 0 ? "" : $". Before that, run: {string.Join(" && ", exact)}";
+        return firewall.Wildcards.Select(rule => new Finding(
+            new("firewall", "too-wide", rule.ToString()),
+            Severity.Warning,
+            $"the rule '{rule}' also matches a bridge to the LAN, whose machines then bypass the firewall of Docker. "
+                + $"Remove it, also from files that restore it at boot{first}",
+            firewall.BehindWildcards.FirstOrDefault(b => b.Next is not null)?.Next
+                ?? (rule.Program == "iptables" ? $"iptables {rule.Remove}" : $"ip6tables {rule.Remove}")));
+    }
+
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
         ReconcileStatus state = read.Read(status);
-        (ImmutableArray<AddedPermit> missing, ImmutableArray<AddedPermit> unneeded) = _isManaging ? FirewallPermits.Compare(_added, state.Blocks, state.NeededTraffic) : ([], _added);
-        foreach (AddedPermit rule in unneeded)
-        {
-            await RemoveAsync(rule, token);
-        }
-
+        (ImmutableArray<AddedPermit> missing, ImmutableArray<AddedPermit> unneeded) =
+            _isManaging ? FirewallPermits.Compare(_added, state.Firewall) : ([], _added);
         _attempts.RemoveExcept(missing.Select(m => m.Permit).ToHashSet().Contains);
         foreach (AddedPermit rule in missing.Where(m => _attempts.IsDue(m.Permit, Now)))
         {
             await AddAsync(rule, token);
+        }
+
+        // A rule goes after its successors have come, so that guests lose no packet.
+        foreach (AddedPermit rule in unneeded)
+        {
+            await RemoveAsync(rule, token);
         }
 
         if (!missing.IsEmpty)
@@ -58,7 +76,9 @@ internal sealed partial class FirewallLoop(
         }
 
         Save([.. _added.Where(a => a.Permit != rule.Permit), rule]);
-        string? failure = await commands.RunAsync(rule.Permit.Program, rule.Permit.Add.Split(' '), token);
+        string? failure = !isNew && await IsInIptablesAsync(rule.Permit, token)
+            ? null
+            : await commands.RunAsync(rule.Permit.Program, rule.Permit.Add.Split(' '), token);
         if (_attempts.Add(rule.Permit, failure ?? "", Now) && failure is not null)
         {
             Log.NotAdded(Logger, rule.Permit.ToString(), failure);
@@ -71,9 +91,15 @@ internal sealed partial class FirewallLoop(
 
     private async Task RemoveAsync(AddedPermit rule, CancellationToken token)
     {
-        string? failure = rule.Permit.Program == "nft"
-            ? await RemoveNftAsync(rule.Permit, token)
-            : await commands.RunAsync(rule.Permit.Program, rule.Permit.Remove.Split(' '), token);
+        string? failure;
+        do
+        {
+            failure = rule.Permit.Program == "nft"
+                ? await RemoveNftAsync(rule.Permit, token)
+                : await commands.RunAsync(rule.Permit.Program, rule.Permit.Remove.Split(' '), token);
+        }
+        while (failure is null && await IsInIptablesAsync(rule.Permit, token));
+
         if (failure is not null)
         {
             // The firewall may be gone, or somebody has removed the rule.
@@ -83,6 +109,11 @@ internal sealed partial class FirewallLoop(
         Save([.. _added.Where(a => a.Permit != rule.Permit)]);
         events.Add("FirewallRuleRemoved", $"{rule.Permit} is no longer needed", self.Id.ToString());
     }
+
+    /// <summary>iptables adds a rule again that it has already, and removes one copy at a time.</summary>
+    private async Task<bool> IsInIptablesAsync(FirewallPermit permit, CancellationToken token) =>
+        permit.Program is "iptables" or "ip6tables"
+        && await commands.RunAsync(permit.Program, ["--check", .. permit.Add.Split(' ')[1..]], token) is null;
 
     private async Task<string?> RemoveNftAsync(FirewallPermit permit, CancellationToken token)
     {

@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using Kcore.Daemon.Dataplane.Observed;
@@ -14,6 +13,16 @@ internal sealed record FirewallPermit(string Program, string Add, string Remove)
     /// <summary>False if the rule contains a name that a command might misread.</summary>
     public bool IsPlain => $"{Add}{Remove}".All(c => char.IsAsciiLetterOrDigit(c) || " -+=/_.:\"".Contains(c, StringComparison.Ordinal));
 
+    /// <summary>Recognizes the rules of Kcore that can name a NIC of the host. ufw does not pass its comments to the kernel.</summary>
+    public bool IsListedAs(string chain, DeviceRule rule) => Program switch
+    {
+        "nft" => rule.Text.EndsWith($" comment \"{Remove}\"", StringComparison.Ordinal),
+        "ufw" => chain is "ufw-user-forward" or "ufw6-user-forward"
+            && rule is { Rest: "accept", Devices: [{ Names: [var input] }, { Names: [var output] }] }
+            && Remove == $"route delete allow in on {input} out on {output}",
+        _ => false,
+    };
+
     public override string ToString() => $"{Program} {Add}";
 }
 
@@ -24,16 +33,18 @@ internal sealed record AddedPermit(FirewallPermit Permit, ImmutableArray<string>
 /// <summary>Determines which rules must be added to the firewalls of other programs, and which are no longer needed.</summary>
 internal static class FirewallPermits
 {
+    /// <summary>
+    /// A rule stays only if Kcore would add this very rule now. So those of older versions and for former devices are replaced.
+    /// While there is no firewall, the rules stay for its return.
+    /// </summary>
     /// <param name="added">The rules that Kcore has added.</param>
-    /// <param name="blocks">The rules of other programs that drop packets of Kcore.</param>
-    /// <param name="needed">The packets that must pass. Null if there is no firewall at the moment. Then the rules stay for its return.</param>
     public static (ImmutableArray<AddedPermit> Missing, ImmutableArray<AddedPermit> Unneeded) Compare(
-        ImmutableArray<AddedPermit> added, ImmutableArray<FirewallBlock> blocks, FrozenSet<string>? needed) =>
+        ImmutableArray<AddedPermit> added, FirewallReview firewall) =>
         ([
-            .. blocks.Where(b => b.Permit is not null).GroupBy(b => b.Permit!, (permit, of) =>
+            .. firewall.Blocks.Concat(firewall.BehindWildcards).Where(b => b.Permit is not null).GroupBy(b => b.Permit!, (permit, of) =>
                 new AddedPermit(permit, [.. added.Where(a => a.Permit == permit).SelectMany(a => a.Traffic).Concat(of.Select(b => b.Traffic)).Distinct()])),
         ],
-        needed is null ? [] : [.. added.Where(a => !a.Traffic.Any(needed.Contains))]);
+        firewall.Permits is { } needed ? [.. added.Where(a => !needed.Contains(a.Permit))] : []);
 }
 
 /// <summary>The record of the added rules. The postrm script reads it too.</summary>

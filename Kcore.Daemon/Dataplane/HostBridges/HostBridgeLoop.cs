@@ -19,7 +19,8 @@ namespace Kcore.Daemon.Dataplane.HostBridges;
 /// </summary>
 internal sealed partial class HostBridgeLoop(
     JsonRecordFile<HostBridge> file, LocalNode self, CatalogHub catalog, NetworkService networks, DeletionGate gate, DataplaneFeed feed,
-    Published<Underlay> underlay, HostBridgeMover mover, HostBridgeScript script, EventLog events, TimeProvider time, ILogger logger)
+    Published<Underlay> underlay, HostBridgeMover mover, HostBridgeScript script, BridgeFirewall firewall, EventLog events,
+    TimeProvider time, ILogger logger)
     : HostUpkeep("the address of this host", time, logger, Recheck), IDisposable
 {
     /// <summary>How long the host waits for a confirmation.</summary>
@@ -71,7 +72,7 @@ internal sealed partial class HostBridgeLoop(
                 KctlCommand.Of(request with { MoveHostIp = null, Uplink = card }));
         }
 
-        if (found.Obstacle(bridge) is { } obstacle)
+        if ((found.Obstacle(bridge) ?? await firewall.ObstacleAsync(bridge, card, token)) is { } obstacle)
         {
             throw new RefusedException(ErrorCode.FailedPrecondition, obstacle.Cause, [obstacle.WayOut], obstacle.Next);
         }

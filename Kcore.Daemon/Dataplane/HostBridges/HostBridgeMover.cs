@@ -1,12 +1,11 @@
 using System.Net.Sockets;
 using Kcore.Daemon.Dataplane.Apply;
-using Kcore.Daemon.Programs;
 using Kcore.Netlink.Route;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
 
 /// <summary>Moves the addresses, the routes and the DHCP client of a card to a bridge and back. The callers decide when.</summary>
-internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts ports, UnitCommands commands)
+internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts ports)
 {
     public static LinkInfo? Find(string device)
     {
@@ -43,10 +42,6 @@ internal sealed class HostBridgeMover(HostBridgeScript script, NetworkdPorts por
             IsNameTaken = Find(bridge) is not null,
         };
     }
-
-    /// <inheritdoc cref="HostCard.ObstacleWithoutConfirmation"/>
-    public async Task<CardObstacle?> ObstacleWithoutConfirmationAsync(string bridge, string card, CancellationToken token) =>
-        (await ReadAsync(bridge, card, token)).ObstacleWithoutConfirmation(bridge, (await commands.AskAsync("nft", ["-t", "list", "ruleset"], token)).Output);
 
     /// <summary>Returns the cause of a failure, or null. After a failure, the caller must call <see cref="BackAsync"/>.</summary>
     /// <param name="iaid">The IAID of an earlier move. It is used if the card has no lease now.</param>

@@ -38,38 +38,8 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
     };
 
     /// <summary>Also refuses what can lock an administrator out although the host itself still reaches others.</summary>
-    /// <param name="ruleset">The output of <c>nft list ruleset</c>.</param>
-    public CardObstacle? ObstacleWithoutConfirmation(string bridge, string ruleset) =>
-        Obstacle(bridge)
-        ?? (Client == CardClient.NetworkManager ? ByNetworkManager()
-            : NamesDevice(ruleset, Name) && !NamesDevice(ruleset, bridge) ? new CardObstacle(
-                $"the firewall of this host has rules for {Name}, which would not apply to {bridge}",
-                $"add the same rules for {bridge}",
-                "nft list ruleset")
-            : null);
-
-    /// <summary>Ignores the rules of Kcore, and the families whose rules still see a port.</summary>
-    private static bool NamesDevice(string ruleset, string device)
-    {
-        bool counts = false;
-        foreach (string line in ruleset.Split('\n', StringSplitOptions.TrimEntries))
-        {
-            string[] words = line.Split([' ', ','], StringSplitOptions.RemoveEmptyEntries);
-            if (words is ["table", var family, var table, ..])
-            {
-                counts = family is "ip" or "ip6" or "inet" && !table.StartsWith("kcore", StringComparison.Ordinal);
-            }
-            else if (counts && !line.Contains("comment \"kcore: ", StringComparison.Ordinal) && Array.Exists(words, Matches))
-            {
-                return true;
-            }
-        }
-
-        return false;
-
-        bool Matches(string word) => word is ['"', .. var name, '"']
-            && (name is [_, .., '*'] ? device.StartsWith(name[..^1], StringComparison.Ordinal) : name == device);
-    }
+    public CardObstacle? ObstacleWithoutConfirmation(string bridge) =>
+        Obstacle(bridge) ?? (Client == CardClient.NetworkManager ? ByNetworkManager() : null);
 
     private CardObstacle ByNetworkManager() => new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, "nmcli device");
 }

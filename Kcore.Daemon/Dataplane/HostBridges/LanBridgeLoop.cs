@@ -28,6 +28,7 @@ internal sealed partial class LanBridgeLoop(
     UplinkCards cards,
     HostBridgeMover mover,
     HostBridgeScript script,
+    BridgeFirewall firewall,
     LanBridgeTrial trial,
     EventLog events,
     TimeProvider time,
@@ -171,7 +172,8 @@ internal sealed partial class LanBridgeLoop(
             return false;
         }
 
-        CardObstacle? obstacle = await mover.ObstacleWithoutConfirmationAsync(bridge.Bridge, bridge.Card, token);
+        CardObstacle? obstacle = (await mover.ReadAsync(bridge.Bridge, bridge.Card, token)).ObstacleWithoutConfirmation(bridge.Bridge)
+            ?? await firewall.ObstacleAsync(bridge.Bridge, bridge.Card, token);
         Volatile.Write(ref _obstacles, obstacle is null ? _obstacles.Remove(bridge.Network) : _obstacles.SetItem(bridge.Network, (obstacle, Now)));
         return obstacle is null;
     }

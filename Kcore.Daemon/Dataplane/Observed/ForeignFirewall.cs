@@ -1,9 +1,10 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
-using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Firewalls;
+using Kcore.Daemon.Dataplane.Mesh;
+using Kcore.Daemon.Dataplane.Routing;
 
 namespace Kcore.Daemon.Dataplane.Observed;
 
@@ -41,6 +42,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
     /// <summary>The chains of firewalld with the rules for the packets that arrive in one zone.</summary>
     private const string ZoneChain = "filter_IN_", PolicyChain = "filter_IN_policy_";
 
+    private readonly HashSet<FirewallPermit> _permits = [];
     private int _budget;
 
     /// <summary>The zone of firewalld in which the present packet arrives. Null if it is not known.</summary>
@@ -49,17 +51,37 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
     /// <param name="tables">The tables of Kcore, which show what its networks need. Null if there are none.</param>
     /// <param name="bridgedPasses">True if frames between guests of one bridge also pass the host's firewall (br_netfilter).</param>
     /// <param name="desired">Contains the subnets and published ports of the networks. Null if they are not known.</param>
-    public static ImmutableArray<FirewallBlock> Blocks(ForeignRuleset ruleset, NftTables? tables, bool bridgedPasses, DesiredState? desired = null) =>
-        ruleset.BaseChains.IsEmpty ? [] : [.. new ForeignFirewall(ruleset).Find(NeededPackets.Of(tables, bridgedPasses, desired)).Distinct()];
+    public static FirewallReview Review(ForeignRuleset ruleset, NftTables? tables, bool bridgedPasses, DesiredState? desired = null)
+    {
+        if (ruleset.BaseChains.IsEmpty)
+        {
+            return FirewallReview.None;
+        }
+
+        NeededPacket[] needed = [.. NeededPackets.Of(tables, bridgedPasses, desired)];
+        ForeignFirewall firewall = new(ruleset);
+        ImmutableArray<FirewallBlock> blocks = [.. firewall.Find(needed).Distinct()];
+        ImmutableArray<FirewallPermit> wildcards =
+            [.. ruleset.Chains.SelectMany(c => c.Rules, DockerRules.AsWildcard).OfType<FirewallPermit>().Distinct()];
+        return new FirewallReview(blocks, [.. firewall._permits])
+        {
+            Wildcards = wildcards,
+            BehindWildcards = wildcards.IsEmpty ? []
+                : [.. new ForeignFirewall(ruleset.Without((c, r) => DockerRules.AsWildcard(c, r) is not null))
+                    .Find(needed).Except(blocks)],
+        };
+    }
 
     /// <summary>Finds the blocking rules. A rule that drops several packets of one group is reported only once.</summary>
     private IEnumerable<FirewallBlock> Find(IEnumerable<NeededPacket> needed) => needed
-        .SelectMany(n => Walk(n.Traffic, n.Hooks, n.Packet, n.Family, n.Bridge).Select(b => (Needed: n, Block: b)))
+        .SelectMany(n => Walk(n).Select(b => (Needed: n, Block: b)))
         .DistinctBy(f => (f.Needed.Group ?? f.Needed.Traffic, f.Needed.Bridge, f.Block.Family, f.Block.Table, f.Block.Chain, f.Block.Hook, f.Block.Rule))
         .Select(f => f.Block);
 
-    private IEnumerable<FirewallBlock> Walk(string traffic, string[] hooks, ProbePacket packet, string? family = null, string? bridge = null)
+    private IEnumerable<FirewallBlock> Walk(NeededPacket needed)
     {
+        (string traffic, string[] hooks, ProbePacket packet) = needed;
+        (string? family, string? bridge) = (needed.Family, needed.Bridge);
         foreach (ForeignChain chain in ruleset.BaseChains.Where(c =>
             hooks.Contains(c.Hook) && (family is null ? c.Family == "inet" || c.Family == (packet.V6 ? "ip6" : "ip") : c.Family == family)))
         {
@@ -71,10 +93,15 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
                 Verdict.None when chain.DropsByPolicy && _budget > 0 => "policy drop",
                 _ => null,
             };
+            (string owner, string remedy, string? next, FirewallPermit? permit) = OwnerOf(chain, needed);
+            if (permit is not null)
+            {
+                _permits.Add(permit);
+            }
+
             if (rule is not null)
             {
                 string where = verdict is Verdict.Drop { Chain: { } inner } ? inner.Name : chain.Name;
-                (string owner, string remedy, string? next, FirewallPermit? permit) = OwnerOf(chain, packet, bridge);
                 yield return new FirewallBlock(traffic, chain.Family, chain.Table, where, chain.Hook!, rule, owner, remedy, permit is { IsPlain: true } ? next : null) { Bridge = bridge, Permit = permit is { IsPlain: true } ? permit : null };
             }
         }
@@ -153,9 +180,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
                     break;
                 case ("counter" or "log" or "comment" or "notrack" or "mangle", _):
                     break;
-                case ("xt", var extension) when (packet.State == "established" || packet.IsPublished) && extension.Text("name") == "conntrack":
-                    // A conntrack match of iptables, whose details the listing does not show. An accept in such a rule is most likely meant for packets like
-                    // this one.
+                case ("xt", var extension) when IsMeantFor(extension, packet):
                     specific = true;
                     applies = And(applies, null);
                     break;
@@ -168,6 +193,14 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
 
         return null;
     }
+
+    /// <summary>The listing lacks the details of an iptables extension. True if an accept with it is probably for this packet.</summary>
+    private static bool IsMeantFor(JsonElement extension, ProbePacket packet) => extension.Text("name") switch
+    {
+        "conntrack" => packet.State == "established" || packet.IsPublished,
+        "physdev" => packet.In is not null && packet.In == packet.Out,
+        _ => false,
+    };
 
     /// <summary>Returns the only member of an object. The name is empty if there is none.</summary>
     private static (string Name, JsonElement Value) Only(JsonElement element)
@@ -221,11 +254,19 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
 
     private static bool? And(bool? a, bool? b) => a == false || b == false ? false : a is null || b is null ? null : true;
 
-    private (string Owner, string Remedy, string? Next, FirewallPermit? Permit) OwnerOf(ForeignChain chain, ProbePacket packet, string? bridge)
+    private (string Owner, string Remedy, string? Next, FirewallPermit? Permit) OwnerOf(ForeignChain chain, NeededPacket needed)
     {
-        // Packets on a device of Kcore are best allowed by that device. Packets from other hosts are best allowed by their port.
-        string device = packet.In is not null && DerivedNames.IsOwn(packet.In) ? packet.In : bridge ?? packet.In ?? packet.Out ?? "kbr-*";
-        int? port = chain.Hook == "forward" || ((packet.In ?? packet.Out) is { } on && DerivedNames.IsOwn(on)) ? null : packet.DestinationPort;
+        // Packets of guests and of the mesh are allowed by their device. Those of other hosts are allowed by their port, because their
+        // device leads to the LAN, even if it is a bridge of Kcore.
+        (ProbePacket packet, string? bridge) = (needed.Packet, needed.Bridge);
+        string? device = packet.In == TransitIntent.Device ? packet.In : bridge ?? packet.In ?? packet.Out;
+        int? port = bridge is not null || device == MeshIntent.Device ? null : packet.DestinationPort;
+        if (chain.Table == "firewalld" && needed.IsOnLan)
+        {
+            // The zone trusted would open the host to the LAN.
+            return ("firewalld", $"add {bridge} to the zone of the LAN, and let this zone forward (--add-forward)", Next: null, null);
+        }
+
         if (chain.Table == "firewalld")
         {
             // Without a zone, firewall-cmd would open the port in the default zone, which may be that of another device.
@@ -244,10 +285,9 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
 
         if (chain.Hook == "forward" && bridge is not null && Array.Exists(names, n => n.StartsWith("DOCKER", StringComparison.Ordinal)))
         {
-            // Docker blocks all networks of the node, including future ones. One rule covers them, because the names of all bridges of Kcore begin with "kb"
-            // (DerivedNames).
-            string program = packet.V6 ? "ip6tables" : "iptables", rule = $"DOCKER-USER {(packet.In == bridge ? "-i" : "-o")} kb+ -j ACCEPT";
-            return ("Docker", $"{program} -I {rule}", Next: packet.V6 ? $"ip6tables -I {rule}" : $"iptables -I {rule}", new(program, $"-I {rule}", $"-D {rule}"));
+            string devices = needed.IsOnLan ? $"-i {bridge} -o {bridge}" : packet.In == bridge ? $"-i {bridge}" : $"-o {bridge}";
+            FirewallPermit permit = DockerRules.Accept(packet.V6, devices);
+            return ("Docker", permit.ToString(), Next: permit.ToString(), permit);
         }
 
         string owner = Array.Exists(names, n => n.StartsWith("ts-", StringComparison.Ordinal)) ? "Tailscale" : "owner unknown";

@@ -33,6 +33,11 @@ internal sealed class ForeignRuleset
     /// <summary>True if another program translates IPv6 addresses as well.</summary>
     public bool TranslatesIpv6 { get; }
 
+    public ImmutableArray<ForeignChain> Chains => _chains.Values;
+
+    public ForeignRuleset Without(Func<ForeignChain, ForeignRule, bool> isLeftOut) =>
+        new(Chains.Select(chain => chain with { Rules = chain.Rules.RemoveAll(rule => isLeftOut(chain, rule)) }));
+
     public ForeignChain? Find(ForeignChain caller, string name) => _chains.GetValueOrDefault((caller.Family, caller.Table, name));
 
     /// <summary>Returns the names of all chains of a table. They often show which program owns it.</summary>

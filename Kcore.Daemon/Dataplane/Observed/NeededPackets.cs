@@ -18,6 +18,9 @@ internal sealed record NeededPacket(string Traffic, string[] Hooks, ProbePacket 
     /// <summary>The bridge whose guests are affected if the packet is dropped. Null if all are affected.</summary>
     public string? Bridge { get; init; }
 
+    /// <summary>The bridge also carries the packets of a LAN, so a rule may allow only those that stay on it.</summary>
+    public bool IsOnLan { get; init; }
+
     /// <summary>The only nftables family whose chains see the packet. Null for the IP families.</summary>
     public string? Family { get; init; }
 
@@ -28,7 +31,7 @@ internal sealed record NeededPacket(string Traffic, string[] Hooks, ProbePacket 
 /// <summary>Determines which packets the networks of Kcore need, as the firewall of this host sees them.</summary>
 internal static class NeededPackets
 {
-    /// <summary>The largest number of networks, and of published ports per network, that are checked individually.</summary>
+    /// <summary>The largest number of published ports per network that are checked individually.</summary>
     private const int Max = 64;
 
     private static readonly string[] _arriving = ["prerouting", "input"];
@@ -39,7 +42,21 @@ internal static class NeededPackets
     [
         .. desired is null ? [] : Daemons(desired),
         .. tables is null ? [] : Networks(tables, bridgedPasses, desired),
+        .. bridgedPasses && desired?.Of is { } intent ? Lans(intent) : [],
     ];
+
+    /// <summary>The frames of bridge networks, whoever has created the bridge.</summary>
+    private static IEnumerable<NeededPacket> Lans(DataplaneIntent intent) =>
+        from network in intent.Locals
+        where network is { Nat: null, Conflict: null }
+        from v6 in (bool[])[false, true]
+        let packet = new ProbePacket(network.Bridge, network.Bridge, null, null, "new") { V6 = v6 }
+        select new NeededPacket($"guests of {network.Bridge} to their LAN{(v6 ? " (IPv6)" : "")}", ["forward"], packet)
+        {
+            Bridge = network.Bridge,
+            Group = "lan",
+            IsOnLan = true,
+        };
 
     private static IEnumerable<NeededPacket> Networks(NftTables tables, bool bridgedPasses, DesiredState? desired) =>
     [
@@ -98,7 +115,7 @@ internal static class NeededPackets
         string[] exits = [.. Elements(tables, NftSkeleton.Nat4).IsEmpty ? [] : Elements(tables, "inet egress")];
         Dictionary<string, WantedNetwork> networks = (desired?.Networks ?? []).Where(n => !n.Links.IsEmpty).DistinctBy(n => n.Links[0].Value.Name).ToDictionary(n => n.Links[0].Value.Name, StringComparer.Ordinal);
         HashSet<string> routed = [.. (desired?.Networks ?? []).Where(n => !n.Routes.IsEmpty && !n.Links.IsEmpty).Select(n => n.Links[0].Value.Name)];
-        foreach (string bridge in Elements(tables, "inet bridges").Take(Max))
+        foreach (string bridge in Elements(tables, "inet bridges"))
         {
             WantedNetwork? network = networks.GetValueOrDefault(bridge);
             InterfaceAddress? gateway = network is { Addresses: [{ Value: var address }, ..] } ? address : null;

@@ -12,18 +12,27 @@ public sealed class FirewallPermitTests
     [Fact]
     public void One_rule_serves_all_packets_that_it_lets_pass_and_stays_as_long_as_one_of_them_is_needed()
     {
-        (ImmutableArray<AddedPermit> missing, ImmutableArray<AddedPermit> unneeded) = FirewallPermits.Compare([], [Block("a"), Block("b"), Block("c") with { Permit = null }], ["a", "b", "c"]);
+        (ImmutableArray<AddedPermit> missing, ImmutableArray<AddedPermit> unneeded) =
+            FirewallPermits.Compare([], new([Block("a"), Block("b"), Block("c") with { Permit = null }], [_port]));
         AddedPermit added = Assert.Single(missing);
         Assert.Equal("a b", string.Join(" ", added.Traffic));
         Assert.Empty(unneeded);
 
-        Assert.Empty(FirewallPermits.Compare([added], [], ["b"]).Unneeded);
-        Assert.Same(added, Assert.Single(FirewallPermits.Compare([added], [], ["c"]).Unneeded));
+        Assert.Empty(FirewallPermits.Compare([added], new([], [_port])).Unneeded);
+        Assert.Same(added, Assert.Single(FirewallPermits.Compare([added], new([], [])).Unneeded));
     }
 
     [Fact]
     public void A_rule_stays_while_the_firewall_is_off() =>
-        Assert.Empty(FirewallPermits.Compare([new AddedPermit(_port, ["a"])], [], null).Unneeded);
+        Assert.Empty(FirewallPermits.Compare([new AddedPermit(_port, ["a"])], FirewallReview.None).Unneeded);
+
+    [Fact]
+    public void A_wider_rule_of_an_older_version_goes_although_its_packets_are_still_needed()
+    {
+        AddedPermit wide = new(new("ufw", "allow in on kbr-lan comment kcore", "delete allow in on kbr-lan"), ["a"]);
+
+        Assert.Same(wide, Assert.Single(FirewallPermits.Compare([wide, new(_port, ["a"])], new([], [_port])).Unneeded));
+    }
 
     [Theory]
     [InlineData("allow in on kbr-prod", true)]

@@ -95,6 +95,30 @@ public sealed class ForeignFirewallTests
         Assert.Equal("firewall-cmd --zone=internal --add-port=4789/udp", block.Next);
     }
 
+    [SkippableTheory]
+    [InlineData(Firewalld, "")]
+    [InlineData(Ufw, "ufw route allow in on kbr-office out on kbr-office")]
+    [InlineData(
+        "table ip filter { chain DOCKER-USER { } chain FORWARD { type filter hook forward priority 0; policy drop; } }",
+        "iptables -I DOCKER-USER -i kbr-office -o kbr-office -j ACCEPT")]
+    [InlineData(
+        "table ip t { chain i { type filter hook input priority 0; drop; } chain f { type filter hook forward priority 0; drop; } }",
+        "nft insert rule ip t f iifname \"kbr-office\" oifname \"kbr-office\" accept")]
+    public async Task A_bridge_with_the_address_of_the_host_is_opened_only_for_frames_that_stay_on_it(string rules, string expected)
+    {
+        DesiredState moved = DesiredStateBuilder.From(Intents.With(Intents.Prod) with
+        {
+            Self = Intents.Self with { UnderlayInterface = "kbr-office", EgressInterface = "kbr-office", ClusterPorts = (7001, 7002) },
+            Locals = [Intents.Office with { IsOnHostBridge = true, Uplink = null }],
+        });
+
+        FirewallBlock[] blocks = await BlocksAsync(rules, bridged: true, moved);
+
+        Assert.Contains(blocks, b => b.Bridge == "kbr-office");
+        Assert.Equal(expected, string.Join(", ", blocks.Select(b => b.Next ?? "")
+            .Where(next => next.Contains("kb", StringComparison.Ordinal) && !next.Contains("kbr-prod", StringComparison.Ordinal))));
+    }
+
     [SkippableFact]
     public async Task Trusting_a_bridge_of_ours_opens_no_port_for_other_nodes()
     {
@@ -143,7 +167,7 @@ public sealed class ForeignFirewallTests
     [SkippableTheory]
     [InlineData("table ip6 mine { chain f { type filter hook forward priority 0; policy drop; ct state established accept; } }", "guests of kbr-prod to the outside (IPv6): nft insert rule ip6 mine f iifname \"kbr-prod\" oifname \"eth0\" accept")]
     [InlineData("table inet mine { chain f { type filter hook forward priority 0; policy drop; ct state established accept; } }", "guests of kbr-prod to the outside: nft insert rule inet mine f iifname \"kbr-prod\" oifname \"eth0\" accept")]
-    [InlineData("table ip6 filter { chain DOCKER-USER { } chain FORWARD { type filter hook forward priority 0; policy drop; ct state established accept; } }", "guests of kbr-prod to the outside (IPv6): ip6tables -I DOCKER-USER -i kb+ -j ACCEPT")]
+    [InlineData("table ip6 filter { chain DOCKER-USER { } chain FORWARD { type filter hook forward priority 0; policy drop; ct state established accept; } }", "guests of kbr-prod to the outside (IPv6): ip6tables -I DOCKER-USER -i kbr-prod -j ACCEPT")]
     [InlineData("table ip6 mine { chain f { type filter hook forward priority 0; policy drop; ct state established accept; ip6 saddr fd00::/8 accept; } }", "")]
     public async Task Rules_that_drop_IPv6_packets_of_guests_are_found(string rules, string expected)
     {
@@ -211,7 +235,7 @@ public sealed class ForeignFirewallTests
             """;
         ForeignRuleset ruleset = ForeignRuleset.Read($$"""{"nftables":[{{Rules.Replace("ALLOWED", allowed, StringComparison.Ordinal)}}]}""");
 
-        ImmutableArray<FirewallBlock> blocks = ForeignFirewall.Blocks(ruleset, Tables, bridgedPasses: false);
+        ImmutableArray<FirewallBlock> blocks = ForeignFirewall.Review(ruleset, Tables, bridgedPasses: false).Blocks;
         Assert.Equal(dropped, string.Join(", ", blocks.Select(b => b.Traffic)));
         Assert.All(blocks, b => Assert.Equal(("policy drop", "ufw"), (b.Rule, b.Owner)));
     }
@@ -255,14 +279,14 @@ public sealed class ForeignFirewallTests
             {"rule":{"family":"ip","table":"filter","chain":"DOCKER-USER","handle":8,"expr":[{"counter":{"packets":0,"bytes":0}},{"return":null}]}}
             """;
         string accept = allowed.Length == 0 ? "" : $$$"""
-            {"rule":{"family":"ip","table":"filter","chain":"DOCKER-USER","handle":19,"expr":[{"match":{"op":"==","left":{"meta":{"key":"{{{allowed}}}"}},"right":"kb*"}},{"counter":{"packets":24,"bytes":2016}},{"accept":null}]}},
+            {"rule":{"family":"ip","table":"filter","chain":"DOCKER-USER","handle":19,"expr":[{"match":{"op":"==","left":{"meta":{"key":"{{{allowed}}}"}},"right":"kbr-prod"}},{"counter":{"packets":24,"bytes":2016}},{"accept":null}]}},
             """;
         ForeignRuleset ruleset = ForeignRuleset.Read($$"""{"nftables":[{{Rules.Replace("USER-RULE,", accept, StringComparison.Ordinal).Replace("POLICY", policy, StringComparison.Ordinal)}}]}""");
 
-        ImmutableArray<FirewallBlock> blocks = ForeignFirewall.Blocks(ruleset, Tables, bridgedPasses: true);
+        ImmutableArray<FirewallBlock> blocks = ForeignFirewall.Review(ruleset, Tables, bridgedPasses: true).Blocks;
         Assert.Equal(dropped, string.Join(", ", blocks.Select(b => $"{b.Traffic} {b.Next!.Split(' ')[3]}")));
         Assert.All(blocks, b => Assert.Equal(("Docker", "FORWARD", "policy drop"), (b.Owner, b.Chain, b.Rule)));
-        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kb[+] -j ACCEPT$", b.Next));
+        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kbr-prod -j ACCEPT$", b.Next));
         Assert.True(ruleset.Translates);
     }
 
@@ -277,7 +301,7 @@ public sealed class ForeignFirewallTests
             """);
 
         Assert.NotEmpty(ruleset.BaseChains);
-        Assert.All(ForeignFirewall.Blocks(ruleset, Tables, bridgedPasses: true), b => Assert.Equal("policy drop", b.Rule));
+        Assert.All(ForeignFirewall.Review(ruleset, Tables, bridgedPasses: true).Blocks, b => Assert.Equal("policy drop", b.Rule));
     }
 
     [Theory]
@@ -298,7 +322,7 @@ public sealed class ForeignFirewallTests
     {
         string text = $$$"""{"nftables":[{"chain":{"family":"inet","table":"t","name":"a","hook":"input"}},{"rule":{"family":"inet","table":"t","chain":"a","handle":"x","expr":{{{expressions}}}}},{"rule":7},{"chain":{}}]}""";
 
-        Assert.Empty(ForeignFirewall.Blocks(ForeignRuleset.Read(text), Tables, bridgedPasses: true));
+        Assert.Empty(ForeignFirewall.Review(ForeignRuleset.Read(text), Tables, bridgedPasses: true).Blocks);
     }
 
     private static NftTables Tables { get; } = DesiredStateBuilder.From(Intents.With(Intents.Prod)).State.Nft!;
@@ -328,6 +352,6 @@ public sealed class ForeignFirewallTests
                 .Replace("} chain", "}\nchain", StringComparison.Ordinal).Replace("} table", "}\ntable", StringComparison.Ordinal));
         KernelLab.In(ns, $"nft -f {file}");
         ForeignRuleset ruleset = await new NftProcess(new HomeNamespace(NetworkNamespace.Named(ns)), TimeProvider.System).ReadForeignAsync(CancellationToken.None);
-        return [.. ForeignFirewall.Blocks(ruleset, of is null ? Tables : of.State.Nft, bridged, of)];
+        return [.. ForeignFirewall.Review(ruleset, of is null ? Tables : of.State.Nft, bridged, of).Blocks];
     }
 }

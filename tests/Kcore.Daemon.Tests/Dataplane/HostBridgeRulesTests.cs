@@ -116,25 +116,14 @@ public sealed class HostBridgeRulesTests
     [Fact]
     public void A_card_that_cannot_move_is_refused_with_the_cause()
     {
-        Assert.Null(Card.ObstacleWithoutConfirmation("kbr-lan", ""));
+        Assert.Null(Card.ObstacleWithoutConfirmation("kbr-lan"));
         Assert.Contains("Wi-Fi", (Card with { IsWireless = true }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
         Assert.Contains("DHCP client", (Card with { Client = CardClient.None }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
         Assert.Contains("NetworkManager", (Card with { Client = CardClient.NetworkManager }).Obstacle("kbr-lan")?.Cause, StringComparison.Ordinal);
         HostCard fixedByManager = Card with { Client = CardClient.NetworkManager, IsLeased = false };
         Assert.Null(fixedByManager.Obstacle("kbr-lan"));
-        Assert.NotNull(fixedByManager.ObstacleWithoutConfirmation("kbr-lan", ""));
+        Assert.NotNull(fixedByManager.ObstacleWithoutConfirmation("kbr-lan"));
     }
-
-    [Theory]
-    [InlineData(true, "inet filter", "iifname \"eth0\" tcp dport 22 accept")]
-    [InlineData(true, "ip filter", "iifname \"eth*\" drop")]
-    [InlineData(false, "inet filter", "iifname { \"eth0\", \"kbr-lan\" } accept")]
-    [InlineData(false, "inet filter", "iifname \"eth01\" accept")]
-    [InlineData(false, "inet filter", "oifname \"eth0\" accept comment \"kcore: guests\"")]
-    [InlineData(false, "inet kcore", "oifname \"eth0\" masquerade")]
-    [InlineData(false, "netdev early", "type filter hook ingress device \"eth0\" priority 0;")]
-    public void A_firewall_that_names_only_the_card_prevents_the_move(bool isRefused, string table, string rule) =>
-        Assert.Equal(isRefused, Card.ObstacleWithoutConfirmation("kbr-lan", $"table {table} {{\n\tchain input {{\n\t\t{rule}\n\t}}\n}}\n") is not null);
 
     [Fact]
     public void The_bridge_gets_the_configuration_and_the_IAID_of_its_card()

@@ -66,12 +66,13 @@ internal static class KernelTargets
         new ByteMutator(isBigEndian: false, lengthMax: 4096),
         [
             "[Match]\nName=eth0\n[Network]\nDHCP=yes\nDNS=192.0.2.1 \\\n 192.0.2.2\nCLIENTID=ff0000010200020000ab11\n"u8.ToArray(),
-            "table inet filter {\n\tiifname { \"eth*\", \"lo\" } accept\n}\n"u8.ToArray(),
+            "table inet t {\n\tchain c {\n\t\tiifname != { \"eth*\", \"lo\" } drop\n\t\toif vmap { \"eth0\" : drop }\n\t}\n"u8.ToArray(),
+            "table ip t {\n\tset s {\n\t\ttype ifname\n\t\telements = { \"eth0\" }\n\t}\n\tchain c {\n\t\tiif @s drop\n\t}\n"u8.ToArray(),
         ],
         bytes =>
         {
             string text = Encoding.UTF8.GetString(bytes);
-            _ = new HostCard("eth0", CardClient.None, null, IsLeased: false).ObstacleWithoutConfirmation("kbr-lan", text);
+            _ = new Counterparts("eth0", "kbr-lan", [], isMoved: false).MissingIn(text).Count();
             return NetworkdConfiguration.ForBridge("kbr-lan", [text], NetworkdConfiguration.IaidOf(text.Split('\n')));
         })
     {
@@ -142,7 +143,7 @@ internal static class KernelTargets
                 """{"nftables":[{"metainfo":{}},{"chain":{"family":"inet","table":"t","name":"a","handle":1,"type":"filter","hook":"input","prio":0,"policy":"drop"}},{"chain":{"family":"inet","table":"t","name":"b"}},{"rule":{"family":"inet","table":"t","chain":"a","handle":3,"expr":[{"match":{"op":"==","left":{"meta":{"key":"iifname"}},"right":"kbr-*"}},{"jump":{"target":"b"}}]}},{"rule":{"family":"inet","table":"t","chain":"b","handle":4,"expr":[{"match":{"op":"in","left":{"ct":{"key":"state"}},"right":["new","related"]}},{"counter":{"packets":1,"bytes":2}},{"reject":{"type":"icmpx","expr":"admin-prohibited"}}]}}]}"""u8.ToArray(),
                 """{"nftables":[{"chain":{"family":"ip","table":"t","name":"a","hook":"forward","policy":"accept"}},{"rule":{"family":"ip","table":"t","chain":"a","expr":[{"vmap":{"key":{"meta":{"key":"l4proto"}},"data":{"set":[["udp",{"drop":null}],["tcp",{"goto":{"target":"a"}}]]}}},{"match":{"op":"!=","left":{"payload":{"protocol":"udp","field":"dport"}},"right":{"range":[1,4000]}}},{"drop":null}]}}]}"""u8.ToArray(),
             ],
-            bytes => ForeignFirewall.Blocks(ForeignRuleset.Read(Encoding.UTF8.GetString(bytes)), ours, bridgedPasses: true))
+            bytes => ForeignFirewall.Review(ForeignRuleset.Read(Encoding.UTF8.GetString(bytes)), ours, bridgedPasses: true))
         {
             IsRefusal = exception => exception is JsonException,
             AllocationBase = 4 * 1024 * 1024,

@@ -251,6 +251,6 @@ internal sealed record PageScript(string Page, params ImmutableArray<string> Bef
             Between = [("kctl move nic web-01 --network private --to", 2, "kctl move nic web-01 --network private --to h1")],
             Skipped = [("virsh", "needs libvirt"), ("kctl get nics", "shows a guest of libvirt: HypervisorTests")],
         },
-        new("docs/reference/symptoms.md") { Skipped = [("iptables", "needs Docker")], After = "rm /etc/sysctl.d/50-forward.conf" },
+        new("docs/reference/symptoms.md") { After = "rm /etc/sysctl.d/50-forward.conf" },
     ];
 }

@@ -95,7 +95,7 @@ public sealed class LanHostTests
 
         await ShellAsync(host, $"nft 'add table inet own; add chain inet own input {{ type filter hook input priority 0; iifname {Card} accept; }}'");
         await ShellAsync(host, Create);
-        await StatusAsync(host, $"has rules for {Card}, which would not apply to {Bridge}");
+        await StatusAsync(host, $"in inet own input does not apply to {Bridge}");
         await lan.SilenceServerAsync();
         await ShellAsync(host, "nft delete table inet own");
         await StatusAsync(host, "the DHCP server did not answer");

@@ -31,9 +31,9 @@ public sealed partial class NeighbourTests
         await UseAsync(host, peer);
         CommandResult purged = await host.TryAsync(["dpkg", "--purge", "kcore"], TimeSpan.FromMinutes(1));
         Assert.True(purged.ExitCode == 0, purged.ToString());
-        foreach (string direction in (string[])["-i", "-o"])
+        foreach (string rule in ((string[])["default", "plain", "secret", "inside"]).SelectMany(RulesOf))
         {
-            await host.RunAsync("iptables", "-D", "DOCKER-USER", direction, "kb+", "-j", "ACCEPT");
+            await host.RunAsync("sh", "-c", $"iptables -D {rule}");
         }
 
         string failures = await watch.FailuresAsync();
@@ -45,9 +45,7 @@ public sealed partial class NeighbourTests
     private static async Task UseAsync(SystemdHost host, SystemdHost peer)
     {
         await SaysAsync(host, "2 alive");
-        await SaysAsync(host, "iptables -I DOCKER-USER -i kb+ -j ACCEPT", "iptables -I DOCKER-USER -o kb+ -j ACCEPT");
-        await host.RunAsync("iptables", "-I", "DOCKER-USER", "-i", "kb+", "-j", "ACCEPT");
-        await host.RunAsync("iptables", "-I", "DOCKER-USER", "-o", "kb+", "-j", "ACCEPT");
+        await AllowAsync(host, "default");
 
         await host.RunAsync("kctl", "create", "network", "secret", "--type", "vxlan", "--gateway-ip", "10.84.0.1", "--encryption", "wireguard");
         await SaysAsync(host, $"UDP {Neighbours.WireguardPort} is in use by wireguard-go", "set wireguardPort: 51821");
@@ -56,6 +54,7 @@ public sealed partial class NeighbourTests
 
         await host.RunAsync("kctl", "create", "network", "plain", "--type", "vxlan", "--gateway-ip", "10.83.0.1", "--wait", "--timeout", "30s");
         await host.RunAsync("kctl", "create", "network", "inside", "--type", "nat", "--gateway-ip", "10.82.0.1", "--publish", "8080:web:80", "--wait", "--timeout", "30s");
+        await AllowAsync(host, "plain", "secret", "inside");
         await AttachAsync(host, "web", "inside");
         foreach (string network in (string[])["plain", "secret"])
         {
@@ -66,6 +65,16 @@ public sealed partial class NeighbourTests
 
         await ReachesAsync(host, "web", peer.Address.ToString());
         await SaysAsync(host, "Health:    ok");
+    }
+
+    private static string[] RulesOf(string network) =>
+        [$"DOCKER-USER -i kbr-{network} -j ACCEPT", $"DOCKER-USER -o kbr-{network} -j ACCEPT"];
+
+    private static async Task AllowAsync(SystemdHost host, params string[] networks)
+    {
+        string[] commands = [.. networks.SelectMany(RulesOf).Select(rule => $"iptables -I {rule}")];
+        await SaysAsync(host, commands);
+        await host.RunAsync("sh", "-ec", string.Join('\n', commands));
     }
 
     /// <summary>Attaches a NIC to a namespace of the same name.</summary>

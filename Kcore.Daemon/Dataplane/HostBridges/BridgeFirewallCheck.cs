@@ -1,0 +1,45 @@
+using Kcore.Daemon.Dataplane.Apply;
+using Kcore.Daemon.Reconciliation;
+using Microsoft.Extensions.Logging;
+
+namespace Kcore.Daemon.Dataplane.HostBridges;
+
+/// <summary>Repeats the check of the firewall while a bridge has the address of the host, because the rules can change later.</summary>
+internal sealed class BridgeFirewallCheck(
+    LanBridgeRecords lans,
+    JsonRecordFile<HostBridge> local,
+    HostBridgeScript script,
+    BridgeFirewall firewall,
+    Published<ReconcileStatus> status,
+    TimeProvider time,
+    ILogger logger) : HostUpkeep("the firewall rules for the bridge to the LAN", time, logger)
+{
+    private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(10);
+
+    private volatile IReadOnlyList<Finding> _findings = [];
+
+    public override IEnumerable<Finding> Findings => [.. base.Findings, .. _findings];
+
+    protected override async Task CheckAsync(Watch read, CancellationToken token)
+    {
+        List<(string Bridge, string Card)> bridges = [.. lans.All.Select(lan => (lan.Bridge, lan.Card))];
+        if (local.Read() is { } one)
+        {
+            bridges.Add((one.Bridge, one.Card));
+        }
+
+        bool hasFirewall = status.Current.Firewall.Permits is not null;
+        List<Finding> findings = [];
+        foreach ((string bridge, string card) in bridges.Where(b => hasFirewall && script.IsMoved(b.Bridge)))
+        {
+            if (await firewall.DifferenceAsync(bridge, card, isMoved: true, token) is { } found)
+            {
+                findings.Add(new Finding(
+                    new("firewall", "bridge-differs", bridge), Severity.Failure, $"{found.Cause}; {found.WayOut}", found.Next));
+            }
+        }
+
+        _findings = findings;
+        read.Within(Recheck);
+    }
+}

@@ -1,0 +1,19 @@
+using System.Collections.Frozen;
+using System.Collections.Immutable;
+using Kcore.Daemon.Dataplane.Firewalls;
+
+namespace Kcore.Daemon.Dataplane.Observed;
+
+/// <summary>What the firewalls of other programs do to the packets that Kcore needs.</summary>
+/// <param name="Blocks">The rules that drop such packets.</param>
+/// <param name="Permits">The rules that Kcore would add if all of these packets were dropped. Null if there is no firewall.</param>
+internal sealed record FirewallReview(ImmutableArray<FirewallBlock> Blocks, FrozenSet<FirewallPermit>? Permits)
+{
+    public static FirewallReview None { get; } = new([], null);
+
+    /// <summary>The rules that match all bridges of Kcore (<see cref="DockerRules.AsWildcard"/>).</summary>
+    public ImmutableArray<FirewallPermit> Wildcards { get; init; } = [];
+
+    /// <summary>The rules that would drop packets too if the <see cref="Wildcards"/> were removed.</summary>
+    public ImmutableArray<FirewallBlock> BehindWildcards { get; init; } = [];
+}

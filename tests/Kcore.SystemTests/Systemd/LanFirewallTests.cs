@@ -1,0 +1,108 @@
+using System.Security.Cryptography;
+using Kcore.TestKit;
+
+namespace Kcore.SystemTests.Systemd;
+
+/// <summary>The move of the host's address to a bridge opens and closes nothing in the firewalls of other programs.</summary>
+[Trait("Category", "slow")]
+public sealed class LanFirewallTests
+{
+    private const string Create = "kctl create network lan --type bridge --all-nodes";
+    private const string Connected = "kctl wait network lan --timeout 5s; test ! -e /run/kcore/host-bridges/kbr-lan/trial; kctl status";
+
+    [SkippableFact]
+    public Task Each_rule_of_ufw_for_the_NIC_needs_a_counterpart_except_those_of_Kcore() => OnHostAsync(async host =>
+    {
+        await ShellAsync(host, """
+            ufw allow in on eth0 to any port 22,80 proto tcp
+            ufw allow in on kbr-lan to any port 80,443 proto tcp
+            ufw --force enable
+            """);
+        await ShowsAsync(host, "ufw show added", "route allow in on kbr-default out on eth0");
+        await ShowsAsync(host, $"kctl create network lan --type bridge --gateway-ip {SystemdLan.Router}/24 --move-host-ip", "{ 22, 80 }");
+        await ShellAsync(host, Create);
+        await ShowsAsync(host, "kctl status", "is not connected", "{ 22, 80 }", "{ 80, 443 }");
+
+        await ShellAsync(host, "ufw delete allow in on kbr-lan to any port 80,443 proto tcp");
+        await ShellAsync(host, "ufw allow in on kbr-lan to any port 22,80 proto tcp");
+        await PassesAsync(host, Connected);
+        await PassesAsync(host, "ufw show added | grep 'out on kbr-lan'; ! ufw show added | grep 'out on eth0'");
+
+        await ShellAsync(host, """
+            nft 'add table ip own; add set ip own outside { type ifname; elements = { eth0 }; }'
+            nft 'add chain ip own input { type filter hook input priority 0; }'
+            nft add rule ip own input iifname @outside tcp dport 5432 drop
+            """);
+        await ShowsAsync(host, "kctl doctor", "5432 drop' in ip own input does not apply to kbr-lan");
+        await ShellAsync(host, "nft 'add element ip own outside { kbr-lan }'");
+        await PassesAsync(host, Connected);
+    });
+
+    [SkippableFact]
+    public Task The_bridge_needs_the_zone_of_the_NIC_in_firewalld() => OnHostAsync(async host =>
+    {
+        await ShellAsync(host, $"""
+            rm /etc/systemd/system/firewalld.service
+            systemctl daemon-reload
+            systemctl start firewalld
+            firewall-cmd --zone=internal --add-interface=eth0
+            {Create}
+            """);
+        await ShowsAsync(host, "kctl status", "is not connected", "filter_IN_internal");
+        await ShellAsync(host, "firewall-cmd --zone=internal --add-interface=kbr-lan");
+        await PassesAsync(host, Connected);
+    });
+
+    [SkippableFact]
+    public Task Wildcards_for_Docker_are_replaced_if_Kcore_has_added_them_and_named_otherwise() => OnHostAsync(async host =>
+    {
+        // Version 0.2.0 has added one rule twice, and the administrator the other.
+        await ShellAsync(host, """
+            systemctl stop kcored
+            sysctl net.bridge.bridge-nf-call-iptables=1
+            iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER; iptables -P FORWARD DROP
+            for direction in -i -i -o; do iptables -I DOCKER-USER $direction kb+ -j ACCEPT; done
+            cat >/var/lib/kcore/firewall.json <<'END'
+            [{"Permit":{"Program":"iptables","Add":"-I DOCKER-USER -i kb\u002B -j ACCEPT","Remove":"-D DOCKER-USER -i kb\u002B -j ACCEPT",
+            "IsPlain":true},"Traffic":["guests of kbr-default to the outside"]}]
+            END
+            systemctl start kcored
+            """);
+        await PassesAsync(host, "! iptables -C DOCKER-USER -i kb+ -j ACCEPT");
+        await ShellAsync(host, "iptables -C DOCKER-USER -i kbr-default -j ACCEPT");
+        await ShowsAsync(host, "kctl doctor", "iptables -D DOCKER-USER -o kb+ -j ACCEPT");
+        await ShellAsync(host, Create);
+        await ShowsAsync(host, "kctl status", "is not connected", "oifname \"kb*\"");
+
+        await ShellAsync(host, "iptables -D DOCKER-USER -o kb+ -j ACCEPT");
+        await PassesAsync(host, $"{Connected}; iptables -C DOCKER-USER -i kbr-lan -o kbr-lan -j ACCEPT");
+        Assert.Equal("3", (await ShellAsync(host, "iptables -S DOCKER-USER | grep -c ACCEPT")).Trim());
+
+        (await host.TryAsync(["dpkg", "--purge", "kcore"], TimeSpan.FromMinutes(2))).OrThrow();
+        Assert.Equal("-N DOCKER-USER", (await ShellAsync(host, "iptables -S DOCKER-USER")).Trim());
+    });
+
+    private static async Task OnHostAsync(Func<SystemdHost, Task> test)
+    {
+        Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
+        await using SystemdLan lan = await SystemdLan.BootAsync(1);
+        SystemdHost host = lan.Hosts[0];
+        string settings = Directory.CreateDirectory(host.PathOf("/etc/systemd/system/kcored.service.d")).FullName;
+        await File.WriteAllTextAsync(Path.Combine(settings, "firewall.conf"), "[Service]\nEnvironment=KCORE_NODE__FIREWALL=manage\n");
+        await InstalledCluster.InstallAsync(host, PackageFile.Find(), Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
+        await PassesAsync(host, "kctl wait network default --timeout 5s");
+        await test(host);
+    }
+
+    private static Task<string> ShellAsync(SystemdHost host, string script) => host.RunAsync("sh", "-ec", script);
+
+    private static Task<TimeSpan> PassesAsync(SystemdHost host, string script) => Until.SeenAsync(script, async () =>
+        await host.TryAsync("sh", "-ec", script) is { ExitCode: not 0 } bad ? $"{bad}\n{await host.TryAsync("kctl", "status")}" : null);
+
+    private static Task<TimeSpan> ShowsAsync(SystemdHost host, string command, params string[] texts) =>
+        Until.SeenAsync($"{command} shows {string.Join(" and ", texts)}", async () =>
+        {
+            string shown = (await host.TryAsync("sh", "-c", $"{command} 2>&1")).Stdout;
+            return Array.TrueForAll(texts, text => shown.Contains(text, StringComparison.Ordinal)) ? null : shown;
+        });
+}
