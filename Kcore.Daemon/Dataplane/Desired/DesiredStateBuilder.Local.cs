@@ -64,11 +64,13 @@ internal sealed partial class DesiredStateBuilder
             AddNat(network, translated);
             AddVlanRoutes(network, translated, intent, origin);
         }
-        else if (network.LocalNics.Any(HasRules))
+        else if (LanGuard.Elements(network, _refusals) is var guard && (guard.Length > 0 || network.LocalNics.Any(HasRules)))
         {
             // The port of a refused NIC stays if it exists. It passes no tagged frames then.
             IEnumerable<string> filtered = network.LocalNics.Where(n => n.Vlans is not null).Select(n => n.Device).Where(DeviceName.IsUsable);
-            _nft = new NftContribution(network.Name, [.. Elements(network.LocalNics, RulesOf).Union(filtered.Select(port => (TrunkFilter.Ports, port)))]);
+            _nft = new NftContribution(
+                network.Name,
+                [.. Elements(network.LocalNics, RulesOf).Union(filtered.Select(port => (TrunkFilter.Ports, port))), .. guard]);
         }
     }
 

@@ -181,9 +181,10 @@ internal static class GuestGuard
 
     /// <summary>Returns the frames dropped at the ports of guests, as counted in the tables.</summary>
     public static IEnumerable<(string Device, DropReason Reason, FrameCount Count)> Drops(NftTables? tables) =>
-        from set in _sets
+        from set in _sets.Select(s => (s.Reason, Key: $"{NftSkeleton.Bridge} {s.Set}"))
+            .Append((Reason: DropReason.Arp, Key: LanGuard.Ports))
         from count in tables?.Counts ?? []
-        where count.Value.Packets > 0 && count.Key.Set == $"{NftSkeleton.Bridge} {set.Set}"
+        where count.Value.Packets > 0 && count.Key.Set == set.Key
         orderby count.Key.Element, set.Reason
         select (count.Key.Element, set.Reason, count.Value);
 }

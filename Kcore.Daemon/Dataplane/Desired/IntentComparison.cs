@@ -17,7 +17,8 @@ internal static class IntentComparison
         && a.Locals.Zip(b.Locals).All(p => Same(p.First, p.Second));
 
     public static bool Same(LocalNetworkIntent a, LocalNetworkIntent b) =>
-        a with { LocalNics = [], Nat = null } == b with { LocalNics = [], Nat = null }
+        a with { LocalNics = [], Addresses = [], Nat = null } == b with { LocalNics = [], Addresses = [], Nat = null }
+        && a.Addresses.SequenceEqual(b.Addresses)
         && a.LocalNics.SequenceEqual(b.LocalNics)
         && (a.Nat is null || b.Nat is null
             ? a.Nat == b.Nat

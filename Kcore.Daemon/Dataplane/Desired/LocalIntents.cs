@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Net.Sockets;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -104,6 +105,7 @@ internal sealed partial class LocalIntents(
                 : null,
             Uplink = nat || isAlone || vlan is not null ? null : parent,
             Vlan = vlan,
+            Addresses = nat || records.Length == 0 ? [] : [.. KnownAddresses(network, records)],
             LocalNics = [.. records.Select(r => IntentBuilder.LocalNic(r, network, prefix, r.IsArriving(view, self.Id), groups.FilterOf(r.Name, Published(r), Ipv6.BothOf(prefix, spec.Gateway))))],
         };
 
@@ -112,6 +114,12 @@ internal sealed partial class LocalIntents(
             .Select(p => PortRange.Of((int)p.Protocol, p.TargetPort, p.TargetPort))
             .Concat(FloatingIntent.OpenAt(record, network, view));
     }
+
+    /// <summary>The records of this node are newer than its facts.</summary>
+    private IEnumerable<LanAddress> KnownAddresses(Network network, AttachmentRecord[] records) => records.Select(r => (r.Name, r.Address))
+        .Union(view.NicsOf(network.Uid).Where(n => n.Node != self.Id).Select(n => (n.Fact.Name, n.Fact.Address)))
+        .Where(nic => nic.Address is { AddressFamily: AddressFamily.InterNetwork })
+        .Select(nic => new LanAddress(nic.Name, nic.Address!));
 
     private IEnumerable<PublishedPort> PortsOfFloating(Network network) =>
         from floating in view.FloatingOf(network.Uid)

@@ -37,6 +37,9 @@ internal sealed record LocalNetworkIntent
 
     public ImmutableArray<LocalNicIntent> LocalNics { get; init; } = [];
 
+    /// <summary>The addresses that <see cref="LanGuard"/> reserves for their guests. Empty for nat.</summary>
+    public ImmutableArray<LanAddress> Addresses { get; init; } = [];
+
     /// <summary>Why the network cannot be used on this node. Its existing objects stay unchanged.</summary>
     public string? Conflict { get; init; }
 

@@ -237,6 +237,9 @@ internal static class NftSkeleton
 
         /// <summary>A guest on this node is on a bridge network of all nodes.</summary>
         Trunks = 1024,
+
+        /// <summary>A guest on this node shares a bridge network with another one whose address is known.</summary>
+        LanAddresses = 2048,
     }
 
     /// <param name="For">The chain exists only if the tables have all of these uses.</param>
@@ -293,6 +296,7 @@ internal static class NftSkeleton
         .. GroupFilter.Sets,
         .. OutgoingFilter.Sets,
         .. TrunkFilter.Sets,
+        .. LanGuard.Sets,
     ];
 
     public static ImmutableArray<ChainDefinition> Chains { get; } =
@@ -408,6 +412,7 @@ internal static class NftSkeleton
         .. GroupFilter.Chains,
         .. OutgoingFilter.Chains,
         .. TrunkFilter.Chains,
+        LanGuard.Chain,
     ];
 
     /// <summary>The listing lines of the skeleton for each combination of uses and segment sizes that has occurred.</summary>
@@ -452,6 +457,7 @@ internal static class NftSkeleton
             | (Has(GroupFilter.Filtered) || Has(OutgoingFilter.Limited) ? Uses.Groups : Uses.None)
             | (Has(OutgoingFilter.Limited) ? Uses.Outgoing : Uses.None)
             | (Has(TrunkFilter.Ports) ? Uses.Trunks : Uses.None)
+            | (Has(LanGuard.Ports) ? Uses.LanAddresses : Uses.None)
             | (Has(GroupFilter.Relays) ? Uses.Relays : Uses.None)
             | (Has(Routed6) || Has(Published6) || Has(GuestGuard.Checked6) || Has(GuestGuard.Quiet6) ? Uses.Ipv6 : Uses.None);
 
