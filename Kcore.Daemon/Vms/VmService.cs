@@ -58,16 +58,18 @@ internal sealed class VmService(
         if (dryRun)
         {
             (VmRecord planned, kept) = disks.Settle(asked, dryRun);
-            await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], [.. kept, .. WarningsOf(request, planned, choice)]) });
+            ImmutableArray<string> expected = [.. kept, .. WarningsOf(request, planned, choice, hasUsers: planned.InstanceId is not null)];
+            await report(new VmProgress { Vm = new VmReceipt("created", reports.Summarise(planned), [], expected) });
             return;
         }
 
+        VmRecord settled = asked;
         VmRecord vm = locals.TryAdd(request.Name, () =>
         {
-            (VmRecord settled, kept) = disks.Settle(asked);
-            return withDevices(VmNicRules.WithPorts(settled));
+            (settled, kept) = disks.Settle(asked);
+            return withDevices(VmNicRules.WithPorts(settled with { InstanceId = settled.InstanceId ?? NewInstance(settled) }));
         }) ?? throw VmAdmission.Exists(request.Name, self.Name);
-        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(request, vm, choice)];
+        ImmutableArray<string> warnings = [.. kept, .. WarningsOf(request, vm, choice, hasUsers: settled.InstanceId is not null)];
         LocalVm local = locals.Of(vm);
         VmStatus status = await local.FollowAsync(IsSettled, report, token);
         if (status.Refusal is { } refusal)
@@ -128,9 +130,9 @@ internal sealed class VmService(
     private static bool IsSettled(VmStatus s) =>
         s.Refusal is not null || s.IsDelayed || s.State is VmState.Running or VmState.Stopped or VmState.Paused or VmState.Failed;
 
-    private ImmutableArray<string> WarningsOf(VmRequest request, VmRecord created, HypervisorChoice choice) =>
+    private ImmutableArray<string> WarningsOf(VmRequest request, VmRecord created, HypervisorChoice choice, bool hasUsers) =>
         [
-            .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers: created.InstanceId is not null), .. admission.OlderHardware(created),
+            .. choice.Warnings, .. VmReports.WarningsOf(created, hasUsers), .. admission.OlderHardware(created),
             .. reports.OrderWarning(created) is { } order ? [order] : Array.Empty<string>(),
             .. request.Hardware?.Machine is { } asked && created.Machine is { } nearest && asked != nearest
                 ? [$"VM '{created.Name}' has the machine type {nearest}, because QEMU on node {self.Name} does not provide {asked}"]
@@ -139,6 +141,11 @@ internal sealed class VmService(
             .. AddressWarnings.Of(created, created.Nics, catalog.Current.Current.View),
             .. LocalNetworks.WarningOf(created, self.Id, catalog.Current.Current) is { } tied ? [tied] : Array.Empty<string>(),
         ];
+
+    private string? NewInstance(VmRecord vm) => DhcpIdentity.NewInstance(
+        vm.Id,
+        isClone: DiskLabel.Read(directories.Of(vm.Name).Label)?.IsRestored == true,
+        hasOlderNodes: OlderNodes.Below(DhcpIdentity.Level, catalog.Current.Current) is not null);
 
     private VmRecord NewRecord(VmRequest request, HypervisorKind hypervisor, ImmutableArray<string> keys) => new()
     {

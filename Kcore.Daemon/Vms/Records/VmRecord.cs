@@ -189,8 +189,8 @@ internal sealed record VmRecord
     public required DateTimeOffset CreatedAt { get; init; }
 
     /// <summary>
-    /// The id by which cloud-init in the guest recognises its VM, if the VM continues with an older disk or has another first NIC than before. Null: the id of the first NIC's
-    /// attachment.
+    /// The id by which cloud-init in the guest recognises its VM. It also records the client id of the guest for DHCP.
+    /// Null: the id of the first NIC's attachment.
     /// </summary>
     public string? InstanceId { get; init; }
 

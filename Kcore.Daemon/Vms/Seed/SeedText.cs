@@ -19,7 +19,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     public static SeedText For(
         string vm, string instanceId, ImmutableArray<SeedNic> nics, ImmutableArray<string> sshKeys, string? userData, string? login = null) => new(
         $"instance-id: {YamlScalar.Write(instanceId)}\nlocal-hostname: {YamlScalar.Write(HostName(vm))}\n",
-        Network(nics),
+        Network(nics, DhcpIdentity.IsMac(instanceId)),
         userData ?? Keys(sshKeys),
         Seed.VendorData.For(nics, login));
 
@@ -45,7 +45,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     /// The first NIC gets the default route and the DNS server. cloud-init translates this text for netplan, systemd-networkd, NetworkManager or ifupdown, so it
     /// contains only what all of them understand. The exceptions are marked.
     /// </summary>
-    private static string Network(ImmutableArray<SeedNic> nics)
+    private static string Network(ImmutableArray<SeedNic> nics, bool isKnownByMac)
     {
         if (nics.IsEmpty)
         {
@@ -59,7 +59,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
             $"      macaddress: \"{DerivedNames.MacText(nic.Mac)}\"",
             $"    set-name: eth{i}",
             $"    mtu: {nic.Mtu}",
-            .. nic.Address is { } address ? Static(address, isFirst: i == 0) : Dhcp(i, nic.HasIpv6),
+            .. nic.Address is { } address ? Static(address, isFirst: i == 0) : Dhcp(i, nic.HasIpv6, isKnownByMac),
             .. i == 0 ? Names(nics) : [],
         ]);
         return string.Concat(lines.Prepend("ethernets:").Prepend("version: 2").Select(line => line + "\n"));
@@ -104,9 +104,12 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     /// Keeps the default route and the DNS servers of the first NIC. NetworkManager and ifupdown get only the metric, so <see cref="VendorData"/> does the
     /// rest for them.
     /// </summary>
-    private static string[] Dhcp(int nic, bool hasIpv6) =>
+    private static string[] Dhcp(int nic, bool hasIpv6, bool isKnownByMac) =>
     [
         "    dhcp4: true",
+
+        // Only netplan gets this key. cloud-init ignores it for the other programs.
+        .. isKnownByMac ? (string[])["    dhcp-identifier: mac"] : [],
         .. hasIpv6 ? (string[])["    dhcp6: true"] : [],
         .. nic == 0 ? (string[])[] : ["    dhcp4-overrides:", $"      route-metric: {1000 + nic}", "      use-dns: false", "      use-routes: false"],
     ];

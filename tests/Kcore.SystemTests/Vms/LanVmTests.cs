@@ -55,6 +55,7 @@ public sealed class LanVmTests(ITestOutputHelper output)
     private static async Task IsOnAsync(LanNode node, string mac)
     {
         await ProtectedCluster.IsAsync(node, Vm, "Running");
+        Assert.EndsWith("-mac", (await node.VmAsync(Vm)).InstanceId, StringComparison.Ordinal);
         await Until.SeenAsync($"the NIC is on {node.Name}", async () =>
             await node.NicsAsync(Network) is var nics && nics is [NicInfo { State: "Ready" } nic] && (nic.Node, nic.Mac) == (node.Name, mac)
                 ? null

@@ -77,7 +77,12 @@ public sealed class RendererTests : IDisposable
         }
 
         Assert.Equal("", dhcp["warnings"]);
-        Assert.Equal("", Run(SeedText.For("web-01", "id", [nics[2]], [], null).NetworkConfig)["warnings"]);
+        Dictionary<string, string> plain = Run(SeedText.For("web-01", "id", [nics[2]], [], null).NetworkConfig);
+        Assert.Equal("", plain["warnings"]);
+
+        Dictionary<string, string> byMac = Run(SeedText.For("web-01", "id-mac", [nics[2]], [], null).NetworkConfig);
+        Assert.Contains("dhcp-identifier: mac", byMac["netplan"], StringComparison.Ordinal);
+        Assert.Equal(plain.Where(file => file.Key != "netplan"), byMac.Where(file => file.Key != "netplan"));
     }
 
     private static SeedNic Nic(int number) =>
