@@ -23,7 +23,8 @@ internal static class CloneVm
         };
         var command = new CommandWithExamples(
             "vm",
-            "Create a VM with the disks and settings of another one, which keeps running. The clone gets addresses of its own.",
+            "Create a VM with the disks and settings of another one, which keeps running. "
+                + "If its guest may keep a static address of the original, the clone starts disconnected.",
             "kctl clone vm web-01 web-02",
             "kctl clone vm web-01/before-upgrade --as test-01 --network lab --stopped") { source, name, other, target, stopped, cpus, memory, networks };
         return command.Does(open, (parsed, session) =>

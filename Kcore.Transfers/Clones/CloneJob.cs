@@ -63,6 +63,9 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             request = request with { Nics = [.. (request.Nics ?? []).Select(nic => nic with { AllowSpoofing = allow ? true : null })] };
         }
 
+        CreateVmRequest original = SpecOf(context.Client, Source.Split('/')[0]);
+        (request, string[] precautions) =
+            CloneLinks.ForNew(original, request, CloneLinks.LansOf(context.Client), wanted => VmFromDisk.Check(context, wanted));
         string[] dataDisks = [.. RemoteDisk.Further(request).Select(d => d.Name!)];
         var disks = new VmFromDisk(
             use => RemoteDisk.UseAll(context, Source, dataDisks, (name, disk) => use(name, new ServedContent(disk))),
@@ -72,11 +75,13 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
         // The disks may be encrypted with a key in the TPM.
         disks = disks with { Tpm = VmFromDisk.Optional(() => context.Client.GetTpm(Source)) };
         var warnings = new ReceiptWarnings(context.Report);
-        foreach (VmDeviceRequest device in SpecOf(context.Client, Source.Split('/')[0]).Devices ?? [])
+        foreach (VmDeviceRequest device in original.Devices ?? [])
         {
             warnings.Warn($"the clone '{request.Name}' lacks the device {device.Id} of its original, and any data on it");
         }
 
-        return warnings.AddTo(disks.Create(context with { Report = warnings }, request));
+        Reply<VmReceipt> receipt = disks.Create(context with { Report = warnings }, request);
+        Array.ForEach(precautions, warnings.Warn);
+        return warnings.AddTo(receipt);
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Backups;
+using Kcore.Transfers.Clones;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Transfers.Restores;
@@ -65,7 +66,7 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
     {
         var transfer = new DiskTransfer(context, stored, vm, job.Limit);
         string snapshot = transfer.ToSnapshot();
-        Reply<VmReceipt> receipt = RollBack(vm, snapshot);
+        Reply<VmReceipt> receipt = RollBack(stored, vm, snapshot);
         try
         {
             context.Client.DeleteSnapshot(vm, snapshot);
@@ -83,11 +84,16 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
         return receipt;
     }
 
-    private Reply<VmReceipt> RollBack(string vm, string snapshot)
+    /// <summary>With the disks of another VM, this one becomes its clone.</summary>
+    /// <returns>False if the VM must stay off.</returns>
+    private bool TrySeparate(StoredVm stored, string vm) =>
+        stored.Request.Name.Equals(vm, StringComparison.OrdinalIgnoreCase) || CloneLinks.TryDisconnect(context, stored.Request, vm);
+
+    private Reply<VmReceipt> RollBack(StoredVm stored, string vm, string snapshot)
     {
         try
         {
-            if (job.IsStopped && job.Forces)
+            if (!TrySeparate(stored, vm) || (job.IsStopped && job.Forces))
             {
                 context.Client.Within(StopTime).StopVm(vm, new StopVmRequest());
             }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
+using Kcore.Transfers.Clones;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 
@@ -67,8 +68,12 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         bool wouldRun = !job.IsStopped && request.DesiredState != "stopped";
         request = wouldRun && obstacle is null ? request : request with { DesiredState = "stopped" };
         (request, Problem? unprotected) = Protectable(request, wanted => Check(wanted, lost));
+        (request, string[] precautions) = isClone
+            ? CloneLinks.ForNew(was, request, CloneLinks.LansOf(context.Client), wanted => Check(wanted, lost))
+            : (request, []);
         VmFromDisk source = stored.Source(context, isClone) with { Limit = job.Limit, MakeWay = job.OwnerIsOff ? () => Abandon(lost, was.Name) : null };
         Reply<VmReceipt> receipt = source.Create(context, request);
+        Array.ForEach(precautions, notes.Warn);
         if (unprotected is not null)
         {
             notes.Warn($"VM '{request.Name}' is not protected as before: {unprotected.Message}");
@@ -83,7 +88,8 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
         {
             notes.Warn($"VM '{request.Name}' stays off, as it was at its backup; to start it: kctl start vm {request.Name}");
         }
-        else if (wouldRun && isClone && request.Nics!.Value.FirstOrDefault(n => (was.Nics ?? []).Any(w => w.Network == n.Network)) is { } shared)
+        else if (isClone && request.DesiredState != "stopped"
+            && request.Nics!.Value.FirstOrDefault(n => n.Link != "down" && (was.Nics ?? []).Any(w => w.Network == n.Network)) is { } shared)
         {
             notes.Warn($"the clone runs its services and jobs on network '{shared.Network}', as VM '{was.Name}' does; --stopped or --network prevents this");
         }

@@ -11,6 +11,7 @@ import { Checkbox, More, Radios, Row, Select, TextField, useForm } from "../../k
 import { age, command, moment, size } from "../../kit/format";
 import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
+import { CLONE_ADDRESSES } from "../vms/CloneVm";
 import { failOver } from "../vms/HighAvailability";
 import { useNodeChoices } from "../vms/nodeChoices";
 import { useBackups } from "./useBackups";
@@ -24,7 +25,7 @@ function waysOf(vm: Vm | undefined, hasDisks: boolean) {
   const isLost = vm?.state === "Unknown";
   return [
     isLost && { value: "lost", label: "The VM itself, on another node", hint: "It keeps its name and its addresses, but not its snapshots." },
-    vm ? { value: "new", label: "A clone beside the VM", hint: `${vm.name} stays as it is. The clone gets addresses of its own.` }
+    vm ? { value: "new", label: "A clone beside the VM", hint: `${vm.name} stays as it is. ${CLONE_ADDRESSES}` }
       : { value: "new", label: "The whole VM", hint: "With its old name, the VM returns with its addresses, if they are free." },
     vm && !isLost && { value: "replace", label: "Replace the disks of the VM", hint: "Its present disks become a snapshot, so you can undo this." },
     hasDisks && { value: "disk", label: "One disk, to fetch files", hint: "It is attached read-only to a VM." },

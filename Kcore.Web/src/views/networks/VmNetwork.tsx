@@ -74,6 +74,17 @@ const Detach = ({ vm, nic }: { vm: Vm; nic: Nic }) => (
   </Dialog>
 );
 
+function Connect({ vm, nic }: { vm: Vm; nic: Nic }) {
+  const request = { link: "up", network: nic.mac };
+  return (
+    <Dialog title={`Connect ${vm.name} to ${nic.network}?`} submit="Connect"
+      command={command("kctl", "set", "vm", vm.name, "--link", "up", "--network", nic.mac)}
+      onSubmit={async () => notify(`${vm.name} was connected`, (await call("setVm", { name: addressOf(vm) }, request)).warnings)}>
+      <p>If the VM is a clone, check at its console that the guest has no static address of its original.</p>
+    </Dialog>
+  );
+}
+
 const COLUMNS: Column<Nic>[] = [
   {
     title: "Network",
@@ -83,7 +94,7 @@ const COLUMNS: Column<Nic>[] = [
   },
   { title: "Address", cell: nic => <>{nic.address ?? "Not known"}<small>{nic.ipv6Address}</small></> },
   { title: "MAC", value: nic => nic.mac },
-  { title: "State", kind: "text", cell: nic => <><State of={nic.state} /><small>{nic.reason}</small></> },
+  { title: "State", kind: "text", cell: nic => <><State of={nic.link === "down" ? "Disconnected" : nic.state} /><small>{nic.reason}</small></> },
 ];
 
 export function VmNetwork({ vm, detail: { nics } }: { vm: Vm; detail: Schema<"VmDetail"> }) {
@@ -95,6 +106,11 @@ export function VmNetwork({ vm, detail: { nics } }: { vm: Vm; detail: Schema<"Vm
         actions={free.length > 0 && <Button needs="attachVmNic" onClick={() => openDialog(<Attach vm={vm} choices={free} />)}>Attach a NIC</Button>}>
         <Table label="NICs" columns={COLUMNS} rows={nics} keyOf={nic => nic.network} empty={<p>The VM has no NIC.</p>}
           actions={nic => nic.state !== "Detaching" && <>
+            {nic.link === "down" && (
+              <Button needs="setVm" label={`Connect to ${nic.network}`} onClick={() => openDialog(<Connect vm={vm} nic={nic} />)}>
+                Connect…
+              </Button>
+            )}
             {(isAdmin() || nic.vlans || nic.allowSpoofing) && (
               <Button needs="setVm" label={`Change the NIC on ${nic.network}`} onClick={() => openDialog(<Change vm={vm} nic={nic} />)}>Change…</Button>
             )}

@@ -10,6 +10,9 @@ import { notify } from "../../kit/notices";
 import { href } from "../../kit/route";
 import { useNodeChoices } from "./nodeChoices";
 
+export const CLONE_ADDRESSES = "A static address in the guest is copied too. Where Kcore expects one in a LAN, "
+  + "the clone starts disconnected or stays off.";
+
 export function CloneVm({ vm }: { vm: Vm }) {
   const snapshots = useQuery("getVm", { name: addressOf(vm) }).value?.snapshots ?? [], nodes = useNodeChoices();
   const { values, field } = useForm({ name: `${vm.name}-clone`, snapshot: "", targetNode: "", start: true });
@@ -23,7 +26,8 @@ export function CloneVm({ vm }: { vm: Vm }) {
 
   return (
     <Dialog title={`Clone ${vm.name}`} submit="Clone" onSubmit={clone}>
-      <p>The clone gets the disks and settings of the VM, and a host name and addresses of its own. It has no high availability.</p>
+      <p>The clone gets the disks and settings of the VM, and MACs of its own. It has no high availability.</p>
+      <p>{CLONE_ADDRESSES}</p>
       <TextField label="Name of the clone" required {...field("name")} />
       {snapshots.length > 0 && (
         <Select label="Disks" {...field("snapshot")}

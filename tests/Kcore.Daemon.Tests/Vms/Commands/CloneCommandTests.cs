@@ -1,0 +1,84 @@
+using Kcore.Daemon.Vms.Records;
+using Kcore.TestKit.Lan;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Kcore.Daemon.Tests.Vms.Commands;
+
+/// <summary>A clone does not take the address of its original in a LAN.</summary>
+public sealed class CloneCommandTests
+{
+    [SkippableFact]
+    public async Task Each_kind_of_clone_of_a_guest_with_a_static_address_is_disconnected_until_the_suggested_command_runs()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await CreateAsync(bench, "--ip 10.213.79.30 --stopped");
+        string from = await BackUpAsync(bench, "db");
+
+        foreach ((string vm, string command) in ((string, string)[])
+        [
+            ("one", "clone vm db one"),
+            ("two", $"restore vm db {from} --as two"),
+            ("one", $"restore vm db {from} --as one --replace --force"),
+        ])
+        {
+            KctlResult result = await bench.RunAsync(command);
+            Assert.Equal("down", (await bench.DescribeAsync(vm)).Nics[0].Link);
+            string warning = Assert.Single(result.Stderr.Split('\n'), line => line.Contains("is disconnected", StringComparison.Ordinal));
+            await bench.RunAsync(warning.Split("kctl ")[^1]);
+            Assert.Null((await bench.DescribeAsync(vm)).Nics[0].Link);
+        }
+
+        Assert.Contains("10.213.79.30", bench.InNamespace("nft list set bridge kcore lan_ips"), StringComparison.Ordinal);
+        await bench.RunAsync($"restore vm db {from} --replace");
+        Assert.Null((await bench.DescribeAsync("db")).Nics[0].Link);
+    }
+
+    [SkippableTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_VM_keeps_its_DHCP_identity_for_life_and_its_clone_uses_the_MAC(bool isNew)
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await CreateAsync(bench, "--stopped");
+        if (!isNew)
+        {
+            VmTable table = bench.Services.GetRequiredService<VmTable>();
+            table.Change(table.Current.Current.Find("db")!, vm => vm with { InstanceId = null });
+        }
+
+        await bench.RunAsync("set vm db --memory 192M");
+        await bench.RunAsync("rename vm db shop");
+        await bench.RestartAsync();
+        await bench.RunAsync("start vm shop");
+        Assert.Equal(isNew, await UsesMacAsync(bench, "shop"));
+
+        string from = await BackUpAsync(bench, "shop");
+        await bench.RunAsync("delete vm shop --force");
+        await bench.RunAsync($"restore vm shop {from}");
+        Assert.Equal(isNew, await UsesMacAsync(bench, "shop"));
+
+        await bench.RunAsync($"restore vm shop {from} --as trial");
+        Assert.True(await UsesMacAsync(bench, "trial"));
+        Assert.Null((await bench.DescribeAsync("trial")).Nics[0].Link);
+    }
+
+    private static async Task CreateAsync(VmBench bench, string flags)
+    {
+        await bench.RunAsync("create network lan --type bridge --uplink none --gateway-ip 10.213.79.1 --wait");
+        await bench.RunAsync($"create vm db --network lan --image {bench.Image} --firmware bios --cpus 1 --memory 160M --disk 16M {flags}");
+    }
+
+    /// <returns>The option that restores from the backup.</returns>
+    private static async Task<string> BackUpAsync(VmBench bench, string vm)
+    {
+        string share = Directory.CreateDirectory(bench.PathOf("share")).FullName;
+        await bench.RunAsync($"backup vm {vm} --to {share} --new");
+        return $"--from {share}";
+    }
+
+    private static async Task<bool> UsesMacAsync(VmBench bench, string vm)
+    {
+        await bench.IsAsync(vm, "Running");
+        return (await File.ReadAllTextAsync(bench.Directories.Of(vm).Seed)).Contains("dhcp-identifier: mac", StringComparison.Ordinal);
+    }
+}
