@@ -89,7 +89,8 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
             notes.Warn($"VM '{request.Name}' stays off, as it was at its backup; to start it: kctl start vm {request.Name}");
         }
         else if (isClone && request.DesiredState != "stopped"
-            && request.Nics!.Value.FirstOrDefault(n => n.Link != "down" && (was.Nics ?? []).Any(w => w.Network == n.Network)) is { } shared)
+            && request.Nics!.Value.FirstOrDefault(n => n.Link != "down" && (was.Nics ?? []).Any(w => w.Network == n.Network))
+                is { } shared)
         {
             notes.Warn($"the clone runs its services and jobs on network '{shared.Network}', as VM '{was.Name}' does; --stopped or --network prevents this");
         }

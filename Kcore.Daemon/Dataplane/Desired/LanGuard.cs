@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Dataplane.Desired;
 internal sealed record LanAddress(string Nic, IPAddress Address);
 
 /// <summary>
-/// The firewall rules that keep a guest of a bridge network from claiming the address of another guest. Guests may use all other addresses,
+/// The firewall rules that keep a guest of a bridge network from claiming the address of another guest. Guests may use all others,
 /// because the LAN assigns them. Only ARP is checked: it decides where the LAN sends packets, and a router forwards those of any source.
 /// </summary>
 /// <remarks>

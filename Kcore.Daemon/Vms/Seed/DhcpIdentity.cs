@@ -1,7 +1,7 @@
 namespace Kcore.Daemon.Vms.Seed;
 
 /// <summary>
-/// Decides by which client id a guest asks for its address. systemd-networkd derives the id from /etc/machine-id, which a clone shares with
+/// Decides by which client id a guest asks for its address. systemd-networkd derives it from /etc/machine-id, which a clone shares with
 /// its original, so new guests use their MAC. Earlier guests keep their id, because another one can change their address.
 /// </summary>
 /// <remarks>

@@ -94,7 +94,10 @@ const COLUMNS: Column<Nic>[] = [
   },
   { title: "Address", cell: nic => <>{nic.address ?? "Not known"}<small>{nic.ipv6Address}</small></> },
   { title: "MAC", value: nic => nic.mac },
-  { title: "State", kind: "text", cell: nic => <><State of={nic.link === "down" ? "Disconnected" : nic.state} /><small>{nic.reason}</small></> },
+  {
+    title: "State", kind: "text",
+    cell: nic => <><State of={nic.link === "down" ? "Disconnected" : nic.state} /><small>{nic.reason}</small></>,
+  },
 ];
 
 export function VmNetwork({ vm, detail: { nics } }: { vm: Vm; detail: Schema<"VmDetail"> }) {

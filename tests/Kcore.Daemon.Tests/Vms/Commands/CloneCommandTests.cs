@@ -65,7 +65,8 @@ public sealed class CloneCommandTests
     private static async Task CreateAsync(VmBench bench, string flags)
     {
         await bench.RunAsync("create network lan --type bridge --uplink none --gateway-ip 10.213.79.1 --wait");
-        await bench.RunAsync($"create vm db --network lan --image {bench.Image} --firmware bios --cpus 1 --memory 160M --disk 16M {flags}");
+        await bench.RunAsync(
+            $"create vm db --network lan --image {bench.Image} --firmware bios --cpus 1 --memory 160M --disk 16M {flags}");
     }
 
     /// <returns>The option that restores from the backup.</returns>
