@@ -187,12 +187,9 @@ public sealed partial class DiskMirrorTests
             allowed.Wait(Until.Patience);
         };
 
-        // As soon as the firmware has opened the disk without a write cache, QEMU flushes after each write.
-        Task flushing = Task.Run(async () =>
-        {
-            await disk.WriteAsync(5);
-            await disk.FlushAsync();
-        });
+        await disk.WriteAsync(5);
+        Assert.False(arrived.Task.IsCompleted);
+        Task flushing = disk.FlushAsync();
         await arrived.Task.WaitAsync(Until.Patience);
         await Task.Delay(TimeSpan.FromMilliseconds(300));
 

@@ -41,6 +41,11 @@ public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLi
     public async Task InitializeAsync()
     {
         _files = new VmFiles(_directory, _directory);
+
+        // A BIOS would turn the write cache of the disks off at some moment of the test. This firmware only halts the vCPU.
+        const byte Halt = 0xf4;
+        string firmware = Path.Combine(_directory, "halt.rom");
+        await File.WriteAllBytesAsync(firmware, [.. Enumerable.Repeat(Halt, 64 << 10)]);
         _guest = await QemuGuest.StartAsync(_directory, BootSector.ObeysPowerButton, launch =>
         {
             File.Move(launch.Disk, _files.Disk);
@@ -51,7 +56,7 @@ public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLi
 
             File.Copy(_files.Disk, DataPath);
             return launch with { Disk = _files.Disk, HasPorts = true, PluggedDisks = [GuestDisks.Of(new Disk(_data, DataPath))] };
-        });
+        }, "-bios", firmware);
         _monitor = (QmpMonitor)await _guest.ConnectAsync();
         _writer = (QmpMonitor)await _guest.ConnectAsync(VmSockets.Power);
         _copy = new ServedCopy(Path.Combine(_directory, "copy"), DiskBytes);
