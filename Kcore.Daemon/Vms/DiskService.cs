@@ -33,7 +33,8 @@ internal sealed class DiskService(
     {
         VmRecord vm = locals.FindReady(name);
         DiskFile? kept = string.IsNullOrWhiteSpace(request.From) ? null : _files.Kept.Find(request.From);
-        long bytes = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl attach disk {name} --size 100G") ?? (kept is null ? 0 : Host.Files.LengthOf(kept.Path));
+        long length = kept is null ? 0 : Host.Files.LengthOf(kept.Path);
+        long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: $"kctl attach disk {name} --size 100G"), length) ?? length;
         string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
         if (bytes == 0)
         {
@@ -106,7 +107,7 @@ internal sealed class DiskService(
     {
         VmRecord vm = locals.FindReady(name);
         VmDisk found = Find(vm, disk);
-        long bytes = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl get disks {name}")
+        long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: $"kctl get disks {name}"), found.Bytes)
             ?? throw new RefusedException(ErrorCode.InvalidArgument, "the new size is missing", next: $"kctl set disk {name} {disk} --size 200G");
         if (found.IsReadOnly)
         {
@@ -171,7 +172,8 @@ internal sealed class DiskService(
     public async Task<VmReceipt> AddMissingAsync(VmRequest request, VmReceipt receipt, bool dryRun, CancellationToken token)
     {
         ImmutableArray<VmDisk> present = locals.Find(request.Name).Disks;
-        VmDisk[] different = [.. request.Disks.Where(d => present.FirstOrDefault(p => p.Name == d.Name)?.Bytes != d.Bytes)];
+        VmDisk[] different =
+            [.. request.Disks.Where(d => !present.Any(p => p.Name == d.Name && p.Bytes == VmDisk.SizeFor(d.Bytes, p.Bytes)))];
         foreach (VmDisk disk in dryRun ? [] : different)
         {
             await (present.Any(p => p.Name == disk.Name)

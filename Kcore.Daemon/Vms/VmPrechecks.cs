@@ -50,12 +50,12 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
     /// <exception cref="RefusedException">A change is impossible.</exception>
     public Task CheckChangeAsync(VmRecord vm, VmRequest request, IEnumerable<VmNic> nics, CancellationToken token)
     {
-        VmBuilder.CheckGrowth(vm, request.DiskBytes);
+        VmBuilder.CheckGrowth(vm, VmDisk.SizeFor(request.DiskBytes, vm.DiskBytes));
         foreach (VmDisk disk in request.Disks)
         {
             if (vm.Disks.FirstOrDefault(d => d.Name == disk.Name) is { } present)
             {
-                SparseFile.CheckGrowth(present.Bytes, disk.Bytes);
+                SparseFile.CheckGrowth(present.Bytes, VmDisk.SizeFor(disk.Bytes, present.Bytes).Value);
             }
             else
             {

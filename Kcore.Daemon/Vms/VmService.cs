@@ -160,7 +160,7 @@ internal sealed class VmService(
         Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
         Hardware = request.Hardware?.Fixed,
         Image = request.Image,
-        Disks = request.Disks,
+        Disks = [.. request.Disks.Select(d => d with { Bytes = VmDisk.SizeFor(d.Bytes).Value })],
         HasPorts = hypervisor != HypervisorKind.CloudHypervisor,
         Nics = request.Nics,
         SshKeys = keys,

@@ -7,6 +7,9 @@ namespace Kcore.Netlink.Virtualization;
 /// <summary>Direct I/O, which bypasses the page cache (O_DIRECT, open(2)). Some file systems do not support it.</summary>
 public static unsafe partial class DirectIo
 {
+    /// <summary>The largest usual sector of a drive, in bytes. With O_DIRECT, QEMU cannot write a file that ends within a sector.</summary>
+    private const int SectorBytes = 4096;
+
     /// <summary>BTRFS_SUPER_MAGIC of statfs(2).</summary>
     private const long Btrfs = 0x9123683e;
 
@@ -31,7 +34,7 @@ public static unsafe partial class DirectIo
         }
 
         long* status = stackalloc long[StatusFields];
-        return FileSystemStatus(file, status) == 0 && status[0] != Btrfs;
+        return FileSystemStatus(file, status) == 0 && status[0] != Btrfs && RandomAccess.GetLength(file) % SectorBytes == 0;
     }
 
     [LibraryImport("libc", EntryPoint = "fstatfs")]

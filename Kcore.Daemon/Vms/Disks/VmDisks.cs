@@ -118,12 +118,13 @@ internal sealed partial class VmDisks(VmDirectories directories)
             _store.Kept.KeepAll(vm.Name);
         }
 
+        long length = Host.Files.LengthOf(files.Disk);
         string? instance = InstanceOf(files.Seed);
         VmRecord continued = vm with
         {
             // A guest keeps its UUID, or the older hardware without one. A copy has no instance id, and is a new machine.
             Identity = label.Uuid is { } uuid ? MachineIdentity.Of(uuid) : instance is null ? vm.Identity : null,
-            DiskBytes = Math.Max(Host.Files.LengthOf(files.Disk), vm.DiskBytes ?? 0),
+            DiskBytes = Math.Max(length, VmDisk.SizeFor(vm.DiskBytes, length) ?? 0),
             CreatedAt = label.CreatedAt,
             Image = vm.Image with { Sha256 = label.Sha256 ?? vm.Image.Sha256, Source = label.Source ?? vm.Image.Source },
             InstanceId = instance,

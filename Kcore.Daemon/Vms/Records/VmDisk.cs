@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
@@ -16,6 +17,9 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
 
     /// <summary>Precedes the name of a data disk in the name of its block node and of its device.</summary>
     public const string NodePrefix = "disk-";
+
+    /// <summary>The largest usual sector of a drive.</summary>
+    private const int SectorBytes = 4096;
 
     /// <summary>VIRTIO_BLK_ID_BYTES (section 5.2.6 of the virtio specification). The guest finds the disk by its name.</summary>
     private const int MaxName = 20;
@@ -54,6 +58,18 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
 
     /// <summary>Returns a boot disk. It is always in the usual directory, and has no port.</summary>
     public static VmDisk ForBoot(long bytes) => new(Boot, bytes, Port: -1);
+
+    /// <summary>
+    /// Returns the size that a request means. A new or larger disk gets whole sectors of any drive. An existing disk may keep another size,
+    /// and a repeated request changes nothing.
+    /// </summary>
+    /// <param name="present">The size of the disk, if it exists.</param>
+    [return: NotNullIfNotNull(nameof(asked))]
+    public static long? SizeFor(long? asked, long? present = null)
+    {
+        long? rounded = (asked + SectorBytes - 1) / SectorBytes * SectorBytes;
+        return asked <= present && rounded != present ? asked : rounded;
+    }
 
     /// <summary>Returns a data disk for a VM.</summary>
     /// <param name="vm">Name of the VM.</param>

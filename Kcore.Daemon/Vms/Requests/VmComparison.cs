@@ -19,6 +19,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
         bool? bootsFromIso = null, MachineIdentity? identity = null, ImmutableDictionary<string, bool>? spoofing = null)
     {
         VmNic Wanted(VmNic nic) => spoofing is not null && spoofing.TryGetValue(nic.Key, out bool allow) ? nic with { AllowSpoofing = allow } : nic;
+        disk = VmDisk.SizeFor(disk, vm.DiskBytes);
         ImmutableArray<string> changed = Differing(
             ("cpu", cpus is not null && cpus != vm.Cpus),
             ("memoryBytes", memory is not null && memory != vm.MemoryBytes),
@@ -34,7 +35,7 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
         {
             Cpus = cpus ?? v.Cpus,
             MemoryBytes = memory ?? v.MemoryBytes,
-            DiskBytes = disk ?? v.DiskBytes,
+            DiskBytes = changed.Contains("storageSizeBytes") ? disk : v.DiskBytes,
             Restart = restart ?? v.Restart,
             IsWanted = wanted ?? v.IsWanted,
             Machine = machine ?? v.Machine,

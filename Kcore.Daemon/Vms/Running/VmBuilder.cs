@@ -336,7 +336,7 @@ internal sealed class VmBuilder(
 
         if (vm.Image.IsNone)
         {
-            long bytes = vm.DiskBytes ?? (vm.Os == GuestSystem.Windows ? WindowsDisk : DefaultDisk);
+            long bytes = VmDisk.SizeFor(vm.DiskBytes) ?? (vm.Os == GuestSystem.Windows ? WindowsDisk : DefaultDisk);
             disks.Claim(table.Change(vm, v => v with { DiskBytes = bytes }) ?? vm);
             _store.Create(vm.Name, VmDisk.ForBoot(bytes));
             return;
@@ -349,7 +349,7 @@ internal sealed class VmBuilder(
             throw IsoDrives.NoDisk(vm.Image, VmRequest.Of(vm, ""));
         }
 
-        long size = vm.DiskBytes ?? Math.Max(DefaultDisk, image.SizeBytes);
+        long size = VmDisk.SizeFor(vm.DiskBytes ?? Math.Max(DefaultDisk, image.SizeBytes)).Value;
         VmRecord? known = table.Change(vm, v => v with { DiskBytes = size, Image = v.Image with { Sha256 = image.Sha256, Source = image.Source } });
         disks.Claim(known ?? vm);
 

@@ -26,6 +26,53 @@ public sealed class DiskCommandTests
     }
 
     [SkippableFact]
+    public async Task New_sizes_are_rounded_up_and_their_manifest_is_no_change()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string manifest = bench.PathOf("db.yaml");
+        foreach (int kibibytes in (int[])[8193, 9001])
+        {
+            await File.WriteAllTextAsync(manifest, $$"""
+                kind: VM
+                metadata: {name: db}
+                spec:
+                  cpu: 1
+                  memoryBytes: 160M
+                  firmware: bios
+                  storageSizeBytes: {{kibibytes}}K
+                  nics: [{network: {{VmBench.Network}}}]
+                  disks: [{image: {{bench.Image}}}, {name: data, sizeBytes: {{kibibytes}}K}]
+                """);
+            await bench.RunAsync($"apply -f {manifest}");
+
+            await bench.IsAsync("db", "Running");
+            Assert.Equal(((kibibytes + 3) << 10, (kibibytes + 3) << 10), await SizesAsync(bench));
+            Assert.Contains("unchanged", (await bench.RunAsync($"apply -f {manifest} --dry-run")).Stdout, StringComparison.Ordinal);
+            Assert.Contains("unchanged", (await bench.RunAsync($"apply -f {manifest}")).Stdout, StringComparison.Ordinal);
+        }
+    }
+
+    [SkippableFact]
+    public async Task An_existing_disk_that_ends_within_a_sector_keeps_its_size_and_works()
+    {
+        const int Odd = (8 << 20) + 512;
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.CreateAsync("db");
+        await using (FileStream file = File.Create(Path.Combine(bench.Directories.Kept, "odd.raw")))
+        {
+            file.SetLength(Odd);
+        }
+
+        await bench.RunAsync("attach disk db --from odd --name data");
+        Assert.Equal("Attached", (await bench.DisksAsync("db"))[0].State);
+        await bench.RunAsync("restart vm db --force");
+        Assert.Equal((Odd, 16 << 20), await SizesAsync(bench));
+
+        await bench.RunAsync("set disk db data --size 8193K");
+        Assert.Equal((8196 << 10, 16 << 20), await SizesAsync(bench));
+    }
+
+    [SkippableFact]
     public async Task A_data_disk_outlives_its_VM_and_serves_another_one_until_it_is_deleted_by_name()
     {
         await using VmBench bench = await VmBench.StartAsync();

@@ -12,7 +12,7 @@ public sealed class DirectIoTests : IDisposable
     [SkippableTheory]
     [InlineData("ext4", true)]
     [InlineData("btrfs", false)]
-    public async Task A_disk_bypasses_the_page_cache_except_on_btrfs(string fileSystem, bool isDirect)
+    public async Task A_disk_of_whole_4K_sectors_bypasses_the_page_cache_except_on_btrfs(string fileSystem, bool isDirect)
     {
         string program = $"/sbin/mkfs.{fileSystem}", volume = Path.Combine(_directory, "volume");
         Skip.IfNot(Environment.IsPrivilegedProcess, "mounting a file system needs root");
@@ -29,6 +29,9 @@ public sealed class DirectIoTests : IDisposable
         {
             await File.WriteAllBytesAsync(disk, new byte[4096]);
             Assert.Equal(isDirect, DirectIo.IsSupported(disk));
+
+            await File.AppendAllBytesAsync(disk, new byte[512]);
+            Assert.False(DirectIo.IsSupported(disk));
         }
         finally
         {
