@@ -38,47 +38,62 @@ internal sealed class VmLoop(
     /// <summary>Runs from the creation of the VM, or the start of the daemon, to its deletion.</summary>
     protected override async Task<StepFailure?> DoAsync(LocalVm step, CancellationToken token)
     {
-        await using VmSupervision supervision = supervise(step);
-        await step.RunAsync(
-            record => record.Phase switch
-            {
-                // The hypervisor of a protected VM may be frozen or guarded, and only the phase Ready would look for it after a start of the daemon.
-                VmPhase.Leaving or VmPhase.RollingBack when record.Protection is not null && !supervision.HasLooked => supervision.FindAsync(record, token),
+        VmSupervision supervision = supervise(step);
+        try
+        {
+            await step.RunAsync(TurnAsync, token);
+            locals.Forget(step);
+            return null;
+        }
+        finally
+        {
+            await supervision.DisposeAsync();
+        }
 
-                // The disk is about to change without its copy, so first the log must know that the copy does not count any more. Storing this ends the wait.
-                VmPhase.Leaving or VmPhase.RollingBack or VmPhase.Deleting when record.Protection is { IsAlone: false } => Task.FromResult(Recheck),
+        Task<TimeSpan> TurnAsync(VmRecord record) => record.Phase switch
+        {
+            // If the VM returns, its hypervisor is no successor of the one that this node has seen.
+            VmPhase.Standby or VmPhase.Arriving when supervision.HasLooked => ForgetAsync(),
 
-                // Pulls the image, creates the disk and attaches the NICs. If the VM is refused, it is deleted.
-                VmPhase.Creating => builder.CreateAsync(record, step, token),
+            // The hypervisor of a protected VM may be frozen or guarded, and only the phase Ready would look for it after a start of the daemon.
+            VmPhase.Leaving or VmPhase.RollingBack when record.Protection is not null && !supervision.HasLooked => supervision.FindAsync(record, token),
 
-                // Starts, stops and observes the hypervisor, as VmRules decides. Prepares the next start, which may happen without the daemon.
-                VmPhase.Ready => supervision.TurnAsync(record, token),
+            // The disk is about to change without its copy, so first the log must know that the copy does not count any more. Storing this ends the wait.
+            VmPhase.Leaving or VmPhase.RollingBack or VmPhase.Deleting when record.Protection is { IsAlone: false } => Task.FromResult(Recheck),
 
-                // Copies the disk, and the memory if the guest runs, to another node. Then hands over the NICs and the VM. If this fails, the VM is ready again.
-                VmPhase.Leaving => LeaveAsync(record),
+            // Pulls the image, creates the disk and attaches the NICs. If the VM is refused, it is deleted.
+            VmPhase.Creating => builder.CreateAsync(record, step, token),
 
-                // Ends the hypervisor and replaces the disk by that of a snapshot.
-                VmPhase.RollingBack => rollback.TurnAsync(record, step, token),
+            // Starts, stops and observes the hypervisor, as VmRules decides. Prepares the next start, which may happen without the daemon.
+            VmPhase.Ready => supervision.TurnAsync(record, token),
 
-                // Gives NICs, directories and record the new name. Another step of this loop continues with that record.
-                VmPhase.Renaming => rename.TurnAsync(record, step, token),
+            // Copies the disk, and the memory if the guest runs, to another node. Then hands over the NICs and the VM. If this fails, the VM is ready again.
+            VmPhase.Leaving => LeaveAsync(record),
 
-                // Receives the disk. The other node decides when the VM belongs to this one.
-                VmPhase.Arriving => arrivals.TurnAsync(record, token),
+            // Ends the hypervisor and replaces the disk by that of a snapshot.
+            VmPhase.RollingBack => rollback.TurnAsync(record, step, token),
 
-                // Keeps a copy of the disk, and starts the VM if its node fails.
-                VmPhase.Standby => standby.TurnAsync(record, step, token),
+            // Gives NICs, directories and record the new name. Another step of this loop continues with that record.
+            VmPhase.Renaming => rename.TurnAsync(record, step, token),
 
-                // Tells the log if the VM has a row. Ends the hypervisor, releases the addresses, and deletes the files and then the record.
-                VmPhase.Deleting => DeleteAsync(record),
-                _ => throw new StorageException(
-                    "its record in the database cannot be read, so the VM can only be deleted. --keep-disk keeps its disk. Its NICs stay attached"),
-            },
-            token);
+            // Receives the disk. The other node decides when the VM belongs to this one.
+            VmPhase.Arriving => arrivals.TurnAsync(record, token),
 
-        locals.Forget(step);
+            // Keeps a copy of the disk, and starts the VM if its node fails.
+            VmPhase.Standby => standby.TurnAsync(record, step, token),
 
-        return null;
+            // Tells the log if the VM has a row. Ends the hypervisor, releases the addresses, and deletes the files and then the record.
+            VmPhase.Deleting => DeleteAsync(record),
+            _ => throw new StorageException(
+                "its record in the database cannot be read, so the VM can only be deleted. --keep-disk keeps its disk. Its NICs stay attached"),
+        };
+
+        async Task<TimeSpan> ForgetAsync()
+        {
+            await supervision.DisposeAsync();
+            supervision = supervise(step);
+            return TimeSpan.Zero;
+        }
 
         async Task<TimeSpan> LeaveAsync(VmRecord record)
         {

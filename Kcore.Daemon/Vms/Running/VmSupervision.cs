@@ -231,7 +231,7 @@ internal sealed partial class VmSupervision(
         }
 
         (_run, _lookAt) = (run, Now + FullLook);
-        _crashes.Look(vm, before, run, _stopping is null ? _lastEnd : GuestEnd.Stopped);
+        _crashes.Look(vm, before, run, _stopping is null && !jobs.Has(vm.Name, Job.Failover) ? _lastEnd : GuestEnd.Stopped);
         if (run.Process is null && before?.Process is not null && vm.Protection is not null)
         {
             // Before the VM is reported as stopped, because a user may change its disks by hand from then on.
