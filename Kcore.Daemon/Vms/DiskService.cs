@@ -34,7 +34,8 @@ internal sealed class DiskService(
         VmRecord vm = locals.FindReady(name);
         DiskFile? kept = string.IsNullOrWhiteSpace(request.From) ? null : _files.Kept.Find(request.From);
         long length = kept is null ? 0 : Host.Files.LengthOf(kept.Path);
-        long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: $"kctl attach disk {name} --size 100G"), length) ?? length;
+        long? asked = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl attach disk {name} --size 100G");
+        long bytes = VmDisk.SizeFor(asked, length) ?? length;
         string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
         if (bytes == 0)
         {
@@ -135,6 +136,7 @@ internal sealed class DiskService(
 
         VmRecord Grow(VmRecord present)
         {
+            _files.CheckSizes(present, "change its disks");
             DiskStore.Grow(_files.PathOf(vm.Name, disk), bytes);
             return present.Resized(disk.Name, bytes);
         }
@@ -198,8 +200,16 @@ internal sealed class DiskService(
             : new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no disk '{disk}'", next: $"kctl get disks {vm.Name}"));
 
     /// <param name="tell">Tells the guest about the change. Null if <see cref="GuestDisks"/> does this.</param>
-    private Task ChangeAsync(VmRecord vm, Func<VmRecord, VmRecord> change, CancellationToken token, Func<Task>? tell = null) =>
-        protection.ChangeDisksAsync(vm, v => Checked(() => change(v)), tell ?? (() => Task.CompletedTask), token);
+    private Task ChangeAsync(VmRecord vm, Func<VmRecord, VmRecord> change, CancellationToken token, Func<Task>? tell = null)
+    {
+        if (vm.Protection is not null)
+        {
+            // The replica would stop counting, and a failover needs it to have the disks of the record.
+            _files.CheckSizes(vm, "change its disks");
+        }
+
+        return protection.ChangeDisksAsync(vm, v => Checked(() => change(v)), tell ?? (() => Task.CompletedTask), token);
+    }
 
     private static T Checked<T>(Func<T> work)
     {

@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Storage.Events;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Drivers;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
@@ -153,6 +154,11 @@ internal sealed class VmChanges(
         admission.CheckOrder(difference.Apply(vm), vm);
         ImportedVmRules.Check(NicChoice.CheckLinks(difference.Apply(vm)));
         await CheckHardwareAsync(vm, difference, token);
+        if (difference.Changed.Contains("storageSizeBytes"))
+        {
+            new DiskStore(directories).CheckSizes(vm, "change its disks");
+        }
+
         using IDisposable? resize = dryRun ? null : await ReserveForResizeAsync(vm, difference, token);
         ImmutableArray<string> fields = [.. await ProtectAsync(vm, protect, copyOn, dryRun, token), .. difference.Changed];
         if (dryRun || fields.IsEmpty)
@@ -186,6 +192,11 @@ internal sealed class VmChanges(
             VmDisk.CheckWritable(vm, "be protected");
             VmDevice.CheckNone(vm, "be protected");
             VmAdmission.CheckProtected(vm with { Protection = new VmProtection(null, 0) });
+        }
+
+        if (protect != false && await protection.ChangeAsync(vm, protect, copyOn, dryRun: true, token) is not [])
+        {
+            new DiskStore(directories).CheckSizes(vm, "get a new replica");
         }
 
         return await protection.ChangeAsync(vm, protect, copyOn, dryRun, token);

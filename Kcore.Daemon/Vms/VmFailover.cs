@@ -134,8 +134,15 @@ internal sealed class VmFailover(
     }
 
     /// <summary>Replaces the advice to restore a backup if the VM still has its disks.</summary>
-    private RefusedException Unusable(VmRecord vm, RefusedException refusal) => disks.FaultOf(vm) is not null ? refusal : new RefusedException(
-        refusal.Problem.Code, refusal.Message, [$"the VM stays on node {self.Name}, which has its disks"], $"kctl describe vm {vm.Name}");
+    private RefusedException Unusable(VmRecord vm, RefusedException refusal) =>
+        disks.ShortOf(vm) is { } disk
+            ? new RefusedException(refusal.Problem.Code, refusal.Message, [disk.Fault, disk.Advice], refusal.Problem.Next)
+        : disks.FaultOf(vm) is not null ? refusal
+        : new RefusedException(
+            refusal.Problem.Code,
+            refusal.Message,
+            [$"the VM stays on node {self.Name}, which has its disks"],
+            $"kctl describe vm {vm.Name}");
 
     private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, CopyNews news, CancellationToken token)
     {

@@ -57,6 +57,13 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
     /// <summary>Returns why a VM does not run as wanted, or may not do so after a reboot. Null if all is well, or if it is being created, started, stopped or moved.</summary>
     internal static Finding? Trouble(VmRecord vm, VmStatus status, DateTimeOffset now)
     {
+        // ProtectionService names the way to a replica.
+        if (status.ShortDisk is { } disk && vm.Protection?.Peer is null)
+        {
+            string damage = $"VM {vm.Name}: {disk.Fault}; {disk.Advice}";
+            return new Finding(FindingKey.OfVm("disk-failing", vm.Name), Severity.Failure, damage, ShortDisk.NextFor(vm));
+        }
+
         bool isLate = vm is { IsWanted: true, IsRestarting: false, Phase: VmPhase.Ready }
             && status.State is VmState.Starting or VmState.Stopped
             && now - status.Since >= _usualStart;

@@ -116,8 +116,16 @@ internal sealed class VmSnapshots(
             SnapshotFiles kept = SnapshotFiles.New(files, "before-rollback-", time.GetUtcNow());
             if (!dataDisks.IsEmpty)
             {
-                // A disk whose file is lost returns, too.
-                _snapshots.Write(kept, new SnapshotList([.. disks.Replaced.Where(d => Host.Files.Exists(_files.PathOf(name, d)))], [.. disks.Next]));
+                // A disk whose file is lost returns, too. A short one is kept with the size that it has.
+                IEnumerable<VmDisk> left = disks.Replaced.Select(d => _files.Of(name, d)).Where(d => d.Exists)
+                    .Select(d => d.Spec with { Bytes = ShortDisk.Among(d)?.Length ?? d.Spec.Bytes });
+                _snapshots.Write(kept, new SnapshotList([.. left], [.. disks.Next]));
+            }
+
+            if (_files.ShortOf(present) is not null)
+            {
+                // The supervision may not have noticed it yet.
+                new DiskLabels(directories).ForgetHistory(present);
             }
 
             local.RollbackTarget = snapshot;

@@ -7,7 +7,7 @@ namespace Kcore.Netlink.Virtualization;
 /// <summary>Direct I/O, which bypasses the page cache (O_DIRECT, open(2)). Some file systems do not support it.</summary>
 public static unsafe partial class DirectIo
 {
-    /// <summary>The largest usual sector of a drive, in bytes. With O_DIRECT, QEMU cannot write a file that ends within a sector.</summary>
+    /// <summary>The largest usual sector of a drive. With O_DIRECT, QEMU cannot write a file that ends within a sector.</summary>
     private const int SectorBytes = 4096;
 
     /// <summary>BTRFS_SUPER_MAGIC of statfs(2).</summary>

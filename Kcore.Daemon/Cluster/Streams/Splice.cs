@@ -6,16 +6,16 @@ internal static class Splice
     private const int PieceBytes = 64 * 1024;
 
     /// <summary>Copies until the source ends. Flushes after each read, because the data may be a progress message that a user waits for.</summary>
-    /// <param name="copied">Receives the number of bytes after each write, and may delay the next one. With it, the pieces are large enough for disks.</param>
+    /// <param name="copied">Receives the number of bytes before each write, and may delay or fail it. With it, the pieces are large enough for disks.</param>
     /// <exception cref="IOException">One of the two streams failed.</exception>
     public static async Task CopyAsync(Stream from, Stream to, CancellationToken token, Func<int, CancellationToken, Task>? copied = null)
     {
         byte[] piece = new byte[copied is null ? PieceBytes : 4 * PieceBytes];
         while (await from.ReadAsync(piece, token) is > 0 and var read)
         {
+            await (copied?.Invoke(read, token) ?? Task.CompletedTask);
             await to.WriteAsync(piece.AsMemory(0, read), token);
             await to.FlushAsync(token);
-            await (copied?.Invoke(read, token) ?? Task.CompletedTask);
         }
     }
 

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Backups;
@@ -9,9 +10,13 @@ namespace Kcore.Daemon.Vms.Backups;
 /// <param name="token">Cancelled when the disk cannot be used any more.</param>
 internal sealed class DiskConnection(Stream server, HostFile? file, CancellationToken token)
 {
-    /// <summary>Lets a client read the disk until it disconnects.</summary>
+    /// <summary>Lets a client read the disk until it disconnects, or until the file is too short.</summary>
     /// <param name="pace">Null is no limit.</param>
-    public Task SendAsync(Stream client, SendingPace? pace) => Splice.RunAsync(server, client, token, (bytes, ended) => CopiedAsync(bytes, pace, ended));
+    public Task SendAsync(Disk disk, Stream client, SendingPace? pace) => Splice.RunAsync(server, client, token, (bytes, ended) =>
+    {
+        ShortDisk.ThrowIfAny(disk);
+        return CopiedAsync(bytes, pace, ended);
+    });
 
     /// <summary>Lets a client write the disk until it disconnects.</summary>
     /// <inheritdoc cref="SendAsync"/>

@@ -67,7 +67,7 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
                 await Open(disk, server => server.SendSumsAsync(disk.Export, since, query.SumKey, ClientAsync, pace), either.Token);
             }
 
-            await Open(disk, async server => await server.SendAsync(await ClientAsync(), pace), either.Token);
+            await Open(disk, async server => await server.SendAsync(disk, await ClientAsync(), pace), either.Token);
         }
         catch (IOException) when (client is not null)
         {

@@ -93,6 +93,14 @@ internal sealed class DiskReader(
         try
         {
             DiskSet disks = DisksOf(vm, snapshot);
+            if (ShortDisk.Among(disks) is { } found)
+            {
+                throw snapshot is null ? found.Refusal(vm, "be backed up or cloned") : new RefusedException(
+                    ErrorCode.FailedPrecondition,
+                    $"snapshot '{vm.Name}/{snapshot.Name}' is damaged: {found.Fault}",
+                    next: $"kctl get snapshots {vm.Name}");
+            }
+
             await CheckedAsync(vm, () => snapshot is not null ? use(FilesOf(files, disks, ended.Token))
                 : local.Status.Current.Process is null ? ReadStoppedAsync(vm, local, disks, use, ended.Token)
                 : ReadRunningAsync(vm, local, disks, point, use, ended.Token));

@@ -211,6 +211,12 @@ internal sealed class CopyServer(HostFile disk, long bytes, bool isSound)
 
     private void Write(ReadOnlySpan<byte> data, long at)
     {
+        if (at + data.Length == bytes && disk.Length < bytes)
+        {
+            // This write would give the file its size back, and nothing would show what it has lost.
+            throw new IOException("the file of the copy is too short");
+        }
+
         disk.WriteAt(data, at);
         disk.NoteCopied(data.Length);
         if ((_unchecked += data.Length) >= UncheckedBytesMax)

@@ -29,6 +29,7 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
         long bytes = 0;
         foreach (DiskPart part in parts)
         {
+            ShortDisk.ThrowIfAny(disk);
             await to.WriteZeroesAsync(part.At, part.IsZero ? part.Length : 0, token);
             for (long at = part.At; !part.IsZero && at < part.At + part.Length; at += NbdClient.PieceMax)
             {
@@ -49,6 +50,7 @@ internal sealed class DiskSender(Disk disk, Func<long, Memory<byte>, ValueTask> 
                 (DiskPart piece, AskedSums? asked) = ahead.Dequeue();
                 Memory<byte> data = buffer.AsMemory(0, (int)piece.Length);
                 await read(piece.At, data);
+                ShortDisk.ThrowIfAny(disk);
                 await WriteAsync(piece.At, data, sum, asked is null ? null : await to.SumsAsync(asked, token), token);
                 bytes += data.Length;
                 report(ProgressOf(disk, piece.At + piece.Length, to.Bytes));

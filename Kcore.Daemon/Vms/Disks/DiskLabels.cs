@@ -65,6 +65,18 @@ internal sealed class DiskLabels(VmDirectories directories)
         }
     }
 
+    /// <summary>
+    /// Records that the disks of a VM have lost data. Without their history, they prove nothing about any replica. So a replica is kept,
+    /// and not overwritten or deleted, in whichever way the VM gets whole disks again.
+    /// </summary>
+    public void ForgetHistory(VmRecord vm)
+    {
+        if (Of(vm)?.Role == DiskRole.Disk)
+        {
+            Own(vm, _ => DiskHistory.New());
+        }
+    }
+
     private static void Write(string path, DiskLabel label, VmRecord vm)
     {
         if (!label.IsSame(DiskLabel.Read(path)))

@@ -56,6 +56,21 @@ internal sealed partial class DiskStore(VmDirectories directories)
             ["without this disk, the VM can be cloned"],
             $"kctl detach disk {vm.Name} {lost.Name}");
 
+    /// <summary>Returns the first short disk of a VM. During a creation or a roll back, the record does not describe the files.</summary>
+    public ShortDisk? ShortOf(VmRecord vm) =>
+        vm.Phase is VmPhase.Creating or VmPhase.RollingBack ? null : ShortDisk.Among(Of(vm).Attached.Reachable);
+
+    /// <summary>Refuses work that would take a short disk for the newest state of its VM.</summary>
+    /// <inheritdoc cref="ShortDisk.Refusal"/>
+    /// <exception cref="RefusedException">FailedPrecondition.</exception>
+    public void CheckSizes(VmRecord vm, string verb)
+    {
+        if (ShortOf(vm) is { } found)
+        {
+            throw found.Refusal(vm, verb);
+        }
+    }
+
     /// <summary>Refuses a storage that is not there, because a new disk would be hidden as soon as its file system is mounted.</summary>
     /// <param name="storage">Null for the usual directory, which <see cref="VmDisks.CheckMounted"/> checks.</param>
     /// <exception cref="RefusedException">NotFound, or FailedPrecondition.</exception>

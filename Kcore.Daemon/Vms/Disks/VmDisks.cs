@@ -193,7 +193,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
     /// <returns>The history of the disks.</returns>
     public DiskHistory Claim(VmRecord vm) => _labels.Own(vm);
 
-    /// <summary>Returns why the VM cannot run with the files of this node. Null if all its disks are there and are its own.</summary>
+    /// <summary>Returns why the VM cannot run with the files of this node. Null if all its disks are there, whole and its own.</summary>
     public string? FaultOf(VmRecord vm)
     {
         try
@@ -202,13 +202,16 @@ internal sealed partial class VmDisks(VmDirectories directories)
             return _store.AttachedOf(vm).Select(d => FaultOf(d.Path)).FirstOrDefault(f => f is not null)
                 ?? (!Owns(vm) ? $"its disk {files.Disk} belongs to another VM"
                     : _labels.Of(vm)?.Role is not (null or DiskRole.Disk) ? $"its disk {files.Disk} is labelled as a replica"
-                    : null);
+                    : ShortOf(vm)?.Fault);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or RefusedException)
         {
             return $"its disk cannot be read: {e.Message}";
         }
     }
+
+    /// <inheritdoc cref="DiskStore.ShortOf"/>
+    public ShortDisk? ShortOf(VmRecord vm) => _store.ShortOf(vm);
 
     /// <summary>Whether a warrant is sufficient to delete or overwrite all disks that this node has of a VM.</summary>
     public bool Permit(VmRecord vm, DiskWarrant warrant)

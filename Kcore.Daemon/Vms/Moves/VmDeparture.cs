@@ -125,6 +125,7 @@ internal sealed class VmDeparture(
     /// <exception cref="RefusedException">The error names the way to the copy, if the VM has one.</exception>
     public void CheckDisks(VmRecord vm)
     {
+        _store.CheckSizes(vm, "move");
         if (disks.FaultOf(vm) is { } fault)
         {
             if (vm.Protection is null)
@@ -257,6 +258,8 @@ internal sealed class VmDeparture(
                     $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
             }
 
+            // QEMU has sent zeros for what a file has lost meanwhile.
+            _store.CheckSizes(vm, "move");
             if ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is { } doubt)
             {
                 throw new RefusedException(

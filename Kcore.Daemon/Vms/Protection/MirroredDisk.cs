@@ -36,7 +36,7 @@ internal sealed class MirroredDisk(
     public bool HasChanges => Relay is { } relay && relay.Writes != _checkpointed.Earlier;
 
     /// <summary>Returns the size that QEMU expects of the copy. A mirror must be able to end even if the file of its disk is lost.</summary>
-    public static long SizeOf(Disk disk) => disk.Exists ? Host.Files.LengthOf(disk.Path) : disk.Spec.Bytes;
+    public static long SizeOf(Disk disk) => Math.Max(disk.Exists ? Host.Files.LengthOf(disk.Path) : 0, disk.Spec.Bytes);
 
     public async Task<(DiskChanges, CopyClient)> ConnectAsync(CancellationToken token)
     {

@@ -63,7 +63,13 @@ internal sealed class ReplicaChecks(
     private async Task<CopyReport?> TryPrepareAsync(VmRecord vm)
     {
         ProtectedVm known = vms.Of(vm);
-        known.DiskFault = disks.FaultOf(vm);
+        (string? earlier, known.DiskFault) = (known.DiskFault, disks.FaultOf(vm));
+        if (known.DiskFault != earlier)
+        {
+            // The supervision pauses a guest with a short disk.
+            locals.Of(vm).Wake();
+        }
+
         if (vm is not { Phase: VmPhase.Ready, Protection: { IsAlone: false, Peer: not null } })
         {
             return null;

@@ -87,6 +87,7 @@ internal sealed class ReplicaComparison(Disk disk, CopyClient replica, (DiskGrap
                 throw new IOException($"disk '{disk.Name}' or its replica cannot be read");
             }
 
+            ShortDisk.ThrowIfAny(disk);
             return
             [
                 .. from i in Enumerable.Range(0, sums.Length / BlockSum.Bytes)

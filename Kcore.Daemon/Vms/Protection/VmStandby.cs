@@ -249,7 +249,7 @@ internal sealed class VmStandby(
             case null when there.Phase is null:
                 return await RemoveAsync(vm, null, isRemoved ? "the node of the VM was removed from the cluster" : $"node {name} does not have the VM");
             case null:
-                return isNeeded || there.IsProtected ? Look : await RemoveAsync(vm, null, $"the disk of the VM is missing on node {name}");
+                return isNeeded || there.IsProtected ? Look : await RemoveAsync(vm, null, $"the disk of the VM is lost on node {name}");
             case { } history when (isNeeded || (row is null && there.IsProtected)) && disks.Permit(vm, new DiskWarrant.Newer(history)):
                 WhileStandby(vm, () => Demote(vm));
                 return Look;

@@ -60,7 +60,7 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
     public static VmDisk ForBoot(long bytes) => new(Boot, bytes, Port: -1);
 
     /// <summary>
-    /// Returns the size that a request means. A new or larger disk gets whole sectors of any drive. An existing disk may keep another size,
+    /// Returns the size that a request means. A new or larger disk gets whole sectors of any drive. An existing disk may keep its size,
     /// and a repeated request changes nothing.
     /// </summary>
     /// <param name="present">The size of the disk, if it exists.</param>

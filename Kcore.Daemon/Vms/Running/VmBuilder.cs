@@ -108,7 +108,8 @@ internal sealed class VmBuilder(
             throw new VmStartException($"its disk belongs to another VM '{vm.Name}', which this node does not know; if it is the right disk: rm {files.Label}");
         }
 
-        ImmutableArray<PluggedDisk> data = [.. _store.AttachedOf(vm).Data.Select(disk => GuestDisks.Of(disk, vm.Hardware))];
+        DiskSet attached = _store.AttachedOf(vm);
+        ImmutableArray<PluggedDisk> data = [.. attached.Data.Select(disk => GuestDisks.Of(disk, vm.Hardware))];
         if (data.FirstOrDefault(d => !Host.Files.Exists(d.Path)) is { } lost)
         {
             Array.ForEach([.. vm.Disks.Where(d => !d.IsLeaving)], d => _store.CheckStorage(d.Storage, table.Current.Current));
@@ -188,7 +189,10 @@ internal sealed class VmBuilder(
         }
 
         return new VmStart(
-            vm.Name, vm.Hypervisor, vm.MemoryBytes, [.. launch.Nics.Select(n => n.Device)], [files.Disk, files.Seed, .. data.Select(d => d.Path), .. launch.Isos.OfType<string>()], files.Sockets, command.Program, command.Arguments);
+            vm.Name, vm.Hypervisor, vm.MemoryBytes, [.. launch.Nics.Select(n => n.Device)], [files.Disk, files.Seed, .. data.Select(d => d.Path), .. launch.Isos.OfType<string>()], files.Sockets, command.Program, command.Arguments)
+        {
+            DiskBytes = new(attached.ToDictionary(d => d.Path, d => d.Spec.Bytes, StringComparer.Ordinal), StringComparer.Ordinal),
+        };
     }
 
     /// <summary>Gives a VM variables that suit the firmware. Those of the 2 MB build can come from an import, a snapshot or a backup.</summary>

@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
@@ -19,6 +20,9 @@ internal sealed record VmStart(
 {
     /// <summary>Why only the daemon may start the VM at the moment. Null if nothing prevents a start.</summary>
     public string? Held { get; init; }
+
+    /// <summary>The sizes of the disks by their paths. Null in the files of older versions.</summary>
+    public SortedDictionary<string, long>? DiskBytes { get; init; }
 
     public byte[] Write() => JsonSerializer.SerializeToUtf8Bytes(this, VmStartContext.Default.VmStart);
 
@@ -36,7 +40,9 @@ internal sealed record VmStart(
     }
 
     /// <summary>Why the VM cannot start on this host at the moment; null if nothing is missing.</summary>
-    public string? Obstacle(HomeNamespace home) => Obstacle(device => Host.Current.HasDevice(home, device), Host.Files.Exists, Host.Current.AvailableMemory);
+    public string? Obstacle(HomeNamespace home) =>
+        Obstacle(device => Host.Current.HasDevice(home, device), Host.Files.Exists, Host.Current.AvailableMemory)
+        ?? DiskBytes?.Select(disk => ShortDisk.Of(disk.Key, disk.Value)?.Fault).FirstOrDefault(fault => fault is not null);
 
     /// <param name="availableMemory">Number of bytes that the host can provide without swapping (<see cref="HostMemory"/>).</param>
     public string? Obstacle(Func<string, bool> deviceExists, Func<string, bool> fileExists, long availableMemory) =>

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
@@ -24,6 +25,9 @@ internal sealed record VmStatus(VmState State, string? Reason = null)
 
     /// <summary>Why the files for the next start cannot be written. The present state of the VM is not affected.</summary>
     public string? NextStartProblem { get; init; }
+
+    /// <summary>Null unless the file of a disk was too short at the last look.</summary>
+    public ShortDisk? ShortDisk { get; init; }
 
     /// <summary>Why the creation was refused. The record of the VM is being deleted.</summary>
     public Problem? Refusal { get; init; }

@@ -39,6 +39,11 @@ internal sealed partial class VmSupervision
                 return before;
             }
 
+            if (monitor is QmpMonitor held && await _shortDisks.HoldAsync(vm, before, held, report.State, token) is { } damage)
+            {
+                return before with { State = VmState.Paused, Reason = damage };
+            }
+
             string? obstacle = report.State switch
             {
                 GuestState.Running => null,

@@ -40,6 +40,7 @@ internal sealed partial class VmSupervision(
     private readonly StartBudget _budget = new();
     private readonly StartDelay _delay = new(local, ping, time);
     private readonly CrashWatch _crashes = new(local);
+    private readonly ShortDiskWatch _shortDisks = new(local, directories);
     private readonly GuestDisks _disks = new(local, table, new DiskStore(directories), time);
     private readonly GuestNics _nics = new(local, table, directories.Of(local.First.Name), nics, runner, time);
     private readonly GuestHostDevices _devices = new(local, table, hostDevices, time);
@@ -77,6 +78,7 @@ internal sealed partial class VmSupervision(
             return await KeepOffAsync(vm, token);
         }
 
+        _shortDisks.Look(vm);
         _startsSeen = run.Process is not null && vm.IsWanted ? vm.Starts : _startsSeen;
         bool isAsked = vm.Starts != _startsSeen;
         if (!isAsked)

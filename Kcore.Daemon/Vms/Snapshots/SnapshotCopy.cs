@@ -28,6 +28,7 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
     /// <exception cref="IOException">The copy has failed.</exception>
     public async Task TakeAsync(VmRecord vm, LocalVm local, SnapshotFiles snapshot, Action<TransferProgress> report, CancellationToken token)
     {
+        _files.CheckSizes(vm, "get a snapshot");
         DiskSet disks = _files.AttachedOf(vm);
         using var copies = new DiskPairs();
         copies.Open(disks, fresh => _snapshots.Create(snapshot, disks.Select(d => d.Spec), fresh));
@@ -58,6 +59,7 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
     public async Task PrepareRollbackAsync(SnapshotFiles snapshot, Action<TransferProgress> report, CancellationToken token)
     {
         DiskSet disks = _snapshots.SetOf(snapshot), targets = new(disks.Select(d => _files.Of(snapshot.Vm.Name, d.Spec)));
+        ShortDisk.ThrowIfAny(disks);
         using var copies = new DiskPairs();
         copies.Open(disks, fresh =>
         {

@@ -136,8 +136,7 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
                 break;
             case Fault.LostDisk when daemon.Table.Current.Current.Records.Values.FirstOrDefault(vm => Promises.IsProtected(node, vm)) is { } vm:
                 machine.Hypervisors.Find(qemu => qemu.Vm == vm.Name)?.Process.Exit();
-                machine.Data.Names = machine.Data.Names.Remove(Machine.Directories.Of(vm.Name).Disk);
-                machine.Data.FlushNames();
+                LoseDisk(machine, vm);
                 promises.NoteLoss();
                 operators.Watch();
                 break;
@@ -208,6 +207,20 @@ internal sealed partial class Faults(SimulatedCluster cluster, Promises promises
         await Scheduler.DelayAsync(Scheduler.Between(10, 25));
         node.BytesPerSecond = null;
         Array.ForEach(guests, guest => guest.IsBusy = false);
+    }
+
+    /// <summary>Deletes the boot disk of every second VM, and cuts that of the others short.</summary>
+    private static void LoseDisk(Machine machine, VmRecord vm)
+    {
+        string disk = Machine.Directories.Of(vm.Name).Disk;
+        if (UInt128.IsEvenInteger(vm.Id))
+        {
+            machine.Find(disk)?.Damage(content => content.Resized(0));
+            return;
+        }
+
+        machine.Data.Names = machine.Data.Names.Remove(disk);
+        machine.Data.FlushNames();
     }
 
     /// <summary>Cuts a replica short while its daemon is down, as an interrupted copy to a new drive does.</summary>

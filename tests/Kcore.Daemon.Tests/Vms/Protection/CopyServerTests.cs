@@ -1,6 +1,8 @@
 using Kcore.Daemon.Vms.Copies;
+using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -131,6 +133,49 @@ public sealed class CopyServerTests : IAsyncLifetime
         CopyClient replica = await CopyClient.ConnectAsync(line.Stream, default);
 
         Assert.Equal(repaired, await new ReplicaComparison(VmSample.DiskAt(VmDisk.Boot, path), replica, null, null, TimeProvider.System).RunAsync(default));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_zeros_that_QEMU_reads_from_a_short_disk_do_not_reach_the_replica(bool isHole)
+    {
+        byte[] content = new byte[Size];
+        new Random(1).NextBytes(content);
+        await File.WriteAllBytesAsync(_copy.Path, content);
+        var disk = new Disk(VmDisk.ForBoot(Size), Path.Combine(_directory, "source"));
+        await File.WriteAllBytesAsync(disk.Path, isHole ? [] : content);
+        await using PeerConnection line = await _copy.ConnectAsync(default);
+        CopyClient client = await CopyClient.ConnectAsync(line.Stream, default);
+        var sender = new DiskSender(disk, ShrinkAsync, client, null, _ => { });
+
+        await Assert.ThrowsAsync<IOException>(() => sender.SendAsync([new DiskPart(0, Size, isHole)], compares: false, default));
+
+        await client.SettleAsync(default);
+        byte[] found = await File.ReadAllBytesAsync(_copy.Path);
+        Assert.True(content.AsSpan().SequenceEqual(found));
+
+        async ValueTask ShrinkAsync(long at, Memory<byte> data)
+        {
+            await File.WriteAllBytesAsync(disk.Path, []);
+            data.Span.Clear();
+        }
+    }
+
+    [Fact]
+    public async Task No_write_gives_a_short_replica_its_size_back()
+    {
+        await using PeerConnection line = await _copy.ConnectAsync(default);
+        CopyClient client = await CopyClient.ConnectAsync(line.Stream, default);
+        await Command.OutputAsync("truncate", "-s", "0", _copy.Path);
+
+        await Assert.ThrowsAnyAsync<IOException>(async () =>
+        {
+            await client.WriteAsync(Size - 512, new byte[512], default);
+            await client.SettleAsync(default);
+        });
+
+        Assert.Equal(0, new FileInfo(_copy.Path).Length);
     }
 
     [Fact]

@@ -1,0 +1,60 @@
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
+using Kcore.Daemon.Vms.Monitors;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Vms.Running;
+
+/// <summary>Notices a <see cref="ShortDisk"/>, and keeps the guest from spreading the damage to other disks and replicas.</summary>
+internal sealed class ShortDiskWatch(LocalVm local, VmDirectories directories)
+{
+    private readonly DiskStore _store = new(directories);
+    private readonly DiskLabels _labels = new(directories);
+    private bool _hasNewHistory;
+
+    /// <summary>The hypervisor whose guest must not continue, because its caches no longer match the disk.</summary>
+    private RunningProcess? _harmed;
+
+    /// <summary>Updates the labels and then the status, whose advice makes the damage invisible.</summary>
+    public void Look(VmRecord vm)
+    {
+        ShortDisk? found = ShortDisk.Among(_store.Of(vm).Reachable);
+        try
+        {
+            if (found is not null && !_hasNewHistory)
+            {
+                _labels.ForgetHistory(vm);
+            }
+
+            _hasNewHistory = found is not null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The file system is read-only or broken. The next turn tries again.
+        }
+
+        local.Report(s => s with { ShortDisk = found });
+    }
+
+    /// <summary>Pauses a guest whose disk has shrunk. A guest that an earlier version has started with the short file runs on.</summary>
+    /// <returns>Why the guest must not continue. Null if it may.</returns>
+    public async Task<string?> HoldAsync(VmRecord vm, VmStatus status, QmpMonitor guest, GuestState state, CancellationToken token)
+    {
+        if (status.ShortDisk is { } disk && _harmed != status.Process
+            && (state == GuestState.Waiting
+                || (await guest.Blocks.NodesAsync(token)).Any(n => n.File == disk.Path && n.Bytes > disk.Length)))
+        {
+            _harmed = status.Process;
+            local.Event("VmPaused", $" is paused: {disk.Fault}");
+        }
+
+        if (_harmed != status.Process)
+        {
+            return null;
+        }
+
+        await (state == GuestState.Running ? guest.PauseAsync(token) : Task.CompletedTask);
+        return status.ShortDisk?.Fault ?? $"a disk was too short while the guest had it (kctl restart vm {vm.Name} --force)";
+    }
+}
