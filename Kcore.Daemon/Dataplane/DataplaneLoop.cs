@@ -210,7 +210,7 @@ internal sealed partial class DataplaneLoop(
                     _status = pass.Count(intent, _status, time.GetUtcNow(), observer.Reconciled);
                 }
 
-                Announce(socket, packets);
+                Announce(socket, packets, inputs.Intent);
             }
             finally
             {
@@ -237,8 +237,13 @@ internal sealed partial class DataplaneLoop(
     private static TimeSpan Later(TimeSpan a, TimeSpan b) => a > b ? a : b;
 
     /// <summary>Sends the announcements that are due. A lost one is harmless: some ARP caches and switches are updated later.</summary>
-    private void Announce(RouteSocket socket, PacketSocket? packets)
+    private void Announce(RouteSocket socket, PacketSocket? packets, DataplaneIntent? newIntent)
     {
+        if (newIntent is not null)
+        {
+            _announcements.RemoveOutdated(newIntent);
+        }
+
         foreach (Announcement announcement in _announcements.Due(time.GetElapsedTime(_start)))
         {
             try
