@@ -56,7 +56,7 @@ public sealed partial class KcoreClient
 
     public Reply<AccountReceipt> CreateUser(CreateAccountRequest request) => Post(Routes.Users, Body(request, Json.CreateAccountRequest), Json.AccountReceipt);
 
-    public Reply<ChangeReceipt> DeleteUser(string name) => Delete(Paths.Named(Routes.Users, name));
+    public Reply<ChangeReceipt> DeleteUser(string name, bool tokens) => Delete(Paths.Named(Routes.Users, name).With("tokens", tokens));
 
     public Reply<ImmutableArray<AccountInfo>> ListTokens() => List(Routes.Tokens, Json.ImmutableArrayAccountInfo);
 

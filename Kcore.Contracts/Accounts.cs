@@ -30,6 +30,12 @@ public sealed record AccountInfo(string Name, string Role, ImmutableArray<string
 
     /// <summary>Whether this login may set the password without the current one. Only <c>whoami</c> has it, for a user.</summary>
     public bool? MayResetPassword { get; init; }
+
+    /// <summary>The creator of a token: a user, a token, or a Unix user such as <c>root@node-a</c>. Null if it is not known.</summary>
+    public string? CreatedBy { get; init; }
+
+    /// <summary>The user who has created a token, directly or with other tokens. Null if there is none.</summary>
+    public string? User { get; init; }
 }
 
 /// <summary>The only answer that contains the secret of a user or token.</summary>

@@ -12,24 +12,21 @@ internal sealed class AccountCommands(
     string example,
     string creation,
     Func<KcoreClient, CreateAccountRequest, Reply<AccountReceipt>> create,
-    Func<KcoreClient, Reply<ImmutableArray<AccountInfo>>> list,
-    Func<KcoreClient, string, Reply<ChangeReceipt>> delete)
+    Func<KcoreClient, Reply<ImmutableArray<AccountInfo>>> list)
 {
     public static AccountCommands Users { get; } = new(
         "user",
         "support",
         "Create a user of the web UI, and print a login link that works once. An existing user gets another link.",
         (client, request) => client.CreateUser(request),
-        client => client.ListUsers(),
-        (client, name) => client.DeleteUser(name));
+        client => client.ListUsers());
 
     public static AccountCommands Tokens { get; } = new(
         "token",
         "ci",
         "Create a token for the API and for kctl on other computers.",
         (client, request) => client.CreateToken(request),
-        client => client.ListTokens(),
-        (client, name) => client.DeleteToken(name));
+        client => client.ListTokens());
 
     public Command BuildCreate(Func<ParseResult, Session> open)
     {
@@ -94,7 +91,15 @@ internal sealed class AccountCommands(
     {
         Argument<string?> name = NameArgument.Create($"the {kind}");
         var command = new CommandWithExamples(kind, $"Delete a {kind}, and end its open connections.", $"kctl delete {kind} {example}") { name };
-        return command.Does(open, (parsed, session) => session.PrintReceipt(delete(session.Client, parsed.Required(name))));
+        if (this == Tokens)
+        {
+            return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.DeleteToken(parsed.Required(name))));
+        }
+
+        var tokens = new Option<bool>("--tokens") { Description = "also delete the tokens of this user, even if the user is gone already" };
+        command.Add(tokens);
+        return command.Does(open, (parsed, session) =>
+            session.PrintReceipt(session.Client.DeleteUser(parsed.Required(name), parsed.GetValue(tokens))));
     }
 
     /// <summary>Creates the user <c>admin</c> and prints its link, unless the cluster has a user with this role.</summary>
@@ -133,10 +138,12 @@ internal sealed class AccountCommands(
             return;
         }
 
-        Table.Write(output, [new("NAME"), new("ROLE"), new("VMS"), new("EXPIRES")], accounts.Select(a => ImmutableArray.Create(
+        ImmutableArray<string> titles = ["NAME", "ROLE", "VMS", "EXPIRES", .. this == Tokens ? (string[])["CREATOR"] : []];
+        Table.Write(output, [.. titles.Select(title => new Column(title))], accounts.Select(a => ImmutableArray.Create(
             a.Name,
             a.Role,
             a.Vms is { } vms ? string.Join(',', vms) : "*",
-            a.ExpiresAt is not { } end ? "never" : end <= times.Now ? "expired" : times.In(end))));
+            a.ExpiresAt is not { } end ? "never" : end <= times.Now ? "expired" : times.In(end),
+            a.User is null || a.User == a.CreatedBy ? a.CreatedBy ?? "unknown" : $"{a.User} via {a.CreatedBy}")[..titles.Length]));
     }
 }

@@ -7,6 +7,7 @@ using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Api.Web;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster.Founding;
+using Kcore.Daemon.Programs;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Gossip;
 
@@ -38,7 +39,20 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         InTurnAsync(() => StoreAsync(kind, request, caller), token);
 
     /// <exception cref="RefusedException">NotFound.</exception>
-    public Task<ChangeReceipt> DeleteAsync(AccountKind kind, string name, CancellationToken token) => InTurnAsync(() => RemoveAsync(kind, name), token);
+    public Task<ChangeReceipt> DeleteTokenAsync(string name, CancellationToken token) => InTurnAsync(
+        async () =>
+        {
+            Account account = Find(AccountKind.Token, name);
+            await RemoveAsync(account);
+            return Deleted(AccountKind.Token, account.Name, []);
+        },
+        token);
+
+    /// <summary>Deletes a user, and names the tokens of this user.</summary>
+    /// <param name="withTokens">Deletes these tokens too, also if the user was deleted before.</param>
+    /// <exception cref="RefusedException">NotFound.</exception>
+    public Task<ChangeReceipt> DeleteUserAsync(string name, bool withTokens, CancellationToken token) =>
+        InTurnAsync(() => RemoveUserAsync(name.Trim(), withTokens), token);
 
     /// <summary>Gives a token another end, also after it has expired.</summary>
     /// <exception cref="RefusedException">NotFound, InvalidArgument or PermissionDenied.</exception>
@@ -75,8 +89,16 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
                 ["to change it, delete it and create it again", "a user gets another link if the command has no options"],
                 KindOf(present) == AccountKind.User ? $"kctl delete user {present.Name}" : $"kctl delete token {present.Name}");
 
-    private AccountInfo Describe(Account account) =>
-        account.Describe() with { HasPassword = KindOf(account) == AccountKind.User ? Stored.PasswordOf(account) is not null : null };
+    private static IEnumerable<string> Listed(string text, IEnumerable<Account> tokens, string end = "") =>
+        string.Join(", ", tokens.Select(t => t.Name)) is { Length: > 0 } names ? [$"{text}: {names}{end}"] : [];
+
+    private AccountInfo Describe(Account account) => Stored.OriginOf(account) is { } origin
+        ? account.Describe() with { CreatedBy = origin.CreatedBy, User = origin.User }
+        : account.Describe() with { HasPassword = KindOf(account) == AccountKind.User ? Stored.PasswordOf(account) is not null : null };
+
+    private TokenOrigin OriginFor(string hash, ApiCaller? caller) => caller?.Grant?.Account is { } creator
+        ? new TokenOrigin(hash, creator.Name, KindOf(creator) == AccountKind.User ? creator.Name : Stored.OriginOf(creator)?.User)
+        : new TokenOrigin(hash, $"{SystemUser.NameOf(caller?.UserId ?? ApiCaller.Nobody)}@{self.Name}", null);
 
     private async Task<AccountReceipt> StoreAsync(AccountKind kind, CreateAccountRequest request, ApiCaller? caller)
     {
@@ -90,6 +112,10 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
         {
             receipt = new AccountReceipt("created", account.Name, null, secret, account.ExpiresAt ?? now + TokenLife);
             account = account with { TokenHash = hash, ExpiresAt = receipt.ExpiresAt };
+
+            // The origin comes first, so that a crash leaves no token without one.
+            string origin = JsonSerializer.Serialize(OriginFor(hash, caller), AccountJson.Default.TokenOrigin);
+            await SetAsync(StoredAccounts.OriginSettingOf(account), origin);
         }
         else
         {
@@ -134,23 +160,54 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
     private Account Find(AccountKind kind, string name) => Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw new RefusedException(
         ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist", next: kind == AccountKind.User ? "kctl get users" : "kctl get tokens");
 
-    private async Task<ChangeReceipt> RemoveAsync(AccountKind kind, string name)
+    private async Task<ChangeReceipt> RemoveUserAsync(string name, bool withTokens)
     {
-        Account account = Find(kind, name);
+        Account[] tokens = [.. Stored.TokensOf(name)], ending = withTokens ? tokens : [];
+        Account? user = ending.Length > 0 && Stored.Find(name) is not { TokenHash: null } ? null : Find(AccountKind.User, name);
+        foreach (Account account in user is null ? ending : ending.Prepend(user))
+        {
+            await RemoveAsync(account);
+        }
+
+        // Only admins can create tokens.
+        IEnumerable<Account> unknown =
+            Stored.All.Where(a => user?.Role == Role.Admin && a.TokenHash is not null && Stored.OriginOf(a) is null);
+        return Deleted(AccountKind.User, user?.Name ?? name,
+        [
+            .. withTokens
+                ? Listed("the tokens of this user were deleted too", tokens)
+                : Listed("the tokens of this user stay", tokens, $". To end them: kctl delete user {name} --tokens"),
+            .. Listed("these tokens stay, and their creator is not known", unknown),
+        ]);
+    }
+
+    private async Task RemoveAsync(Account account)
+    {
+        AccountKind kind = KindOf(account);
         await SetAsync(StoredAccounts.SettingOf(account.Name), "");
         if (Stored.PasswordOf(account) is not null)
         {
             await SetAsync(StoredAccounts.PasswordSettingOf(account), "");
         }
 
+        if (Stored.OriginOf(account) is not null)
+        {
+            await SetAsync(StoredAccounts.OriginSettingOf(account), "");
+        }
+
         events.Add($"{kind}Deleted", $"{Word(kind)} '{account.Name}' deleted", self.Id.ToString());
-        ImmutableArray<string> late =
+    }
+
+    private ChangeReceipt Deleted(AccountKind kind, string name, IEnumerable<string> notes)
+    {
+        ImmutableArray<string> warnings =
         [
+            .. notes,
             .. from member in catalog.Current.Current.Gossip.Members.Members
                where member.Status is MemberStatus.Suspect or MemberStatus.Dead
                select $"node {member.Name} does not answer, and accepts the {Word(kind)} until it is connected again",
         ];
-        return new ChangeReceipt("deleted", kind.ToString(), account.Name, self.Name) { Warnings = late.IsEmpty ? null : late };
+        return new ChangeReceipt("deleted", kind.ToString(), name, self.Name) { Warnings = warnings.IsEmpty ? null : warnings };
     }
 
     /// <summary>A client that disconnects does not cancel this, because the following change must see the result.</summary>

@@ -33,7 +33,7 @@ internal sealed class LoginService(
         _ => throw new RefusedException(ErrorCode.InvalidArgument, "a login needs either the code of a link, or a name and a password"),
     };
 
-    /// <summary>Sets the password of the caller, and ends the other logins of this user.</summary>
+    /// <summary>Sets the password of the caller, and ends the other logins and the unused links of this user.</summary>
     /// <exception cref="RefusedException">InvalidArgument, FailedPrecondition, PermissionDenied, ResourceExhausted or Unavailable.</exception>
     public async Task<ChangeReceipt> SetPasswordAsync(Grant? grant, SetPasswordRequest request, IPAddress client, CancellationToken token)
     {
@@ -57,7 +57,7 @@ internal sealed class LoginService(
     public Task<ChangeReceipt> LogoutAsync(Account user, UserLogin login, CancellationToken token) => InTurnAsync(
         async () =>
         {
-            await EndAsync(user, login);
+            await (login.Link is { } link ? EndAsync(user, link) : SetAsync(StoredAccounts.LoginSettingOf(user, login.Slot), ""));
             events.Add("UserLoggedOut", $"user '{user.Name}' logged out", self.Id.ToString());
             return new ChangeReceipt("logged out", nameof(AccountKind.User), user.Name, self.Name);
         },
@@ -92,7 +92,9 @@ internal sealed class LoginService(
     private DateTimeOffset EndFor(Account user) => user.Within(time.GetUtcNow() + LoginLife);
 
     private (Account User, LoginLink Link) LinkOf(string code) => Stored.UnusedLink(code, time.GetUtcNow()) ?? throw new RefusedException(
-        ErrorCode.Unauthenticated, "this login link is unknown, was used already, or has expired", ["an admin creates another one with kctl create user"]);
+        ErrorCode.Unauthenticated,
+        "this login link is unknown, was used already, or has expired",
+        ["a newer link or a new password also ends a link", "an admin creates another one with kctl create user"]);
 
     /// <summary>Nodes that agree on who is alive choose the same node, so only one of them accepts a code.</summary>
     private NodeId RedeemerOf(LoginLink link)
@@ -172,7 +174,9 @@ internal sealed class LoginService(
         }
 
         // The logins with the former password end with it.
-        foreach (UserLogin other in Stored.LoginsOf(user).Where(l => l.Link is not null && l.TokenHash != password.SetBy))
+        IEnumerable<LoginLink> used =
+            Stored.LoginsOf(user).Where(l => l.TokenHash != password.SetBy).Select(l => l.Link).OfType<LoginLink>();
+        foreach (LoginLink other in used.Concat(Stored.OpenLinksOf(user, time.GetUtcNow())))
         {
             await EndAsync(user, other);
         }
@@ -183,9 +187,9 @@ internal sealed class LoginService(
     }
 
     /// <summary>The session of a link stays, because it marks the link as used.</summary>
-    private Task EndAsync(Account user, UserLogin login) => SetAsync(
-        StoredAccounts.LoginSettingOf(user, login.Slot),
-        login.Link is { } link ? JsonSerializer.Serialize(new LoginSession(link.Hash, null, time.GetUtcNow()), AccountJson.Default.LoginSession) : "");
+    private Task EndAsync(Account user, LoginLink link) => SetAsync(
+        StoredAccounts.LoginSettingOf(user, link.Slot),
+        JsonSerializer.Serialize(new LoginSession(link.Hash, null, time.GetUtcNow()), AccountJson.Default.LoginSession));
 
     /// <summary>A client that disconnects does not cancel this, because the following change must see the result.</summary>
     private Task SetAsync(string setting, string value) => ClusterSetting.SetAsync(self, cluster, catalog, setting, value, CancellationToken.None);

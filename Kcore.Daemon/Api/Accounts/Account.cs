@@ -27,7 +27,7 @@ internal sealed record Account(
     /// <summary>Nodes with a lower feature level would run the restore of an operator with the rights of root.</summary>
     public const int Level = 13;
 
-    /// <summary>A further link ends the oldest link of the user, and its login.</summary>
+    /// <summary>A further link ends the login of the oldest link.</summary>
     public const int LinksMax = 8;
 
     private const int PatternsMax = 16, DaysMax = 3650, NoSlot = -1;
@@ -65,15 +65,17 @@ internal sealed record Account(
     /// </summary>
     public string? Identity() => Links is [var first, ..] ? first.Hash : null;
 
-    /// <summary>Adds a link. If that ends the first link, it stays as the <see cref="Identity"/>, expired and without a slot.</summary>
+    /// <summary>
+    /// Adds a link, and lets the others expire, so that older nodes refuse them too. The first one stays as the <see cref="Identity"/>,
+    /// also when it loses its slot.
+    /// </summary>
     public Account WithLink(string hash, DateTimeOffset expiresAt, string node)
     {
         var link = new LoginLink(Links is [.., var latest] ? (latest.Slot + 1) % LinksMax : 0, hash, expiresAt, node);
+        ImmutableArray<LoginLink> ended = [.. Links.Select(former => former with { ExpiresAt = DateTimeOffset.UnixEpoch })];
         return this with
         {
-            Links = Links.Length < LinksMax
-                ? Links.Add(link)
-                : [Links[0] with { Slot = NoSlot, ExpiresAt = DateTimeOffset.UnixEpoch }, .. Links.TakeLast(LinksMax - 1), link],
+            Links = ended.Length < LinksMax ? ended.Add(link) : [ended[0] with { Slot = NoSlot }, .. ended.TakeLast(LinksMax - 1), link],
         };
     }
 
@@ -102,7 +104,7 @@ internal sealed record Account(
 internal sealed record LoginLink(int Slot, string Hash, DateTimeOffset ExpiresAt, string Node);
 
 /// <summary>A link that was used. It is stored apart from its user, so that a login on a node with a stale catalog cannot undo a deletion.</summary>
-/// <param name="TokenHash">Null after the logout.</param>
+/// <param name="TokenHash">Null after the logout, and if a new password has ended the link.</param>
 internal sealed record LoginSession(string LinkHash, string? TokenHash, DateTimeOffset ExpiresAt);
 
 /// <summary>The password of a user. Like a login, it is stored apart from its user.</summary>
@@ -117,6 +119,12 @@ internal sealed record PasswordLogin(string Salt, string TokenHash, DateTimeOffs
 /// <summary>A later end of a login. It is stored apart from the login, so that a use on a node with a stale catalog cannot undo a logout.</summary>
 internal sealed record LoginExtension(string TokenHash, DateTimeOffset ExpiresAt);
 
+/// <summary>Who has created a token. It is stored apart from the token, because older nodes refuse an account with more members.</summary>
+/// <param name="TokenHash">Tells the token from a later one with the same name, which an older node may create.</param>
+/// <param name="CreatedBy">See <see cref="AccountInfo.CreatedBy"/>.</param>
+/// <param name="User">See <see cref="AccountInfo.User"/>. A name, because a user who gets another role is deleted and created again.</param>
+internal sealed record TokenOrigin(string TokenHash, string CreatedBy, string? User);
+
 /// <summary>Unknown members are refused, because they may be limits that a newer version has added.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
@@ -128,4 +136,5 @@ internal sealed record LoginExtension(string TokenHash, DateTimeOffset ExpiresAt
 [JsonSerializable(typeof(UserPassword))]
 [JsonSerializable(typeof(PasswordLogin))]
 [JsonSerializable(typeof(LoginExtension))]
+[JsonSerializable(typeof(TokenOrigin))]
 internal sealed partial class AccountJson : JsonSerializerContext;

@@ -38,6 +38,8 @@ internal sealed class StoredAccounts(CatalogView view)
 
     public static string PasswordSettingOf(Account user) => $"password/{user.Name.ToLowerInvariant()}";
 
+    public static string OriginSettingOf(Account token) => $"creator/{token.Name.ToLowerInvariant()}";
+
     /// <summary>Returns a token or the code of a link. It contains the name, so that a check reads only one account.</summary>
     public static string NewSecret(string name) => $"{SecretPrefix}{name}_{RandomNumberGenerator.GetHexString(SecretDigits, lowercase: true)}";
 
@@ -67,6 +69,14 @@ internal sealed class StoredAccounts(CatalogView view)
     public UserPassword? PasswordOf(Account user) =>
         Read(PasswordSettingOf(user), AccountJson.Default.UserPassword) is { } password && password.User == user.Identity() ? password : null;
 
+    /// <returns>Null for a user, and for a token that an older version has created.</returns>
+    public TokenOrigin? OriginOf(Account token) =>
+        Read(OriginSettingOf(token), AccountJson.Default.TokenOrigin) is { } origin && origin.TokenHash == token.TokenHash ? origin : null;
+
+    /// <summary>Returns the tokens that a user has created, directly or with other tokens. The user may have been deleted.</summary>
+    public IEnumerable<Account> TokensOf(string user) =>
+        All.Where(token => string.Equals(OriginOf(token)?.User, user, StringComparison.OrdinalIgnoreCase));
+
     /// <summary>Whether a login may set the password without the current one. Each link allows that once.</summary>
     public bool MayResetPassword(Grant grant) => grant.Login is { Link: not null } login && PasswordOf(grant.Account)?.SetBy != login.TokenHash;
 
@@ -83,10 +93,13 @@ internal sealed class StoredAccounts(CatalogView view)
         return free.Length > 0 ? free[RandomNumberGenerator.GetInt32(free.Length)] : logins[0].Slot;
     }
 
-    /// <returns>Null if the code is unknown, used or expired.</returns>
+    /// <summary>Returns the links that are neither used nor expired. Only an older node leaves more than one, or accepts them.</summary>
+    public IEnumerable<LoginLink> OpenLinksOf(Account user, DateTimeOffset now) =>
+        user.Links.Where(link => now < link.ExpiresAt && SessionOf(user, link) is null);
+
+    /// <returns>Null if the code is unknown, used or expired, or if its user has a newer link.</returns>
     public (Account User, LoginLink Link)? UnusedLink(string code, DateTimeOffset now) =>
-        NamedIn(code, now) is { } user && user.Links.FirstOrDefault(l => l.Hash == HashOf(code)) is { } link
-        && now < link.ExpiresAt && SessionOf(user, link) is null
+        NamedIn(code, now) is { Links: [.., var link] } user && link.Hash == HashOf(code) && OpenLinksOf(user, now).Contains(link)
             ? (user, link)
             : null;
 

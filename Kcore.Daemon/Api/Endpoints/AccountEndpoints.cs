@@ -27,8 +27,9 @@ internal sealed class AccountEndpoints(AccountService accounts, LoginService log
             .Answers(_ => accounts.List(AccountKind.User)),
         Post<CreateAccountRequest, AccountReceipt>(Admin, "/v1/users", "createUser", "Creates a user, or another login link for one.")
             .Answers((call, request) => accounts.CreateAsync(AccountKind.User, request, call.Caller, call.Token)),
-        Delete<ChangeReceipt>(Admin, "/v1/users/{name}", "deleteUser", "Deletes a user with all links and logins.")
-            .Answers(call => accounts.DeleteAsync(AccountKind.User, call.Name, call.Token)) with { Revokes = true },
+        Delete<ChangeReceipt>(Admin, "/v1/users/{name}?tokens!", "deleteUser",
+            "Deletes a user with all links and logins. `tokens` also deletes the tokens of this user, even if the user is gone already.")
+            .Answers(call => accounts.DeleteUserAsync(call.Name, call.Flag("tokens"), call.Token)) with { Revokes = true },
         Get<ImmutableArray<AccountInfo>>(Admin, "/v1/tokens", "listTokens", "Lists the tokens, without their secrets.")
             .Answers(_ => accounts.List(AccountKind.Token)),
         Post<CreateAccountRequest, AccountReceipt>(Admin, "/v1/tokens", "createToken", "Creates a token.")
@@ -36,14 +37,14 @@ internal sealed class AccountEndpoints(AccountService accounts, LoginService log
         Patch<RenewTokenRequest, ChangeReceipt>(Admin, "/v1/tokens/{name}", "renewToken", "Gives a token another end. Its secret stays the same.")
             .Answers((call, request) => accounts.RenewAsync(call.Name, request, call.Caller, call.Token)),
         Delete<ChangeReceipt>(Admin, "/v1/tokens/{name}", "deleteToken", "Revokes a token.")
-            .Answers(call => accounts.DeleteAsync(AccountKind.Token, call.Name, call.Token)) with { Revokes = true },
+            .Answers(call => accounts.DeleteTokenAsync(call.Name, call.Token)) with { Revokes = true },
     ];
 
     private static Grant GrantOf(ApiCall call) =>
         call.Caller?.Grant ?? throw new RefusedException(ErrorCode.FailedPrecondition, "the request has no token to revoke");
 
     private Task<ChangeReceipt> LogoutAsync(Grant grant, CancellationToken token) =>
-        grant.Login is { } login ? logins.LogoutAsync(grant.Account, login, token) : accounts.DeleteAsync(AccountKind.Token, grant.Account.Name, token);
+        grant.Login is { } login ? logins.LogoutAsync(grant.Account, login, token) : accounts.DeleteTokenAsync(grant.Account.Name, token);
 
     private AccountInfo Describe(ApiCaller? caller) => caller?.Grant is { } grant
         ? accounts.Describe(grant)

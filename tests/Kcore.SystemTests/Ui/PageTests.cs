@@ -80,6 +80,24 @@ public sealed class PageTests : PageTest
     }
 
     [SkippableFact]
+    public async Task The_deletion_of_a_user_offers_to_end_the_tokens_of_this_user()
+    {
+        await OpenAsync("tokens", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Answer(
+                Routes.Tokens, """[{"name":"ci","role":"admin","createdBy":"laptop","user":"tom"},{"name":"x","role":"admin"}]""");
+        });
+        await Page.SeesAsync("tom via laptop", "#tokens");
+        await Page.GoAsync("users");
+        await Page.PressAsync("Delete tom");
+        await Page.SeesAsync("tokens of this user: ci Otherwise", "dialog");
+        await Page.FillAsync(("tokens", "on"));
+        await Page.FinishAsync("Delete");
+        Assert.Equal("DELETE /v1/users/tom?tokens=true ", Assert.Single(Cluster.Changes));
+    }
+
+    [SkippableFact]
     public async Task A_viewer_has_no_button_that_changes_something()
     {
         await OpenAsync("overview", cluster =>

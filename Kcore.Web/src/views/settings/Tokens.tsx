@@ -61,6 +61,8 @@ const DeleteToken = ({ name }: { name: string }) => (
     onSubmit={async () => notify(`The token ${name} was deleted`, (await call("deleteToken", { name })).warnings)} />
 );
 
+const creatorOf = ({ createdBy = "Not known", user }: Account) => user && user !== createdBy ? `${user} via ${createdBy}` : createdBy;
+
 export function Tokens() {
   const answer = useQuery("listTokens", {}), cluster = useQuery("getCluster", {}).value;
   const create = () => openDialog(<CreateToken tokens={answer.value ?? []} />);
@@ -71,7 +73,7 @@ export function Tokens() {
       <Loaded answer={answer}>
         {tokens => (
           <Card id="tokens" title="Tokens" icon={KeyRound}>
-            <Table label="Tokens" rows={tokens} keyOf={token => token.name} columns={COLUMNS}
+            <Table label="Tokens" rows={tokens} keyOf={token => token.name} columns={[...COLUMNS, { title: "Creator", value: creatorOf }]}
               actions={({ name }) => <>
                 <Button needs="renewToken" label={`Renew ${name}`} onClick={() => openDialog(<RenewToken name={name} />)}>Renew</Button>
                 <Button needs="deleteToken" kind="danger" label={`Delete ${name}`} onClick={() => openDialog(<DeleteToken name={name} />)}>Delete</Button>

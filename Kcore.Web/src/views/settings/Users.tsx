@@ -9,7 +9,8 @@ import { Badge } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { ConfirmLoss, Dialog, STAY_OPEN, openDialog } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
-import { command, momentInText } from "../../kit/format";
+import { Checkbox, useForm } from "../../kit/Form";
+import { command, listOf, momentInText } from "../../kit/format";
 import { Card, Empty, Loaded } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { Table } from "../../kit/Table";
@@ -23,6 +24,7 @@ const LoginLink = ({ receipt }: { receipt: Receipt }) => (
   <Dialog title={`Login link for ${receipt.name}`}>
     <p>Send this link to {receipt.name}, who then chooses a password. It works once, until {momentInText(receipt.expiresAt)}, and is shown only now.</p>
     <Secret text={receipt.link ?? ""} what="the link" />
+    {receipt.verb === "updated" && <p>Earlier links of {receipt.name} no longer work.</p>}
   </Dialog>
 );
 
@@ -37,10 +39,17 @@ function AddUser({ users }: { users: Account[] }) {
 }
 
 function DeleteUser({ name }: { name: string }) {
+  const own = useQuery("listTokens", {}).value?.filter(token => token.user?.toLowerCase() === name.toLowerCase()) ?? [];
+  const { values: { tokens }, field } = useForm({ tokens: false });
   return (
-    <ConfirmLoss title={`Delete the user ${name}?`} submit="Delete" command={command("kctl", "delete", "user", name)}
+    <ConfirmLoss title={`Delete the user ${name}?`} submit="Delete"
+      command={command("kctl", "delete", "user", name, ...tokens ? ["--tokens"] : [])}
       losses={["the password, the login links and all logins of this user. Open consoles end, and VMs stay"]}
-      onSubmit={async () => notify(`The user ${name} was deleted`, (await call("deleteUser", { name })).warnings)}>
+      onSubmit={async () => notify(`The user ${name} was deleted`, (await call("deleteUser", { name, tokens })).warnings)}>
+      {own.length > 0 && (
+        <Checkbox label={`Also delete the tokens of this user: ${listOf(own.map(token => token.name), Infinity)}`} {...field("tokens")}
+          hint="Otherwise they keep working, also for this user. Programs that use a deleted token need a new one." />
+      )}
       {isHttps && name === user.value?.name && <Warning>This is your own user. You will be logged out, and cannot log in again.</Warning>}
     </ConfirmLoss>
   );

@@ -47,6 +47,44 @@ public sealed class AccountTests
         TokenClient ClientOf(RawAnswer login) => anybody with { Token = (string?)login.Json["token"] };
     }
 
+    [SkippableTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_tokens_of_a_deleted_user_are_named_and_can_be_ended(bool atOnce)
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await PasswordTests.SetAsync(bench, "https", "8443");
+        TokenClient root = new(bench.Socket);
+        string code = (await bench.RunAsync("create user Anna --role admin")).Stdout.Split('#')[1].Trim();
+        TokenClient anna = root with { Token = (string?)(await root.SendAsync($"POST /v1/login {{'code':'{code}'}}")).Json["token"] };
+        TokenClient laptop = await anna.CreateAsync("laptop", "admin"), between = await laptop.CreateAsync("between", "admin");
+        TokenClient ci = await between.CreateAsync("ci", "viewer");
+        await bench.RunAsync("delete token between");
+        await root.CreateAsync("other", "viewer");
+
+        // An older node replaces a token, and leaves the setting with the former creator.
+        await anna.CreateAsync("old", "viewer");
+        await PasswordTests.SetAsync(
+            bench, "account/old", """{"name":"old","role":1,"vms":null,"expiresAt":null,"tokenHash":"x","links":[]}""");
+        await bench.RestartAsync();
+        Assert.Equal(["CREATOR", "Anna via between", "Anna", "unknown", "root@node-a"], await CreatorsAsync());
+
+        string said = (await bench.RunAsync(atOnce ? "delete user anna --tokens" : "delete user anna")).Stdout;
+        Assert.All([": ci, laptop", "not known: old\n"], text => Assert.Contains(text, said, StringComparison.Ordinal));
+        if (!atOnce)
+        {
+            Assert.Equal(200, (await ci.SendAsync(WhoAmI)).Status);
+            await bench.RunAsync(said.Split("kctl ")[1].Split('\n')[0]);
+        }
+
+        Assert.All(await Task.WhenAll(new[] { anna, laptop, ci }.Select(c => c.SendAsync(WhoAmI))), a => Assert.Equal(401, a.Status));
+        Assert.Equal(["CREATOR", "unknown", "root@node-a"], await CreatorsAsync());
+        Assert.Equal(404, (await root.SendAsync("DELETE /v1/users/anna?tokens=true")).Status);
+
+        async Task<IEnumerable<string>> CreatorsAsync() =>
+            (await bench.RunAsync("get tokens")).Stdout.Trim().Split('\n').Select(line => line.Trim().Split("  ")[^1].Trim());
+    }
+
     [SkippableFact]
     public async Task A_token_expires_and_the_web_process_gets_nothing_without_one()
     {

@@ -57,6 +57,25 @@ public sealed class PasswordTests
     }
 
     [SkippableFact]
+    public async Task A_new_link_or_password_ends_the_unused_links()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        TokenClient anybody = new(bench.Socket, "none");
+        await SetAsync(bench, "https", "8443");
+        string mislaid = await NewLoginAsync(), second = await NewLoginAsync();
+        Assert.Equal(401, (await anybody.SendAsync(mislaid)).Status);
+
+        TokenClient anna = anybody with { Token = (string?)(await anybody.SendAsync(second)).Json["token"] };
+        string unused = await NewLoginAsync();
+        Assert.Equal(200, (await anna.SendAsync($"POST /v1/password {{'password':'{First}'}}")).Status);
+        Assert.Equal((401, 200), ((await anybody.SendAsync(unused)).Status, await StatusAsync(anna)));
+        Assert.Equal(200, (await anybody.SendAsync(await NewLoginAsync())).Status);
+
+        async Task<string> NewLoginAsync() =>
+            $"POST /v1/login {{'code':'{(await bench.RunAsync("create user anna --role viewer")).Stdout.Split('#')[1].Trim()}'}}";
+    }
+
+    [SkippableFact]
     public async Task The_link_of_a_lost_node_works_once_and_use_prolongs_its_login()
     {
         await using VmBench bench = await VmBench.StartAsync();
@@ -80,6 +99,6 @@ public sealed class PasswordTests
 
     private static CatalogHub CatalogOf(VmBench bench) => bench.Services.GetRequiredService<CatalogHub>();
 
-    private static Task SetAsync(VmBench bench, string setting, string value) => ClusterSetting.SetAsync(
+    internal static Task SetAsync(VmBench bench, string setting, string value) => ClusterSetting.SetAsync(
         bench.Services.GetRequiredService<LocalNode>(), bench.Services.GetRequiredService<ClusterLoop>(), CatalogOf(bench), setting, value, default);
 }

@@ -52,6 +52,19 @@ public sealed class StoredLoginTests
     }
 
     [Fact]
+    public void A_new_link_ends_the_former_one_also_between_versions()
+    {
+        _settings["account/anna"] = Released.Replace("first", Hash, StringComparison.Ordinal);
+        Assert.NotNull(Stored.UnusedLink(_token, Now));
+
+        // An older node reads only the expiry of the former link, and does not change it.
+        Account renewed = Anna.WithLink("second", Now.AddDays(1), "a"), byOlder = Anna with { Links = Anna.Links.Add(renewed.Links[1]) };
+        Assert.True(renewed.Links[0].ExpiresAt < Now);
+        _settings["account/anna"] = JsonSerializer.Serialize(byOlder, AccountJson.Default.Account);
+        Assert.Null(Stored.UnusedLink(_token, Now));
+    }
+
+    [Fact]
     public void The_largest_user_fits_into_a_setting()
     {
         string name = new('n', Account.NameMax);
