@@ -22,7 +22,7 @@ internal sealed class Browser : IAsyncDisposable
 
         """;
 
-    private static readonly int[] _refusals = [404, 409, 412, 503];
+    private static readonly int[] _refusals = [404, 409, 412];
 
     private readonly ChromeDriver _driver;
     private BackgroundProcess? _server;

@@ -113,19 +113,36 @@ public sealed class WeekTests(ITestOutputHelper output)
         await _page.PressAsync("Add schedule");
         await _page.FillAsync(("name", "nightly"), ("to", Path.Combine(_lan.Directory, "share")), ("vms", "shop"));
         await _page.PressAsync("Create schedule");
+        string refusal = await NextRefusalAsync("");
+        Assert.Contains("does not exist on", refusal, StringComparison.Ordinal);
+        await _page.PressAsync("Create the directory");
 
-        // The directory is missing, and may be on the system disk. A busy node may not finish its test in time, so a refusal without a remedy is retried.
-        await _page.UntilAsync("the schedule is created", """
-            const refusal = all('dialog [role=alert]')[0], remedy = refusal && all(':scope > button', refusal)[0];
-            if (refusal) (remedy ?? all('dialog [type=submit]')[0]).click();
-            return all('#schedule-nightly').length > 0 && all('dialog').length === 0;
-            """);
+        // Whether the directory is on the system disk depends on the machine.
+        refusal = await NextRefusalAsync(refusal);
+        if (refusal.Contains("is on the system disk on", StringComparison.Ordinal))
+        {
+            await _page.PressAsync("Use it anyway");
+            refusal = await NextRefusalAsync(refusal);
+        }
+
+        Assert.Equal("", refusal);
+        await _page.FindsAsync("#schedule-nightly");
         await _page.PressAsync("Restore shop");
         await _page.FinishAsync("Restore");
         await _page.SeesAsync("shop-restored Running", ".page-head");
         await _page.PressAsync("Console");
         await _page.SeesAsync(TestVm.ReadyLine, ".xterm-rows");
         await SwitchOffByKeyAsync("shop-restored");
+    }
+
+    /// <summary>Waits until the dialog shows another refusal, and returns it. The text is empty if the dialog has closed instead.</summary>
+    private async Task<string> NextRefusalAsync(string former)
+    {
+        const string Refusal = "dialog [role=alert]";
+        await _page.UntilAsync(
+            "the dialog has an outcome",
+            "return !all('dialog')[0] || all(arguments[0]).some(e => textOf(e) !== arguments[1])", Refusal, former);
+        return _page.Text(Refusal);
     }
 
     private async Task ImportAsync()
