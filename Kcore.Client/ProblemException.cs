@@ -17,9 +17,9 @@ public enum FailureKind
 }
 
 /// <summary>A request or a job has failed. The problem is written for the user.</summary>
-public class ProblemException(Problem problem, FailureKind kind = FailureKind.Request) : Exception(problem.Message)
+public class ProblemException(Problem problem, FailureKind kind = FailureKind.Request) : Exception(ShownUrl.Of(problem.Message))
 {
-    public Problem Problem { get; } = problem;
+    public Problem Problem { get; } = problem.Shown();
 
     public FailureKind Kind { get; } = kind;
 

@@ -17,6 +17,13 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
     /// <summary>The operation that does the same as <see cref="Next"/>. Null if there is none, and in answers to kctl and to other nodes.</summary>
     public FindingAction? Action { get; init; }
 
+    /// <summary>Returns the problem with the URLs of its message and its details as <see cref="ShownUrl"/> shows them.</summary>
+    public Problem Shown() => this with
+    {
+        Message = ShownUrl.Of(Message),
+        Details = Details.IsDefaultOrEmpty ? [] : [.. Details.Select(detail => ShownUrl.Of(detail))],
+    };
+
     /// <summary>The HTTP status code for a category.</summary>
     public static int StatusOf(ErrorCode code) => code switch
     {

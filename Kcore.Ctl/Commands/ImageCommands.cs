@@ -32,7 +32,8 @@ internal static class ImageCommands
             string wanted = UserFiles.Image(session, parsed.Required(image))!;
             var request = new PullImageRequest { Image = wanted, Sha256 = parsed.GetValue(sha256), TargetNode = parsed.GetValue(target) };
             Reply<ImageInfo> body = LongRequest.Run(
-                session, $"image {wanted}", ("the download goes on", Next: "kctl get tasks"), show => session.Client.PullImage(request, show));
+                session, $"image {ShownUrl.Of(wanted)}", ("the download goes on", Next: "kctl get tasks"),
+                show => session.Client.PullImage(request, show));
             session.Print(body, ImageText.WritePulled, i => i.Name);
         });
     }

@@ -179,7 +179,8 @@ internal static class VmText
             labels.Add("System", $"{system}, boots by {spec.Firmware switch { "bios" => "BIOS", "secure-boot" => "UEFI with Secure Boot", _ => "UEFI" }}");
             HardwareText.Add(labels, spec);
             labels.Add("VNC", $"kctl console vm {summary.Name} --graphical");
-            labels.Add("ISO files", $"{(spec.Isos ?? []).Length}").Indent((spec.Isos ?? []).Select(i => i.Image).OfType<string>());
+            labels.Add("ISO files", $"{(spec.Isos ?? []).Length}")
+                .Indent((spec.Isos ?? []).Select(i => ShownUrl.Of(i.Image)).OfType<string>());
         }
 
         if (vm.Copy is { } copy)

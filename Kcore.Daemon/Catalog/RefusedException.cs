@@ -9,9 +9,9 @@ namespace Kcore.Daemon.Catalog;
 /// The remedy is one complete command with real names. Explanations and alternatives belong into the details.
 /// </summary>
 internal class RefusedException(ErrorCode code, string message, ImmutableArray<string> details = default, string? next = null)
-    : ObstacleException(message)
+    : ObstacleException(ShownUrl.Of(message))
 {
-    public Problem Problem { get; } = new(code, message, details.IsDefault ? [] : details, next);
+    public Problem Problem { get; } = new Problem(code, message, details, next).Shown();
 
     /// <summary>A request that needs a quorum has waited for it until its time was up.</summary>
     public override bool NeedsPause => Problem.Code != ErrorCode.Unavailable;

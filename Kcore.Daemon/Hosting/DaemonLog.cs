@@ -20,7 +20,8 @@ internal sealed class DaemonLog : IDisposable
     public DaemonLog(string level)
     {
         bool isJournal = JournalText.IsRead(Environment.GetEnvironmentVariable("JOURNAL_STREAM"), new FileInfo("/proc/self/fd/1").LinkTarget);
-        var lines = new MessageTemplateTextFormatter(isJournal ? JournalTemplate : Template, CultureInfo.InvariantCulture);
+        var lines = new TextWithoutCredentials(
+            new MessageTemplateTextFormatter(isJournal ? JournalTemplate : Template, CultureInfo.InvariantCulture));
         _logger = Settings(level).WriteTo.Console(isJournal ? new JournalText(lines) : lines).CreateLogger();
         Provider = new SerilogLoggerProvider(_logger);
         Factory = new SerilogLoggerFactory(_logger);

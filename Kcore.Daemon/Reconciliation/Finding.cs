@@ -1,3 +1,5 @@
+using Kcore.Contracts;
+
 namespace Kcore.Daemon.Reconciliation;
 
 /// <summary>
@@ -8,6 +10,8 @@ namespace Kcore.Daemon.Reconciliation;
 /// <param name="Next">One complete command that repairs the problem or shows more about it. Null selects the command of the check.</param>
 internal sealed record Finding(FindingKey Key, Severity Severity, string Text, string? Next = null)
 {
+    public string Text { get; init; } = ShownUrl.Of(Text);
+
     public string Check => Key.Check;
 
     public FindingNature Nature { get; init; }
@@ -16,7 +20,7 @@ internal sealed record Finding(FindingKey Key, Severity Severity, string Text, s
     public IReadOnlyList<string> Vms { get => field ?? (Key.Vm is { } vm ? [vm] : []); init; }
 
     /// <summary>The text below the name of the check, which already says what the finding is about. The same as <see cref="Text"/> unless it is set.</summary>
-    public string TextInCheck { get => field ?? Text; init; }
+    public string TextInCheck { get => ShownUrl.Of(field) ?? Text; init; }
 
     /// <summary>
     /// Each node derives this finding from its own view of the cluster. All other findings are published, so that the other nodes show them.

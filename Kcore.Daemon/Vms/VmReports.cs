@@ -118,7 +118,8 @@ internal sealed class VmReports(
             Disks =
             [
                 new VmDiskInfo(
-                    disk, vm.DiskBytes ?? 0, Host.Files.UsedBytes(disk), vm.Image.Asked, vm.Image.Sha256 ?? "", vm.Image.Source ?? "")
+                    disk, vm.DiskBytes ?? 0, Host.Files.UsedBytes(disk),
+                    ShownUrl.Of(vm.Image.Asked), vm.Image.Sha256 ?? "", ShownUrl.Of(vm.Image.Source) ?? "")
                 {
                     Name = VmDisk.Boot,
                 },

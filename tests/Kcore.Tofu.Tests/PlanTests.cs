@@ -31,6 +31,18 @@ public sealed class PlanTests
         [Created.Refreshed(Vm, Observe(Detail)).State, Observe(Detail)],
         state => Assert.Empty(Differences(state, Plan.Of(Vm, state, Config.Changed(changes)).State)));
 
+    [Fact]
+    public void A_URL_that_was_read_without_its_credentials_is_no_change()
+    {
+        Value state = Plan.Of(Vm, Created.State, With("https://far/a", "aa")).State;
+
+        Assert.Empty(Differences(state, Plan.Of(Vm, state, With("https://me:secret@far/a?sig=1", "aa")).State));
+        Assert.Equal("disks", Assert.Single(Plan.Of(Vm, state, With("https://far/a?version=2", "bb")).Replacing));
+
+        static Value With(string url, string sha256) =>
+            Config.Changed($"{{'disks': [{{'image': '{url}', 'sha256': '{sha256}'}}], 'isos': [{{'image': '{url}', 'sha256': 'cc'}}]}}");
+    }
+
     [Theory]
     [InlineData("{'cpu': 4}", "cpu", "")]
     [InlineData("{'name': 'shop'}", "name", "")]

@@ -209,7 +209,8 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
 
     /// <summary>A path reads a file of the host, and a URL reaches whatever the host reaches. Both contain a slash, and no name of an image does.</summary>
     private void Images(ImmutableArray<VmDiskRequest>? disks, ImmutableArray<VmDiskRequest>? before = null) => OnlyAdmins(
-        (disks ?? []).Any(d => d.Image?.Contains('/', StringComparison.Ordinal) == true && !(before ?? []).Any(b => b.Image == d.Image)),
+        (disks ?? []).Any(d => d.Image?.Contains('/', StringComparison.Ordinal) == true
+            && !(before ?? []).Any(b => ShownUrl.Names(d.Image, b.Image))),
         "use a path or a URL as image or ISO file");
 
     private void OptionalVm(string? text)

@@ -122,7 +122,7 @@ internal sealed record LoginExtension(string TokenHash, DateTimeOffset ExpiresAt
 /// <summary>Who has created a token. It is stored apart from the token, because older nodes refuse an account with more members.</summary>
 /// <param name="TokenHash">Tells the token from a later one with the same name, which an older node may create.</param>
 /// <param name="CreatedBy">See <see cref="AccountInfo.CreatedBy"/>.</param>
-/// <param name="User">See <see cref="AccountInfo.User"/>. A name, because a user who gets another role is deleted and created again.</param>
+/// <param name="User">See <see cref="AccountInfo.User"/>. A name, because a change of the role creates the user anew.</param>
 internal sealed record TokenOrigin(string TokenHash, string CreatedBy, string? User);
 
 /// <summary>Unknown members are refused, because they may be limits that a newer version has added.</summary>

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
@@ -86,7 +87,7 @@ internal sealed class AlertDelivery(LocalNode self, AlertStore store, Webhook we
 
     private static string TextOf(Alert alert, bool isHeartbeat, DeliveryFailure failure) => isHeartbeat
         ? $"the heartbeat of alert '{alert.Spec.Name}' fails: {failure.Reason}"
-        : $"alert '{alert.Spec.Name}' cannot be delivered to {AlertRequest.Redacted(alert.Spec.To)}: {failure.Reason}";
+        : $"alert '{alert.Spec.Name}' cannot be delivered to {ShownUrl.OfReceiver(alert.Spec.To)}: {failure.Reason}";
 
     private IEnumerable<Finding> FindingsOf(Alert alert)
     {

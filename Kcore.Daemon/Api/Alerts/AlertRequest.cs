@@ -38,10 +38,6 @@ internal static class AlertRequest
     /// <summary>Returns the addresses of a receiver of mail, or null for a webhook.</summary>
     public static string? RecipientsOf(string to) => to.StartsWith(Mailto, StringComparison.OrdinalIgnoreCase) ? to[Mailto.Length..] : null;
 
-    /// <summary>Returns a receiver without the parts that may be secret.</summary>
-    public static string Redacted(string to) =>
-        RecipientsOf(to) is null && Uri.TryCreate(to, UriKind.Absolute, out Uri? url) ? $"{url.Scheme}://{url.Authority}" : to;
-
     /// <param name="url">Null for mail, which has no format.</param>
     private static string? FormatOf(CreateAlertRequest request, Uri? url)
     {

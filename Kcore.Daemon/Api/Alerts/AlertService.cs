@@ -18,8 +18,8 @@ internal sealed class AlertService(
            let incidents = store.Current.Incidents[alert.Id]
            select new AlertSummary(
                alert.Spec.Name,
-               AlertRequest.Redacted(alert.Spec.To),
-               alert.Spec.Heartbeat is { } heartbeat ? AlertRequest.Redacted(heartbeat) : null,
+               ShownUrl.OfReceiver(alert.Spec.To),
+               alert.Spec.Heartbeat is { } heartbeat ? ShownUrl.OfReceiver(heartbeat) : null,
                store.SenderOf(alert)?.Name,
                incidents.Count(i => i is { Ended: null, Finding.Nature: null }),
                incidents.Sum(i => i.Waiting))
@@ -33,7 +33,7 @@ internal sealed class AlertService(
     public async Task<ChangeReceipt> CreateAsync(CreateAlertRequest request, CancellationToken token)
     {
         var alert = new Alert(AlertStore.NewId(), AlertRequest.Check(request), self.Name);
-        string name = alert.Spec.Name, to = AlertRequest.Redacted(alert.Spec.To);
+        string name = alert.Spec.Name, to = ShownUrl.OfReceiver(alert.Spec.To);
         Alert? present = Find(name);
         if (present is not null && request.Format is null)
         {
@@ -83,20 +83,21 @@ internal sealed class AlertService(
         if (alert.Spec.Heartbeat is { } url && await webhook.GetAsync(new Uri(url), token) is { } cause)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} cannot send the heartbeat to {AlertRequest.Redacted(url)}: {cause.ForAdmin}");
+                ErrorCode.FailedPrecondition,
+                $"node {self.Name} cannot send the heartbeat to {ShownUrl.OfReceiver(url)}: {cause.ForAdmin}");
         }
 
         if (await delivery.SendAsync(alert, AlertMessage.Test(alert.Id, alert.Spec.Name, self.Name, time.GetUtcNow()), token) is { } failure)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
-                $"node {self.Name} cannot send the test message to {AlertRequest.Redacted(alert.Spec.To)}: {failure.ForAdmin}",
+                $"node {self.Name} cannot send the test message to {ShownUrl.OfReceiver(alert.Spec.To)}: {failure.ForAdmin}",
                 failure.IsAboutContent ? [$"the format was {AlertFormat.Of(alert.Spec).Name}; --format selects another one", "nothing was changed"]
                     : ["nothing was changed"],
                 failure.Reason == Sendmail.Missing ? "apt-get install msmtp-mta" : null);
         }
 
-        string to = AlertRequest.Redacted(alert.Spec.To);
+        string to = ShownUrl.OfReceiver(alert.Spec.To);
         return AlertRequest.RecipientsOf(to) is null
             ? $"a test message was sent to {to} in the format {AlertFormat.Of(alert.Spec).Name}; check that it is shown"
             : $"a test message to {to} was handed to sendmail; check that it arrives";

@@ -60,9 +60,7 @@ internal sealed class ImageEndpoints(
 
         disks.CheckMounted(vms.Current.Current);
         var request = new ImageRequest(body.Image, body.Sha256, body.Format, call.Caller?.ForPaths) { IsRefresh = true };
-
-        // The query of a URL may be a secret, and every user sees the task.
-        string name = body.Image?.Split('?')[0].Split('/')[^1] ?? "";
+        string name = ShownUrl.Of(body.Image)?.Split('/')[^1] ?? "";
         return call.FollowAsync(tasks.Start(new TaskPlan("pull", name, $"download image {name}", async (task, token) =>
         {
             CachedImage image = await images.EnsureAsync(request, task.Report, token);

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
+using Kcore.Contracts;
 using Kcore.Daemon.Api.Accounts;
 
 namespace Kcore.Daemon.Api.Requests;
@@ -9,7 +9,7 @@ namespace Kcore.Daemon.Api.Requests;
 internal delegate JsonNode? AnswerFilter(Sight sight, JsonNode answer);
 
 /// <summary>The filters that routes can name.</summary>
-internal static partial class Shown
+internal static class Shown
 {
     /// <summary>For an answer that has no secrets and no guests of others. It need not be JSON.</summary>
     public static readonly AnswerFilter All = (_, answer) => answer;
@@ -17,15 +17,15 @@ internal static partial class Shown
     /// <summary>A list of VMs or NICs.</summary>
     public static AnswerFilter Guests => Edit((sight, all) => Keep(sight, all, "name"));
 
-    public static AnswerFilter Vm => (sight, vm) => sight.Account.Role == Role.Viewer ? CutUrls(WithoutSecrets(vm)) : vm;
+    public static AnswerFilter Vm => (sight, vm) => WithShownUrls(sight.Account.Role == Role.Viewer ? WithoutSecrets(vm) : vm);
 
-    public static AnswerFilter Images => (_, all) => CutUrls(all);
+    public static AnswerFilter Images => (_, all) => WithShownUrls(all);
 
     public static AnswerFilter Disks => Edit((sight, report) => Keep(sight, report["disks"], disk => (string?)(disk["vm"] ?? disk["formerVm"])));
 
     public static AnswerFilter Snapshots => Edit((sight, report) => Keep(sight, report["snapshots"], "vm"));
 
-    public static AnswerFilter Event => (sight, item) => sight.Account.Covers(VmOfEvent(item)) ? CutUrls(item) : null;
+    public static AnswerFilter Event => (sight, item) => sight.Account.Covers(VmOfEvent(item)) ? WithShownUrls(item) : null;
 
     public static AnswerFilter Events => Edit((sight, report) => Keep(sight, report["events"], VmOfEvent));
 
@@ -80,7 +80,7 @@ internal static partial class Shown
             edit(sight, answer);
         }
 
-        return CutUrls(answer);
+        return WithShownUrls(answer);
     };
 
     /// <param name="list">The member that has the items. Null if the answer is the list.</param>
@@ -164,16 +164,15 @@ internal static partial class Shown
         return vm;
     }
 
-    /// <summary>Removes the user and the query from URLs, because both can be credentials. Reasons and events quote the URLs of images.</summary>
-    private static JsonNode? CutUrls(JsonNode? node) => node switch
+    /// <summary>
+    /// The spec of a VM has whole URLs, and so have the texts of older nodes. Free texts of users stay, because clients send them back.
+    /// </summary>
+    private static JsonNode? WithShownUrls(JsonNode? node) => node switch
     {
-        JsonObject members => new JsonObject(
-            members.Select(m => KeyValuePair.Create(m.Key, m.Key == "description" ? m.Value?.DeepClone() : CutUrls(m.Value)))),
-        JsonArray items => new JsonArray(items.Select(CutUrls).ToArray()),
-        JsonValue value when value.TryGetValue(out string? text) => (JsonNode)Url().Replace(text, "https://${place}"),
+        JsonObject members => new JsonObject(members.Select(m => KeyValuePair.Create(
+            m.Key, m.Key is "description" or "labels" or "userData" or "sshKeys" ? m.Value?.DeepClone() : WithShownUrls(m.Value)))),
+        JsonArray items => new JsonArray(items.Select(WithShownUrls).ToArray()),
+        JsonValue value when value.TryGetValue(out string? text) => (JsonNode)ShownUrl.Of(text),
         _ => node?.DeepClone(),
     };
-
-    [GeneratedRegex(@"https://([^\s/?]*@)?(?<place>[^\s?]*)(\?\S*)?", RegexOptions.ExplicitCapture | RegexOptions.IgnoreCase, matchTimeoutMilliseconds: 1000)]
-    private static partial Regex Url();
 }

@@ -58,7 +58,8 @@ internal static class KctlCommand
         ImmutableArray<VmNicRequest> nics = request.Nics is { IsDefault: false } given ? given : [];
         bool isChosen = nics.Any(n => n.Ip is not null || n.MacAddress is not null);
         int spoofing = nics.Count(n => n.AllowSpoofing == true);
-        bool hasSecrets = (request.UserData ?? request.Password ?? request.PasswordHash) is not null;
+        bool hasSecrets = (request.UserData ?? request.Password ?? request.PasswordHash) is not null
+            || (request.Disks ?? []).Concat(request.Isos ?? []).Any(disk => ShownUrl.Of(disk.Image) != disk.Image);
         bool needsFile = hasSecrets || request.SshKeysRevision is not null || (spoofing > 0 && spoofing < nics.Length) || (isChosen && nics.Length > 1);
         return needsFile || (request.Disks ?? []).Length > 1 || (request.Disks is null && request.Isos is null && request.Os is null) ? null : Text(
         [

@@ -30,7 +30,10 @@ internal sealed partial class ImageStore
     }
 
     public ImageInfo Describe(CachedImage image) =>
-        new(image.Name, image.Sha256, "Ready", image.SizeBytes, image.Source, node, image.PulledAt) { Kind = KindOf(image.Path) };
+        new(image.Name, image.Sha256, "Ready", image.SizeBytes, ShownUrl.Of(image.Source), node, image.PulledAt)
+        {
+            Kind = KindOf(image.Path),
+        };
 
     private static string? KindOf(string disk)
     {

@@ -125,7 +125,8 @@ internal sealed partial class ImageStore(
         var named = rows.Select(r => r.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
         rows.AddRange(Aliases().Values.Where(a => !named.Contains(a.Name)).Select(a => new ImageInfo(a.Name, "", "Available", 0, a.Url.AbsoluteUri, node, null)));
         rows.AddRange(catalogue.Invalid.Select(f => new ImageInfo(f.Path, "", "Invalid", 0, f.Reason, node, null)));
-        return [.. rows.OrderBy(r => r.Name, StringComparer.OrdinalIgnoreCase).ThenBy(r => r.State, StringComparer.Ordinal)];
+        IEnumerable<ImageInfo> shown = rows.Select(r => r with { Source = ShownUrl.Of(r.Source) });
+        return [.. shown.OrderBy(r => r.Name, StringComparer.OrdinalIgnoreCase).ThenBy(r => r.State, StringComparer.Ordinal)];
     }
 
     /// <summary>Lets operators use an image.</summary>

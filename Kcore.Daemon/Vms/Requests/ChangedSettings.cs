@@ -29,7 +29,10 @@ internal static class ChangedSettings
             "restart" => Change("restart", v => VmRequest.NameOf(v.Restart)),
             "desiredState" => Change("desired state", v => v.IsWanted ? "running" : "stopped"),
             "machine" => Change("machine", v => v.Machine + (v.Identity is not null && before.Identity is null ? " with a UUID" : "")),
-            "isos" => Change("ISO files", v => string.Join(", ", v.Isos.Select(i => i.Asked)), isRenewed: !before.Isos.SequenceEqual(after.Isos)),
+            "isos" => Change(
+                "ISO files",
+                v => string.Join(", ", v.Isos.Select(i => ShownUrl.Of(i.Asked))),
+                isRenewed: !before.Isos.SequenceEqual(after.Isos)),
             "boot" => Change("boot", v => v.BootsFromIso ? "iso" : "disk"),
             "allowSpoofing" => Change("spoofing allowed on", v => string.Join(", ", v.Nics.Where(n => n.AllowSpoofing).Select(n => n.Key))),
             "vlans" => Change("VLANs", v => string.Join(", ", v.Nics.Where(n => !n.Vlans.IsEmpty).Select(n => $"{n.Vlans} on {n.Key}"))),

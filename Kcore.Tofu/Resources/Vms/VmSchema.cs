@@ -11,7 +11,8 @@ internal static class VmSchema
     private const int UsualAfterSeconds = 300;
 
     public static Block Disk { get; } = new(
-        DiskSpec.Attribute("image", "For the boot disk: a name, an https URL, or a path on the node. Another one replaces the VM."),
+        DiskSpec.Attribute("image", "For the boot disk: a name, an https URL, or a path on the node. Another one replaces the VM.")
+            .Spelled(WithoutCredentials),
         DiskSpec.Attribute("sha256", "The digest of the image. Required for a URL. Another one replaces the VM.").Chosen().IgnoringCase(),
         DiskSpec.Attribute("format", "The format of the image, if Kcore cannot detect it.").Kept().IgnoringCase(),
         DiskSpec.Attribute("name", "The name of a data disk. Required for one."),
@@ -32,7 +33,7 @@ internal static class VmSchema
     };
 
     public static Block Iso { get; } = new(
-        DiskSpec.Attribute("image", "A name, an https URL, or a path on the node.").Required(),
+        DiskSpec.Attribute("image", "A name, an https URL, or a path on the node.").Required().Spelled(WithoutCredentials),
         DiskSpec.Attribute("sha256", "The digest of the file. Required for a URL.").IgnoringCase())
     {
         Key = "image",
@@ -83,6 +84,9 @@ internal static class VmSchema
     private static JsonTypeInfo<VmDiskRequest> DiskSpec => ApiJson.Default.VmDiskRequest;
 
     private static JsonTypeInfo<VmNicRequest> NicSpec => ApiJson.Default.VmNicRequest;
+
+    /// <summary>Operators read a URL without its credentials, and signatures expire. The digest identifies the content.</summary>
+    private static string WithoutCredentials(string image) => ShownUrl.Of(image);
 
     private static bool Migrates(Value prior, Value planned) => Vm["target_node"].Changes(prior, planned);
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Formats.Tar;
 using System.Text;
 using System.Text.Json;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms.Images;
 using Kcore.Fuzz.Mutators;
@@ -12,12 +13,21 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Image lists of publishers and administrators, headers of images, archives, and the output of qemu-img.</summary>
 internal static class ImageTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks];
+    public static readonly Func<FuzzTarget>[] All = [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks, Urls];
 
     private const int InfoBytes = 4096;
 
     private static readonly string Sha256 = new('a', 64);
     private static readonly string Sha512 = new('b', 128);
+
+    private static FuzzTarget Urls() => new(
+        "shown-url",
+        new ByteMutator(isBigEndian: true),
+        [[.. "'https://me:pass word@[::1]:8443/a?sig=x', ssh://root@far: down?"u8]],
+        bytes => ShownUrl.Of($"{Encoding.UTF8.GetString(bytes)} https://me:{Sha256}@far/a?sig={Sha256}") is var shown
+            && !shown.Contains($"{Sha256}@far", StringComparison.Ordinal) && !shown.EndsWith(Sha256, StringComparison.Ordinal)
+                ? shown
+                : throw new FuzzFailureException("The text before a URL lets its credentials pass.", bytes));
 
     private static FuzzTarget Upload() => new(
         "image-upload",

@@ -14,5 +14,5 @@ export function UploadTile({ onDone }: { onDone: (image: { name: string; kind?: 
     importFrom(upload);
   }
 
-  return <FileTile title="Upload an ISO file" hint="Or drop it here. Disk images work too." onDone={finish} />;
+  return <FileTile title="Upload an ISO file" hint="Or drop it here. Disk images work too. Every operator can use it." onDone={finish} />;
 }

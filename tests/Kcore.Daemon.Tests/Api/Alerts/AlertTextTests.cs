@@ -17,7 +17,7 @@ public sealed class AlertTextTests
     [InlineData("a@example.org; b@example.org", "mailto:a@example.org,b@example.org")]
     [InlineData("MailTo:root", "mailto:root")]
     public void A_receiver_is_shown_without_secrets(string typed, string shown) =>
-        Assert.Equal(shown, AlertRequest.Redacted(AlertRequest.Check(new CreateAlertRequest("ops", typed)).To));
+        Assert.Equal(shown, ShownUrl.OfReceiver(AlertRequest.Check(new CreateAlertRequest("ops", typed)).To));
 
     [Theory]
     [InlineData("example.org/secret")]
