@@ -153,7 +153,8 @@ internal static partial class OwnFiles
         @"^((disk0\.raw|uefi-vars\.fd)\.part(\.new)?|(disk0\.json|uefi-vars\.fd)\.new|(seed\.iso|start\.json)(\.new)?|console\.log(\.1)?"
             + @"|hypervisor\.log|stopped-by-host|powered-off|moving-(disk|memory|[0-9]{1,2})|mirror(-[0-9]{1,2})?|reading(-file|-[0-9]{1,2})?|copying"
             + @"|kcore-guard\.[0-9A-Za-z_-]{1,63}|overwritten\.tmp|tpm\.state(\.new)?|disks\.json(\.new)?|[0-9a-f]{64}\.iso(\.part)?"
-            + @"|(disk0|disks|start)\.json\.(spare(\.new)?|swap)|starts\.wait|[0-9A-Za-z_-]{1,63}\.(devices|start-due))\z",
+            + @"|(disk0|disks|start)\.json\.(spare(\.new)?|swap)|seed\.iso\.spare(\.new)?"
+        + @"|starts\.wait|[0-9A-Za-z_-]{1,63}\.(devices|start-due))\z",
         RegexOptions.ExplicitCapture,
         matchTimeoutMilliseconds: 1000)]
     private static partial Regex ReplaceableNames();

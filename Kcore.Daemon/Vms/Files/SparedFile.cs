@@ -26,7 +26,10 @@ internal static class SparedFile
     {
         try
         {
-            Host.Files.WriteDurably(path, content);
+            if (!TryCreate(path, content))
+            {
+                Host.Files.WriteDurably(path, content);
+            }
         }
         catch (IOException e) when (DiskSpace.IsFull(e) && Host.Files.Exists(path) && Host.Files.Exists(path + Extension))
         {
@@ -52,6 +55,40 @@ internal static class SparedFile
         {
             // The next write tries again.
         }
+    }
+
+    /// <summary>Holds the space for a file of any format that does not exist yet. Idempotent.</summary>
+    public static void ReserveNew(string path, int bytes, UnixFileMode mode)
+    {
+        try
+        {
+            if (!Host.Files.Exists(path) && !Host.Files.Exists(path + Extension))
+            {
+                Host.Files.WriteDurably(path + Extension, Padded([], bytes), mode);
+            }
+        }
+        catch (IOException e) when (DiskSpace.IsFull(e))
+        {
+            // The next call tries again.
+        }
+    }
+
+    /// <summary>Creates a file in the space of <see cref="ReserveNew"/>.</summary>
+    /// <returns>False if the file exists, or has no spare.</returns>
+    public static bool TryCreate(string path, byte[] content)
+    {
+        using HostFile? spare = Host.Files.Exists(path) ? null : Host.Files.TryOpen(path + Extension, OpenMode.Write);
+        if (spare is null)
+        {
+            return false;
+        }
+
+        spare.Write(content);
+        spare.SetLength(content.Length);
+        spare.Sync();
+        Host.Files.Move(path + Extension, path);
+        Host.Files.FlushDirectory(Path.GetDirectoryName(path)!);
+        return true;
     }
 
     private static void Swap(string path, byte[] content)

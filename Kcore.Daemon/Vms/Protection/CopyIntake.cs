@@ -7,6 +7,8 @@ using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Seed;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
@@ -138,6 +140,10 @@ internal sealed class CopyIntake(
         });
         Array.ForEach([.. changing.Where(d => !d.IsBoot)], d => _store.Create(copy.Name, d.Spec));
         MakeBootFile(copy, files, hasBoot);
+
+        // The file system may be full by the time of a failover.
+        SeedImage.Reserve(files.Seed);
+        VmStart.Reserve(files.Start);
         FirmwareContent.Unpack(announcement.UefiVariables, files.FirmwareVariables);
         return (isUnchanged ? copy with { Protection = present!.Protection } : copy, bases);
     }

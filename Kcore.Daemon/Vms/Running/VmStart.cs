@@ -5,6 +5,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
+using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
 
 namespace Kcore.Daemon.Vms.Running;
@@ -23,6 +24,10 @@ internal sealed record VmStart(
 
     /// <summary>The sizes of the disks by their paths. Null in the files of older versions.</summary>
     public SortedDictionary<string, long>? DiskBytes { get; init; }
+
+    /// <summary>Holds the space for the first such file of a VM on this node.</summary>
+    public static void Reserve(string path) => SparedFile.ReserveNew(
+        path, 32 << 10, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
 
     public byte[] Write() => JsonSerializer.SerializeToUtf8Bytes(this, VmStartContext.Default.VmStart);
 

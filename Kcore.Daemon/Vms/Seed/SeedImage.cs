@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Kcore.Daemon.Platform;
+using Kcore.Daemon.Vms.Files;
 
 namespace Kcore.Daemon.Vms.Seed;
 
@@ -38,11 +39,18 @@ internal static class SeedImage
     public static void Write(string path, SeedText seed)
     {
         byte[] content = Encode(seed);
-        if (!Host.Files.Exists(path) || !Host.Files.ReadAllBytes(path).AsSpan().SequenceEqual(content))
+        bool isWritten = Host.Files.Exists(path)
+            ? Host.Files.ReadAllBytes(path).AsSpan().SequenceEqual(content)
+            : SparedFile.TryCreate(path, content);
+        if (!isWritten)
         {
             Host.Files.WriteDurably(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite);
         }
     }
+
+    /// <summary>Holds the space for the first seed of a VM on this node.</summary>
+    public static void Reserve(string path) =>
+        SparedFile.ReserveNew(path, MinSectors * Sector, UnixFileMode.UserRead | UnixFileMode.UserWrite);
 
     /// <summary>Encodes a seed. Equal seeds result in equal bytes.</summary>
     public static byte[] Encode(SeedText seed)

@@ -4,6 +4,8 @@ using Kcore.Daemon.Vms.Copies;
 using Kcore.Daemon.Vms.Disks;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Running;
+using Kcore.Daemon.Vms.Seed;
 using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
@@ -23,6 +25,23 @@ public sealed class FullFileSystemTests : IAsyncLifetime
     {
         await (_isMounted ? Command.OutputAsync("umount", "--lazy", _directory) : Task.CompletedTask);
         Directory.Delete(_directory, recursive: true);
+    }
+
+    [SkippableFact]
+    public void The_files_for_the_first_start_after_a_failover_need_no_further_space()
+    {
+        Skip.IfNot(_isMounted, "mounting a small file system needs root");
+        var files = new VmFiles(_directory, _directory);
+        var seed = SeedText.For("db", "test", [], [], null);
+        SeedImage.Reserve(files.Seed);
+        VmStart.Reserve(files.Start);
+
+        Fill();
+        SeedImage.Write(files.Seed, seed);
+        SparedFile.Write(files.Start, "{}"u8.ToArray());
+
+        Assert.Equal(SeedImage.Encode(seed), File.ReadAllBytes(files.Seed));
+        Assert.Equal("{}", File.ReadAllText(files.Start));
     }
 
     [SkippableFact]
