@@ -84,10 +84,16 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
         return receipt;
     }
 
-    /// <summary>With the disks of another VM, this one becomes its clone.</summary>
+    /// <summary>With the disks of another VM, this one becomes its clone. Either may have been renamed since the backup.</summary>
     /// <returns>False if the VM must stay off.</returns>
-    private bool TrySeparate(StoredVm stored, string vm) =>
-        stored.Request.Name.Equals(vm, StringComparison.OrdinalIgnoreCase) || CloneLinks.TryDisconnect(context, stored.Request, vm);
+    private bool TrySeparate(StoredVm stored, string vm)
+    {
+        string original = context.Client.ListVms().Value
+            .Where(present => stored.Identity.IsSameAs(new VmIdentity(present.Name, present.InstanceId)))
+            .MaxBy(present => present.Name == vm)?.Name ?? stored.Request.Name;
+        return original.Equals(vm, StringComparison.OrdinalIgnoreCase)
+            || CloneLinks.TryDisconnect(context, stored.Request with { Name = original }, vm);
+    }
 
     private Reply<VmReceipt> RollBack(StoredVm stored, string vm, string snapshot)
     {

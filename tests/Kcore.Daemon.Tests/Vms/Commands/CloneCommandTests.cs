@@ -33,6 +33,28 @@ public sealed class CloneCommandTests
         Assert.Null((await bench.DescribeAsync("db")).Nics[0].Link);
     }
 
+    [SkippableFact]
+    public async Task A_renamed_VM_is_no_clone_of_itself_but_the_heir_of_its_name_is_one_while_it_exists()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        await CreateAsync(bench, "--ip 10.213.79.30 --stopped");
+        string from = await BackUpAsync(bench, "db");
+        await bench.RunAsync("rename vm db shop");
+
+        await bench.RunAsync($"restore vm db {from} --as shop --replace");
+        Assert.Null((await bench.DescribeAsync("shop")).Nics[0].Link);
+
+        await bench.RunAsync($"create vm db --network lan --image {bench.Image} --firmware bios --memory 160M --disk 16M --stopped");
+        KctlResult result = await bench.RunAsync($"restore vm db {from} --replace --other-machine");
+        Assert.Contains("a static address of VM 'shop'", result.Stderr, StringComparison.Ordinal);
+        Assert.Equal("down", (await bench.DescribeAsync("db")).Nics[0].Link);
+
+        await bench.RunAsync("set vm db --link up");
+        await bench.RunAsync("delete vm shop --force");
+        await bench.RunAsync($"restore vm db {from} --replace --other-machine");
+        Assert.Null((await bench.DescribeAsync("db")).Nics[0].Link);
+    }
+
     [SkippableTheory]
     [InlineData(true)]
     [InlineData(false)]
