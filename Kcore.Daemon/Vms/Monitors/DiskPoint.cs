@@ -62,9 +62,7 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
             await guest.ExecuteAsync("blockdev-add", new JsonObject { ["driver"] = "snapshot-access", ["node-name"] = access, ["file"] = disk.Own(Filter) }, token);
             if (!isExact)
             {
-                // With the alignment, no request touches two blocks.
-                await guest.ExecuteAsync(
-                    "blockdev-add", new JsonObject { ["driver"] = "blkdebug", ["node-name"] = point, ["image"] = access, ["max-transfer"] = BlockBytes, ["align"] = BlockBytes }, token);
+                await guest.ExecuteAsync("blockdev-add", Aligned(point, access, nodes.First(n => n.Name == disk.Node).Bytes), token);
             }
 
             await _exports.AddAsync(point, isExact ? access : point, disk.Export, isFrozen ? DiskConsistency.FileSystem : DiskConsistency.Crash, changes, token, disk.Node);
@@ -132,6 +130,17 @@ internal sealed class DiskPoint(QmpMonitor guest, VmFiles files, GuestAgent agen
             "blockdev-add",
             new JsonObject { ["driver"] = "copy-before-write", ["node-name"] = disk.Own(Filter), ["file"] = isExact ? file : solid, ["target"] = before, ["on-cbw-error"] = "break-snapshot" },
             token);
+    }
+
+    /// <summary>Returns a node below which no request touches two blocks.</summary>
+    private static JsonObject Aligned(string name, string child, long bytes)
+    {
+        JsonObject filter = new() { ["driver"] = "blkdebug", ["image"] = child, ["max-transfer"] = BlockBytes, ["align"] = BlockBytes };
+
+        // An export announces the alignment of its top node, and qemu-img refuses a size that is no multiple of it.
+        JsonObject top = bytes % BlockBytes == 0 ? filter : new JsonObject { ["driver"] = "raw", ["file"] = filter };
+        top["node-name"] = name;
+        return top;
     }
 
     /// <summary>Lets a node refuse a kind of request with ENOTSUP.</summary>

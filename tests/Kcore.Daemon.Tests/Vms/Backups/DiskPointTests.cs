@@ -23,9 +23,10 @@ public sealed class DiskPointTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [SkippableTheory]
-    [InlineData(1)]
-    [InlineData(2)]
-    public async Task Each_backup_of_changes_equals_the_disk_also_after_interrupted_ones_and_with_two_series(int seed)
+    [InlineData(1, 0)]
+    [InlineData(2, 0)]
+    [InlineData(2, 4608)]
+    public async Task Each_backup_of_changes_equals_the_disk_also_after_interrupted_ones_and_with_two_series(int seed, int tail)
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-nbd"), "needs qemu-nbd (./dev setup installs it)");
         var files = new VmFiles(_directory, _directory);
@@ -34,7 +35,7 @@ public sealed class DiskPointTests : IDisposable
             File.Move(launch.Disk, files.Disk);
             using (FileStream small = File.OpenWrite(files.Disk))
             {
-                small.SetLength(DiskBytes);
+                small.SetLength(DiskBytes + tail);
             }
 
             return launch with { Disk = files.Disk };

@@ -58,18 +58,24 @@ public sealed class DiskCommandTests
         const int Odd = (8 << 20) + 512;
         await using VmBench bench = await VmBench.StartAsync();
         await bench.CreateAsync("db");
-        await using (FileStream file = File.Create(Path.Combine(bench.Directories.Kept, "odd.raw")))
-        {
-            file.SetLength(Odd);
-        }
+        byte[] content = new byte[Odd];
+        new Random(1).NextBytes(content.AsSpan(^100_000));
+        await File.WriteAllBytesAsync(Path.Combine(bench.Directories.Kept, "odd.raw"), content);
 
         await bench.RunAsync("attach disk db --from odd --name data");
         Assert.Equal("Attached", (await bench.DisksAsync("db"))[0].State);
         await bench.RunAsync("restart vm db --force");
         Assert.Equal((Odd, 16 << 20), await SizesAsync(bench));
 
+        await bench.RunAsync("snapshot vm db --name odd");
         await bench.RunAsync("set disk db data --size 8193K");
         Assert.Equal((8196 << 10, 16 << 20), await SizesAsync(bench));
+        await bench.RunAsync("snapshot vm db --name rounded");
+
+        await bench.RunAsync("stop vm db --force");
+        await bench.RunAsync("rollback vm db/odd");
+        await bench.RunAsync("start vm db");
+        Assert.Equal(content, await File.ReadAllBytesAsync((await bench.DisksAsync("db"))[0].Path));
     }
 
     [SkippableFact]
