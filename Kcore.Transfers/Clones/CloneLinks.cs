@@ -13,8 +13,9 @@ internal static class CloneLinks
     {
         // Installers and imports have no cloud-init, and cloud-init sets neither the further addresses of a router nor those in VLANs.
         // With --ip, the user may have repeated the address in the guest. An --ip for the clone shows that the user relies on cloud-init.
+        // A disconnected original may itself be a clone or an import that nobody has checked yet.
         bool MayBeStatic(VmNicRequest old) => original is not { Os: null, Hardware: null }
-            || old is { AllowSpoofing: true } or { Vlans: not (null or "none") }
+            || old is { AllowSpoofing: true } or { Vlans: not (null or "none") } or { Link: "down" }
             || (isLan && old.Ip is not null && nic.Ip is null);
         return (isLan || nic.AllowSpoofing == true) && (original.Nics ?? []).Any(old => old.Network == nic.Network && MayBeStatic(old));
     }

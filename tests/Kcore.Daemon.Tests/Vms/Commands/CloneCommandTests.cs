@@ -37,7 +37,7 @@ public sealed class CloneCommandTests
     public async Task A_renamed_VM_is_no_clone_of_itself_but_the_heir_of_its_name_is_one_while_it_exists()
     {
         await using VmBench bench = await VmBench.StartAsync();
-        await CreateAsync(bench, "--ip 10.213.79.30 --stopped");
+        await CreateAsync(bench, "--allow-spoofing --stopped");
         string from = await BackUpAsync(bench, "db");
         await bench.RunAsync("rename vm db shop");
 
@@ -48,6 +48,9 @@ public sealed class CloneCommandTests
         KctlResult result = await bench.RunAsync($"restore vm db {from} --replace --other-machine");
         Assert.Contains("a static address of VM 'shop'", result.Stderr, StringComparison.Ordinal);
         Assert.Equal("down", (await bench.DescribeAsync("db")).Nics[0].Link);
+
+        await bench.RunAsync("clone vm db again --network lan --stopped");
+        Assert.Equal("down", (await bench.DescribeAsync("again")).Nics[0].Link);
 
         await bench.RunAsync("set vm db --link up");
         await bench.RunAsync("delete vm shop --force");
