@@ -62,7 +62,9 @@ public sealed partial class KcoreClient
     public Reply<ImageInfo> PullImage(PullImageRequest request, Action<VmProgress>? onProgress = null) =>
         Follow(Routes.Images, Body(request, Json.PullImageRequest), onProgress).Member("image", Json.ImageInfo);
 
-    public Reply<ChangeReceipt> DeleteImage(string image, string? targetNode = null) => Delete(Paths.Image(image).With("targetNode", targetNode));
+    /// <summary>A URL that is given instead of the name loses its credentials, because the daemon logs the path of a request.</summary>
+    public Reply<ChangeReceipt> DeleteImage(string image, string? targetNode = null) =>
+        Delete(Paths.Image(ShownUrl.Of(image)).With("targetNode", targetNode));
 
     public Reply<ImmutableArray<BackupSummary>> ListSchedules() => List(Routes.Backups, Json.ImmutableArrayBackupSummary);
 

@@ -38,7 +38,8 @@ internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> c
         {
             State = IsCancelled ? "cancelled" : "failed",
             EndedAt = end.EndedAt,
-            Problem = (end.Failure as RefusedException)?.Problem ?? new Problem(ErrorCode.Internal, end.Failure.Message, [], "journalctl -u kcored"),
+            Problem = (end.Failure as RefusedException)?.Problem
+                ?? new Problem(ErrorCode.Internal, end.Failure.Message, [], "journalctl -u kcored").Shown(),
         },
     };
 

@@ -84,7 +84,10 @@ internal abstract record ImageSource
         {
             return Uri.TryCreate(image, UriKind.Absolute, out Uri? url) && url.Scheme == Uri.UriSchemeHttps && url.Host.Length > 0
                 ? new Download(url, query.Sha256 ?? throw WithoutDigest(image))
-                : throw new RefusedException(ErrorCode.InvalidArgument, $"image '{image}' is not an address that begins with https://");
+                : throw new RefusedException(
+                    ErrorCode.InvalidArgument,
+                    $"image '{image}' is not an address that begins with https://",
+                    ShownUrl.Of(image) == image ? [] : ["its credentials are not shown here; in them, write @ as %40 and # as %23"]);
         }
 
         string[] similar =

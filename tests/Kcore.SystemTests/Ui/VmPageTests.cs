@@ -84,6 +84,24 @@ public sealed class VmPageTests : PageTest
     }
 
     [SkippableFact]
+    public async Task The_URL_of_an_ISO_file_is_shown_without_its_credentials_and_keeps_them()
+    {
+        string iso = $$"""{"image":"https://me:secret@far.example/a.iso?sig=secret","sha256":"{{new string('a', 64)}}"}""";
+        await OpenAsync("vms/windows/hardware", cluster =>
+        {
+            MadeUpData.Office(cluster);
+            cluster.Edit($"{Routes.Vms}/windows", vm => vm["spec"]!["isos"]![0] = JsonNode.Parse(iso));
+        });
+        await Page.SeesAsync("https://far.example/a.iso", "#hardware");
+        await Page.MissesAsync("secret", "#hardware");
+
+        await Page.PressAsync("Change the ISO files");
+        await Page.FillAsync(("second", "virtio.iso"));
+        await Page.FinishAsync("Change");
+        await Cluster.ChangedAsync("PATCH /v1/vms/windows", $$"""{"isos":[{{iso}},{"image":"virtio.iso"}]}""");
+    }
+
+    [SkippableFact]
     public async Task Each_loss_is_named_before_it_happens_and_all_failures_afterwards()
     {
         await OpenAsync("vms/web-01/snapshots", cluster =>

@@ -13,7 +13,7 @@ import { Card, Columns, Fact, Facts, Time } from "../../kit/Layout";
 import { notify } from "../../kit/notices";
 import { DataDisks } from "../storage/DataDisks";
 import { VmDevices } from "./Devices";
-import { ImageField, imageIn } from "./ImageField";
+import { ImageField, imageIn, shownImage } from "./ImageField";
 import { keysIn } from "./newVm";
 import { capacityOf, isOn, labelsOf, parseLabels } from "./vm";
 import { Labels } from "./Vms";
@@ -57,11 +57,14 @@ function ChangeHardware({ vm, detail }: Props) {
 function ChangeIsos({ vm, detail: { spec } }: Props) {
   const { isos = [], boot = "disk", os } = spec ?? {}, [one, two] = isos;
   const { values, field } = useForm({
-    first: one?.image ?? "", firstSum: one?.sha256 ?? "", second: two?.image ?? "", secondSum: two?.sha256 ?? "", bootsIso: boot === "iso",
+    first: shownImage(one?.image), firstSum: one?.sha256 ?? "", second: shownImage(two?.image), secondSum: two?.sha256 ?? "",
+    bootsIso: boot === "iso",
   });
 
   async function save(report: Report) {
-    const wanted = [imageIn(values.first, values.firstSum), imageIn(values.second, values.secondSum)].filter(iso => iso.image);
+    // A file that stays keeps the credentials that its field does not show.
+    const wanted = [imageIn(values.first, values.firstSum), imageIn(values.second, values.secondSum)].filter(iso => iso.image)
+      .map(iso => ({ ...iso, ...isos.find(old => shownImage(old.image) === iso.image && old.sha256 === iso.sha256) }));
     const isSame = wanted.map(iso => iso.image).join("\n") === isos.map(iso => iso.image).join("\n"), order = values.bootsIso ? "iso" : "disk";
 
     // A download can take long. As a task of its own, it shows its progress.
@@ -132,7 +135,7 @@ export function Hardware({ vm, detail }: Props) {
             <Fact name="Memory"><Later now={size(now.memoryBytes)} later={size(vm.memoryBytes)} /></Fact>
             <Fact name="Boot disk">{boot && `${sizeOf(boot.usedBytes, boot.sizeBytes)} used${boot.image ? `, from ${boot.image}` : ""}`}</Fact>
             <Fact name="CD drives" action={<>{isos.length > 0 && eject}{edit("the ISO files", () => changeIsos(vm))}</>}>
-              {isos.map(iso => iso.image).join(", ") || "Empty"}
+              {isos.map(iso => shownImage(iso.image)).join(", ") || "Empty"}
             </Fact>
             <Fact name="Firmware">{firmware}</Fact>
             <Fact name="Hypervisor">{detail.hypervisor}</Fact>

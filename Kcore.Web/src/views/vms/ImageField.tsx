@@ -3,6 +3,9 @@ import { TextField, type Bound } from "../../kit/Form";
 
 const isUrl = (image: string) => /^https?:/.test(image.trim());
 
+/** The spec that an admin reads has whole URLs. This removes their user, password and query. */
+export const shownImage = (image = "") => image.replace(/^(https:\/\/)(?:[^/?]*@)?([^?]*).*/i, "$1$2");
+
 /** An image from the internet needs its checksum. */
 export const imageIn = (image: string, checksum: string) => ({ image, sha256: isUrl(image) ? checksum : undefined });
 

@@ -94,6 +94,9 @@ public sealed class ShownUrlTests
             $"{VmBench.CreateWords("shop-2", Url)} --disk 16M --stopped --image-sha256 {sha256} --user-data {bench.PathOf("user-data")}");
         bench.Services.GetRequiredService<EventLog>().Add("ImagePulled", Url, details: [("source", Url)]);
         texts.Add((await root.SendAsync($"POST /v1/images {{'image':'{Url}'}}")).Text);
+        texts.Add((await root.SendAsync($"POST /v1/images {{'image':'https://me:{Secret}#@127.0.0.1:1/a.raw'}}")).Text);
+        Assert.Contains("%23", texts[^1], StringComparison.Ordinal);
+        texts.Add((await bench.TryAsync($"delete image {Url}")).Stderr);
         texts.Add((await shop.SendAsync("GET /v1/vms/shop-2")).Text);
         texts.Add((await bench.RunAsync("describe vm shop-2")).Stdout);
         foreach (string path in (string[])["images", "vms/shop-1", "events", "tasks"])
