@@ -285,7 +285,8 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
 
         if (chain.Hook == "forward" && bridge is not null && Array.Exists(names, n => n.StartsWith("DOCKER", StringComparison.Ordinal)))
         {
-            string devices = needed.IsOnLan ? $"-i {bridge} -o {bridge}" : packet.In == bridge ? $"-i {bridge}" : $"-o {bridge}";
+            string own = needed.Via ?? bridge;
+            string devices = needed.IsOnLan ? $"-i {own} -o {own}" : packet.In == own ? $"-i {own}" : $"-o {own}";
             FirewallPermit permit = DockerRules.Accept(packet.V6, devices);
             return ("Docker", permit.ToString(), Next: permit.ToString(), permit);
         }

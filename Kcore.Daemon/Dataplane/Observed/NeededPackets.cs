@@ -18,6 +18,9 @@ internal sealed record NeededPacket(string Traffic, string[] Hooks, ProbePacket 
     /// <summary>The bridge whose guests are affected if the packet is dropped. Null if all are affected.</summary>
     public string? Bridge { get; init; }
 
+    /// <summary>The device that leads to the guest of a published port: its bridge, or the tunnel to its host.</summary>
+    public string? Via { get; init; }
+
     /// <summary>The bridge also carries the packets of a LAN, so a rule may allow only those that stay on it.</summary>
     public bool IsOnLan { get; init; }
 
@@ -158,7 +161,13 @@ internal static class NeededPackets
                     {
                         Bridge = bridge,
                         Group = "published",
+                        Via = to,
                     };
+                    if (to != bridge)
+                    {
+                        ProbePacket answer = new(to, device, null, null, "established") { V6 = call.V6, From = call.To };
+                        yield return new($"answers of remote guests of {bridge}", ["forward"], answer) { Bridge = bridge, Via = to };
+                    }
                 }
             }
         }

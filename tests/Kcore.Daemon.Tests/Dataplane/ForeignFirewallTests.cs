@@ -6,6 +6,7 @@ using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Dataplane.Observed;
+using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Daemon.Programs;
 using Kcore.Netlink.Namespaces;
 
@@ -117,6 +118,23 @@ public sealed class ForeignFirewallTests
         Assert.Contains(blocks, b => b.Bridge == "kbr-office");
         Assert.Equal(expected, string.Join(", ", blocks.Select(b => b.Next ?? "")
             .Where(next => next.Contains("kb", StringComparison.Ordinal) && !next.Contains("kbr-prod", StringComparison.Ordinal))));
+    }
+
+    [SkippableFact]
+    public async Task Beside_Docker_a_port_of_a_guest_on_another_host_needs_the_tunnel_in_both_directions()
+    {
+        const string Rules = """
+            table ip filter {
+              chain DOCKER-USER { iifname "kbr-prod" accept; oifname "kbr-prod" accept; }
+              chain FORWARD { type filter hook forward priority 0; policy drop; jump DOCKER-USER; }
+            }
+            """;
+        OverlayIntent prod = Intents.Prod with { Published = [Intents.Lan.Nat!.Ports[0] with { Target = Intents.Guest(2) }] };
+        DesiredState desired = DesiredStateBuilder.From(Intents.With(prod) with { Transit = Intents.Transit(1, 2, 3) });
+
+        Assert.Equal(
+            $"iptables -I DOCKER-USER -o {TransitIntent.Device} -j ACCEPT, iptables -I DOCKER-USER -i {TransitIntent.Device} -j ACCEPT",
+            string.Join(", ", (await BlocksAsync(Rules, of: desired)).Select(b => b.Next)));
     }
 
     [SkippableFact]
