@@ -191,8 +191,7 @@ internal sealed class DataplanePass(KernelReader reader, StepExecutor executor, 
                 _reached = plan is { IsEmpty: true, HeldBack.IsEmpty: true, Refusals.IsEmpty: true } && nftError is null ? desired : null;
                 return new(plan, [.. failures], nftError, nextAllowed, Filter(desired, observed, plan), nftError is null ? _nft : null)
                 {
-                    Firewall = ForeignFirewall.Review(
-                        _foreign, nftError is null ? _nft : null, observed.BridgedFramesPassFirewall, desired),
+                    Firewall = ForeignFirewall.Review(_foreign, tables, observed.BridgedFramesPassFirewall, desired),
                     ForeignError = _foreignError,
                     Outages = UplinkCarrier.Outages(desired, observed),
                     GuestPorts = observed.GuestPorts,

@@ -17,6 +17,12 @@ internal sealed class Counterparts(string card, string bridge, IReadOnlyList<Fir
             .DistinctBy(d => d.Rule.Text, StringComparer.Ordinal)
             .Select(d => $"'{d.Rule.Text}' in {c.Chain.Table} {c.Chain.Name} {d.Fault}"));
 
+    /// <summary>Whether the bridge may refuse packets that the NIC admits, once no rule accepts all packets from the bridge.</summary>
+    public bool NeedsOpenBridge(string listing) => RulesetText.Chains(listing)
+        .Select(c => Array.FindAll(c.Rules, rule => !rule.AcceptsAll || rule.AppliesTo(card, "")))
+        .SelectMany(chain => Compare(Seen(chain, card, ""), Seen(chain, bridge, "")))
+        .Any(d => d.Rule.AppliesTo(card, "") ? !d.Rule.Denies : d.Rule.Denies);
+
     private IEnumerable<(DeviceRule Rule, string Fault)> Differences(DeviceRule[] chain)
     {
         // The other device of a packet is one that the chain names, or any other, for which the empty name stands.
@@ -24,16 +30,16 @@ internal sealed class Counterparts(string card, string bridge, IReadOnlyList<Fir
             [.. chain.SelectMany(r => r.Devices).SelectMany(m => m.Names).Append("").Except([card, bridge], StringComparer.Ordinal)];
         return
         [
-            .. others.SelectMany(other => Compare(Seen(card, other), Seen(bridge, other))),
-            .. others.SelectMany(other => Compare(Seen(other, card), Seen(other, bridge))),
+            .. others.SelectMany(other => Compare(Seen(chain, card, other), Seen(chain, bridge, other))),
+            .. others.SelectMany(other => Compare(Seen(chain, other, card), Seen(chain, other, bridge))),
 
             // The frames of guests go from the bridge to the bridge, so further rules for them are welcome.
-            .. OnlyIn(Seen(card, card), Seen(bridge, bridge), bridge),
+            .. OnlyIn(Seen(chain, card, card), Seen(chain, bridge, bridge), bridge),
         ];
-
-        DeviceRule[] Seen(string input, string output) =>
-            [.. chain.Where(rule => rule.AppliesTo(input, output)).DistinctBy(rule => rule.Rest, StringComparer.Ordinal)];
     }
+
+    private static DeviceRule[] Seen(DeviceRule[] chain, string input, string output) =>
+        [.. chain.Where(rule => rule.AppliesTo(input, output)).DistinctBy(rule => rule.Rest, StringComparer.Ordinal)];
 
     private IEnumerable<(DeviceRule Rule, string Fault)> Compare(DeviceRule[] ofCard, DeviceRule[] ofBridge)
     {
@@ -47,7 +53,7 @@ internal sealed class Counterparts(string card, string bridge, IReadOnlyList<Fir
         ];
     }
 
-    private bool IsDeliberate(DeviceRule rule) => isMoved && rule is not { Devices: [{ IsInput: true }], Rest: "accept" }
+    private bool IsDeliberate(DeviceRule rule) => isMoved && !rule.AcceptsAll
         && rule.Devices.Any(match => !match.IsNegated && match.Names.Contains(bridge, StringComparer.Ordinal));
 
     private static IEnumerable<(DeviceRule Rule, string Fault)> OnlyIn(DeviceRule[] rules, DeviceRule[] others, string device) =>

@@ -16,6 +16,11 @@ internal sealed record DeviceMatch(bool IsInput, bool IsNegated, ImmutableArray<
 /// <param name="Verdict">The end of <paramref name="Rest"/>, from its verdict on. Empty if it has none.</param>
 internal sealed record DeviceRule(string Text, ImmutableArray<DeviceMatch> Devices, string Rest, string Verdict)
 {
+    /// <summary>True if the rule accepts each packet that arrives on its devices.</summary>
+    public bool AcceptsAll => this is { Devices: [{ IsInput: true }], Rest: "accept" };
+
+    public bool Denies => Verdict.Split(' ') is ["drop" or "reject", ..];
+
     public bool AppliesTo(string input, string output) => Devices.All(match => match.Admits(match.IsInput ? input : output));
 
     /// <summary>Returns one rule for each element, if the rule has a map or a set that combines devices with other values.</summary>

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Apply;
+using Kcore.Daemon.Dataplane.HostBridges;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
@@ -16,7 +17,8 @@ namespace Kcore.Daemon.Dataplane.Firewalls;
 /// Adds the rules that Kcore needs to the firewalls of other programs, if the administrator allows it, and removes them when they are no longer needed.
 /// </summary>
 internal sealed partial class FirewallLoop(
-    NodeOptions options, LocalNode self, JsonRecordFile<AddedPermit[]> file, Published<ReconcileStatus> status, UnitCommands commands, EventLog events, TimeProvider time, ILogger logger)
+    NodeOptions options, LocalNode self, JsonRecordFile<AddedPermit[]> file, Published<ReconcileStatus> status, BridgeFirewall bridges,
+    UnitCommands commands, EventLog events, TimeProvider time, ILogger logger)
     : HostUpkeep("the rules for Kcore in firewalls of other programs", time, logger)
 {
     private static readonly TimeSpan FirstRetry = TimeSpan.FromSeconds(2), LongestRetry = TimeSpan.FromMinutes(5);
@@ -54,10 +56,13 @@ internal sealed partial class FirewallLoop(
             await AddAsync(rule, token);
         }
 
-        // A rule goes after its successors have come, so that guests lose no packet.
+        // Removals come last, so that guests lose no packet when a wildcard is replaced.
         foreach (AddedPermit rule in unneeded)
         {
-            await RemoveAsync(rule, token);
+            if (!await bridges.DependsOnAsync(rule.Permit, token))
+            {
+                await RemoveAsync(rule, token);
+            }
         }
 
         if (!missing.IsEmpty)

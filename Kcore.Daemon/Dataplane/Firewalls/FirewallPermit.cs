@@ -23,6 +23,14 @@ internal sealed record FirewallPermit(string Program, string Add, string Remove)
         _ => false,
     };
 
+    /// <summary>Whether the rule opens all ports of the host on a device.</summary>
+    public bool Opens(string device) => Program switch
+    {
+        "nft" => Remove.EndsWith($" iifname {device}", StringComparison.Ordinal),
+        "ufw" => Remove == $"delete allow in on {device}",
+        _ => Remove == $"--zone=trusted --remove-interface={device}",
+    };
+
     public override string ToString() => $"{Program} {Add}";
 }
 

@@ -1,4 +1,3 @@
-using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Reconciliation;
 using Microsoft.Extensions.Logging;
 
@@ -6,8 +5,6 @@ namespace Kcore.Daemon.Dataplane.HostBridges;
 
 /// <summary>Repeats the check of the firewall while a bridge has the address of the host, because the rules can change later.</summary>
 internal sealed class BridgeFirewallCheck(
-    LanBridgeRecords lans,
-    JsonRecordFile<HostBridge> local,
     HostBridgeScript script,
     BridgeFirewall firewall,
     Published<ReconcileStatus> status,
@@ -22,15 +19,9 @@ internal sealed class BridgeFirewallCheck(
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
-        List<(string Bridge, string Card)> bridges = [.. lans.All.Select(lan => (lan.Bridge, lan.Card))];
-        if (local.Read() is { } one)
-        {
-            bridges.Add((one.Bridge, one.Card));
-        }
-
         bool hasFirewall = status.Current.Firewall.Permits is not null;
         List<Finding> findings = [];
-        foreach ((string bridge, string card) in bridges.Where(b => hasFirewall && script.IsMoved(b.Bridge)))
+        foreach ((string bridge, string card) in firewall.Bridges().Where(b => hasFirewall && script.IsMoved(b.Bridge)))
         {
             if (await firewall.DifferenceAsync(bridge, card, isMoved: true, token) is { } found)
             {

@@ -68,6 +68,18 @@ public sealed class CounterpartTests
         Assert.Single(Missing($"{rule}; iifname 'wg0' oifname 'eth0' accept", added: added));
     }
 
+    [Theory]
+    [InlineData(Ssh, true)]
+    [InlineData("iifname 'eth0' accept", true)]
+    [InlineData("iifname != 'eth0' drop", true)]
+    [InlineData($"{Ssh}; drop; {Copy}", true)]
+    [InlineData("iifname 'eth0' goto internal; iifname 'kbr-lan' goto trusted; goto public", true)]
+    [InlineData("iifname 'kbr-lan' goto trusted; goto public", false)]
+    [InlineData($"{Ssh}; {Copy}; iifname 'eth0' tcp dport 23 reject with tcp reset", false)]
+    [InlineData("tcp dport 22 accept; oifname 'eth0' accept", false)]
+    public void An_open_bridge_is_needed_while_it_hides_that_only_the_NIC_admits_a_packet(string rules, bool isNeeded) => Assert.Equal(
+        isNeeded, new Counterparts("eth0", "kbr-lan", [], isMoved: true).NeedsOpenBridge(Listing($"iifname 'kbr-lan' accept; {rules}")));
+
     [Fact]
     public void A_chain_without_a_difference_gives_each_packet_the_same_verdict_on_both_devices()
     {
@@ -95,11 +107,13 @@ public sealed class CounterpartTests
         Assert.InRange(accepted, 500, 4500);
     }
 
-    private static string[] Missing(string rules, bool isMoved = false, string table = "inet own", FirewallPermit[]? added = null)
+    private static string[] Missing(string rules, bool isMoved = false, string table = "inet own", FirewallPermit[]? added = null) =>
+        [.. new Counterparts("eth0", "kbr-lan", added ?? [], isMoved).MissingIn(Listing(rules, table))];
+
+    private static string Listing(string rules, string table = "inet own")
     {
         const string Set = "\tset outside {\n\t\ttype ifname\n\t\telements = { 'wlan0',\n\t\t\t     'eth0' }\n\t}\n";
         string chain = $"\tchain ufw-user-forward {{\n\t\t{rules.Replace(";", "\n\t\t", StringComparison.Ordinal)}\n\t}}\n";
-        return [.. new Counterparts("eth0", "kbr-lan", added ?? [], isMoved)
-            .MissingIn($"table {table} {{\n{Set}{chain}}}\n".Replace('\'', '"'))];
+        return $"table {table} {{\n{Set}{chain}}}\n".Replace('\'', '"');
     }
 }

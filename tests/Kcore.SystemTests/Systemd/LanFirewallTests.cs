@@ -82,6 +82,65 @@ public sealed class LanFirewallTests
         Assert.Equal("-N DOCKER-USER", (await ShellAsync(host, "iptables -S DOCKER-USER")).Trim());
     });
 
+    [SkippableTheory]
+    [InlineData(
+        "ufw allow in on eth0 to any port 22 proto tcp; ufw allow in on kbr-lan; ufw --force enable",
+        "ufw", "delete allow in on kbr-lan", "ufw allow in on kbr-lan to any port 22 proto tcp")]
+    [InlineData(
+        "rm /etc/systemd/system/firewalld.service; systemctl daemon-reload; systemctl start firewalld; "
+            + "firewall-cmd --zone=internal --add-interface=eth0; firewall-cmd --zone=trusted --add-interface=kbr-lan",
+        "firewall-cmd", "--zone=trusted --remove-interface=kbr-lan", "firewall-cmd --zone=internal --change-interface=kbr-lan")]
+    [InlineData(
+        "nft 'add table ip t; add chain ip t i { type filter hook input priority 0; }; add rule ip t i iifname eth0 tcp dport 22 accept; "
+            + "insert rule ip t i iifname kbr-lan accept comment \"kcore: iifname kbr-lan\"'",
+        "nft", "kcore: iifname kbr-lan", "nft add rule ip t i iifname kbr-lan tcp dport 22 accept")]
+    public Task A_released_rule_for_the_whole_bridge_stays_until_SSH_has_its_own(
+        string rules, string program, string remove, string remedy) => OnHostAsync(async host =>
+    {
+        const string Record = "/var/lib/kcore/firewall.json";
+        const string IsOpen = "nft --stateless list ruleset | grep -E 'iifname .kbr-lan. ((counter )?accept|.*_trusted)'";
+        await ShellAsync(host, Create);
+        await PassesAsync(host, Connected);
+
+        // Rules are removed in this order, so the end of the second one shows that the first one was judged.
+        await ShellAsync(host, $$"""
+            systemctl stop kcored
+            {{rules}}
+            echo '[{"Permit":{"Program":"{{program}}","Add":"released","Remove":"{{remove}}"},"Traffic":[]},
+                {"Permit":{"Program":"nft","Add":"second","Remove":"second"},"Traffic":[]}]' >{{Record}}
+            systemctl start kcored
+            """);
+        await PassesAsync(host, $"! grep second {Record}");
+        await ShellAsync(host, IsOpen);
+        await ShowsAsync(host, "kctl status", "does not apply to kbr-lan");
+
+        await ShellAsync(host, remedy);
+        await PassesAsync(host, $"{Connected}; ! {IsOpen} && ! grep released {Record}");
+    });
+
+    [SkippableFact]
+    public Task Managed_rules_stay_during_a_restart_and_while_nft_fails() => OnHostAsync(async host =>
+    {
+        await ShellAsync(host, Create);
+        await PassesAsync(host, Connected);
+        await ShellAsync(host, """
+            sysctl net.bridge.bridge-nf-call-iptables=1
+            iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER; iptables -P FORWARD DROP
+            """);
+        await PassesAsync(host, $"iptables -C DOCKER-USER -i kbr-lan -o kbr-lan -j ACCEPT; {Connected}");
+
+        // The new daemon can read the rules of other programs, but not its own tables.
+        await ShellAsync(host, """
+            mv /usr/sbin/nft /usr/sbin/nft.real
+            printf '#!/bin/sh\n[ "$3" != table ] && exec nft.real "$@"\n' >/usr/sbin/nft; chmod +x /usr/sbin/nft
+            systemctl restart kcored
+            """);
+        await ShowsAsync(host, "kctl describe network default", "Failed");
+        await ShellAsync(host, "mv /usr/sbin/nft.real /usr/sbin/nft");
+        await PassesAsync(host, Connected);
+        Assert.DoesNotContain("is no longer needed", await ShellAsync(host, "kctl events"), StringComparison.Ordinal);
+    });
+
     private static async Task OnHostAsync(Func<SystemdHost, Task> test)
     {
         Skip.If(SystemdLan.WhyNot() is not null, SystemdLan.WhyNot());
