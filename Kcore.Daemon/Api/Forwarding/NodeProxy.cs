@@ -20,10 +20,13 @@ namespace Kcore.Daemon.Api.Forwarding;
 /// <param name="stopping">Ends forwarded requests when the daemon stops, because they have no limit of their own.</param>
 internal sealed class NodeProxy(string self, NodeStreams streams, CancellationToken stopping)
 {
+    /// <summary>Marks the refusal of <see cref="CheckFirstHop"/>, after which the first node may repeat the request.</summary>
+    private const string Misdirected = "Kcore-Misdirected";
+
     /// <summary>Headers that are not forwarded: they concern a single connection, or Kestrel writes its own (RFC 9110 §7.6.1).</summary>
     private static readonly HashSet<string> OwnHeaders = new(StringComparer.OrdinalIgnoreCase)
     {
-        "Connection", "Keep-Alive", "Transfer-Encoding", "Trailer", "Upgrade", "Date", "Server",
+        "Connection", "Keep-Alive", "Transfer-Encoding", "Trailer", "Upgrade", "Date", "Server", Misdirected,
     };
 
     public NodeStreams Streams => streams;
@@ -35,11 +38,18 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     /// <exception cref="RefusedException">
     /// Unavailable: the node cannot be reached, or the request was already forwarded once. FailedPrecondition: the version of the node is too old.
     /// </exception>
-    public async Task ForwardAsync(HttpContext context, NodeId target, string subject)
+    public Task ForwardAsync(HttpContext context, NodeId target, string subject) =>
+        TryForwardAsync(context, target, subject, mayRepeat: false);
+
+    /// <inheritdoc cref="ForwardAsync(HttpContext, NodeId, string)"/>
+    /// <returns>False if the object has left the target, and the caller may repeat the request. Its body can be read again then.</returns>
+    public async Task<bool> TryForwardAsync(HttpContext context, NodeId target, string subject, bool mayRepeat)
     {
         // The body has at most 256 KiB, as for every request. Read all of it before forwarding, so that a client that disconnects halfway changes nothing.
         byte[] body = await ApiMessage.BytesAsync(context);
-        await ForwardAsync(context, target, subject, body.Length == 0 ? null : ContentOf(body, context.Request.ContentType));
+        context.Request.Body = new MemoryStream(body);
+        HttpContent? content = body.Length == 0 ? null : ContentOf(body, context.Request.ContentType);
+        return await ForwardAsync(context, target, subject, content, mayRepeat);
     }
 
     /// <summary>Forwards a large body as it arrives. The handler must cope with a body that is cut off.</summary>
@@ -150,9 +160,14 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         throw new RefusedException(ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} is empty", next: $"kctl describe node {answer.Node.Name}");
     }
 
-    private async Task ForwardAsync(HttpContext context, NodeId target, string subject, HttpContent? body)
+    private async Task<bool> ForwardAsync(HttpContext context, NodeId target, string subject, HttpContent? body, bool mayRepeat = false)
     {
         ApiCaller? caller = ApiCaller.Of(context);
+        if (caller?.ForwardedBy is not null)
+        {
+            context.Response.Headers[Misdirected] = "true";
+        }
+
         CheckFirstHop(caller, subject);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         try
@@ -170,12 +185,19 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
             }
 
             await using NodeAnswer answer = await NodeAnswer.ReceiveAsync(await streams.OpenAsync(target, caller, ended.Token), request, ended.Token);
+            if (mayRepeat && answer.Response.Headers.Contains(Misdirected))
+            {
+                return false;
+            }
+
             await PassOnAsync(context, upgrade, answer, ended.Token);
         }
         catch (OperationCanceledException) when (ended.IsCancellationRequested)
         {
             context.Abort();
         }
+
+        return true;
     }
 
     private static async Task PassOnAsync(HttpContext context, IHttpUpgradeFeature? upgrade, NodeAnswer answer, CancellationToken token)

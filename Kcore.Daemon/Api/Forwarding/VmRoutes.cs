@@ -7,16 +7,34 @@ using Microsoft.AspNetCore.Http;
 namespace Kcore.Daemon.Api.Forwarding;
 
 /// <summary>Leads requests for a VM to the node that has it.</summary>
-internal sealed class VmRoutes(LocalNode self, VmReports reports, NodeProxy proxy)
+internal sealed class VmRoutes(LocalNode self, VmReports reports, NodeProxy proxy, TimeProvider time)
 {
+    /// <summary>At the end of a migration, nodes disagree about the place of the VM until gossip has reached all of them.</summary>
+    private static readonly TimeSpan RetryLimit = TimeSpan.FromSeconds(5), Pause = TimeSpan.FromMilliseconds(50);
+
     /// <summary>A step for <see cref="ApiRoute.Through"/>. The handler gets the name without <c>@NODE</c>.</summary>
     public Task OwnerAsync(HttpContext context, RequestDelegate serve) => ServeAsync(context, serve, reports.Locate);
 
     /// <param name="locate">Finds the node that serves the request.</param>
-    public Task ServeAsync(HttpContext context, RequestDelegate serve, Func<string, (string Name, NodeId Node)> locate)
+    public async Task ServeAsync(HttpContext context, RequestDelegate serve, Func<string, (string Name, NodeId Node)> locate)
     {
-        (string name, NodeId node) = locate(ApiMessage.Value(context, "name"));
-        context.Request.RouteValues["name"] = name;
-        return node == self.Id ? serve(context) : proxy.ForwardAsync(context, node, $"VM '{name}'");
+        (string given, long begun) = (ApiMessage.Value(context, "name"), time.GetTimestamp());
+        while (true)
+        {
+            (string name, NodeId node) = locate(given);
+            context.Request.RouteValues["name"] = name;
+            if (node == self.Id)
+            {
+                await serve(context);
+                return;
+            }
+
+            if (await proxy.TryForwardAsync(context, node, $"VM '{name}'", mayRepeat: time.GetElapsedTime(begun) < RetryLimit))
+            {
+                return;
+            }
+
+            await Task.Delay(Pause, time, context.RequestAborted);
+        }
     }
 }

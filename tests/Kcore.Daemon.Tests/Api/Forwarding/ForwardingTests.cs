@@ -7,6 +7,7 @@ using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Streams;
+using Kcore.Gossip;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -177,6 +178,24 @@ public sealed class ForwardingTests : IAsyncLifetime
         Problem problem = await _nodes.RefusalAsync("/v1/vms").WaitAsync(Patience);
 
         Assert.Equal((ErrorCode.Unavailable, "node node-b no longer has VM 'web-01'"), (problem.Code, problem.Message));
+    }
+
+    [Fact]
+    public async Task A_request_follows_a_VM_that_has_just_migrated_and_keeps_its_body()
+    {
+        Queue<NodeId> places = new([TwoNodes.B, TwoNodes.B, TwoNodes.A]);
+        var routes = new VmRoutes(new LocalNode(TwoNodes.A, "node-a", false, ""), null!, _nodes.Proxy, TimeProvider.System);
+        _nodes.Answer = context => _nodes.ProxyOfTarget.ForwardAsync(context, TwoNodes.A, "VM 'web-01'");
+        _nodes.Forward = context =>
+        {
+            context.Request.RouteValues["name"] = "web-01";
+            return routes.ServeAsync(context, own => own.Request.Body.CopyToAsync(own.Response.Body), name => (name, places.Dequeue()));
+        };
+
+        using var body = new StringContent("the change");
+        using HttpResponseMessage answer = await _nodes.Client.PostAsync(new Uri("http://kcored/v1/vms/web-01"), body).WaitAsync(Patience);
+
+        Assert.Equal("the change", await answer.Content.ReadAsStringAsync());
     }
 
     [Fact]

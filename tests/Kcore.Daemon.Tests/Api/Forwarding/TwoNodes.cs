@@ -51,7 +51,7 @@ internal sealed class TwoNodes : IAsyncDisposable
         origin.WebHost.ConfigureKestrel(kestrel => kestrel.ListenUnixSocket(_socket));
         _origin = origin.Build();
         _origin.Use((context, next) => ApiServer.AnswerAsync(context, next, NullLogger.Instance));
-        _origin.MapFallback(context => Proxy.ForwardAsync(context, B, "VM 'web-01'"));
+        _origin.MapFallback(context => Forward?.Invoke(context) ?? Proxy.ForwardAsync(context, B, "VM 'web-01'"));
 
         Client = new HttpClient(new SocketsHttpHandler
         {
@@ -65,6 +65,9 @@ internal sealed class TwoNodes : IAsyncDisposable
 
     /// <summary>Handles the requests on node-b.</summary>
     public RequestDelegate Answer { get; set; } = _ => Task.CompletedTask;
+
+    /// <summary>Handles the requests on node-a. Null forwards them to node-b.</summary>
+    public RequestDelegate? Forward { get; set; }
 
     public NodeProxy Proxy { get; }
 
