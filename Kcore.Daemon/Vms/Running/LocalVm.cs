@@ -205,11 +205,15 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
     public void Event(string type, string what, params ReadOnlySpan<(string Key, string Value)> details) =>
         events.Add(type, $"VM {first.Name}{what}", self.Id.ToString(), null, [("vm", first.Name), .. details]);
 
+    /// <summary>Whether neither the host nor the request explains a failure, so that the log needs its stack trace.</summary>
+    public static bool IsBug(Exception e) =>
+        e is not (IOException or UnauthorizedAccessException or StorageException or VmStartException or RefusedException);
+
     private VmRecord? Find(VmSet set) => set.Records.GetValueOrDefault(first.Name) is { } record && record.Id == first.Id ? record : null;
 
     private void Fail(Exception e)
     {
-        if (e is not (IOException or UnauthorizedAccessException or StorageException or VmStartException or RefusedException))
+        if (IsBug(e))
         {
             Log.Unexpected(logger, first.Name, e);
         }

@@ -359,7 +359,7 @@ internal sealed partial class VmSupervision(
         {
             if (local.Status.Current.NextStartProblem != e.Message)
             {
-                Log.NotPrepared(logger, vm.Name, e.Message);
+                Log.NotPrepared(logger, vm.Name, e.Message, LocalVm.IsBug(e) ? e : null);
                 local.Report(s => s with { NextStartProblem = e.Message });
             }
         }
@@ -389,6 +389,6 @@ internal sealed partial class VmSupervision(
     private static partial class Log
     {
         [LoggerMessage(7002, LogLevel.Warning, "VM {Vm}: what its next start needs cannot be renewed, so a reboot would start it as it was: {Cause}")]
-        public static partial void NotPrepared(ILogger logger, string vm, string cause);
+        public static partial void NotPrepared(ILogger logger, string vm, string cause, Exception? bug);
     }
 }

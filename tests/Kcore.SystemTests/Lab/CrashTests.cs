@@ -28,11 +28,14 @@ public sealed class CrashTests(ITestOutputHelper output)
     });
 
     [Trait("Category", "short")]
-    [SkippableFact]
-    public Task An_exception_in_the_log_fails_the_test() => FailsAsync(nameof(FormatException), async node =>
+    [SkippableTheory]
+    [InlineData("")]
+    [InlineData("WRN [1511] kcored transfer: ")]
+    public Task An_exception_in_the_log_fails_the_test(string prefix) => FailsAsync(nameof(FormatException), async node =>
     {
         await node.TerminateAsync();
-        await File.AppendAllTextAsync(node.LogPath, $"{Record.Exception(() => Guid.Parse("none"))}\n");
+        string trace = $"{Record.Exception(() => Guid.Parse("none"))}";
+        await File.AppendAllLinesAsync(node.LogPath, trace.Split('\n').Select(line => prefix + line));
     });
 
     [SkippableFact]

@@ -68,7 +68,7 @@ public sealed class ThreeNodes : SharedFixture
 
     public override async Task DisposeAsync()
     {
-        await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);
+        await using NodeLan? ended = _lan;
         _lan = null;
     }
 

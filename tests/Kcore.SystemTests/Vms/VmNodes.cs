@@ -78,7 +78,7 @@ public sealed class VmNodes : SharedFixture
 
     public override async Task DisposeAsync()
     {
-        await (_lan?.DisposeAsync() ?? ValueTask.CompletedTask);
+        await using NodeLan? ended = _lan;
         (_lan, _guest, _web) = (null, null, null);
     }
 

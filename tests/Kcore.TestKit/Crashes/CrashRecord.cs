@@ -9,7 +9,7 @@ namespace Kcore.TestKit.Crashes;
 public sealed partial class CrashRecord(string host)
 {
     /// <summary>A shell command that prints the input of <see cref="ReadJournal"/>.</summary>
-    public const string Journal = "journalctl --quiet --all --output=short-unix --unit=kcored --unit=kcore-web --unit=kcore-docker";
+    public const string Journal = "journalctl --quiet --all --output=short-unix --unit=kcored --unit=kcore-*";
 
     private const int LinesBefore = 4, LinesShown = 24;
 
@@ -18,7 +18,7 @@ public sealed partial class CrashRecord(string host)
     private readonly HashSet<string> _planned = new(StringComparer.Ordinal);
     private readonly List<(string Text, string? Status)> _unreported = [];
 
-    [GeneratedRegex(@"(^|\]: )(   at \S|Unhandled exception|Process terminated)", RegexOptions.ExplicitCapture, 10_000)]
+    [GeneratedRegex(@"(^|: )(   at \S|Unhandled exception|Process terminated)", RegexOptions.ExplicitCapture, 10_000)]
     private static partial Regex Trace { get; }
 
     /// <summary>The daemon stops the other programs, and they may refuse to start. So only their fatal signals count.</summary>
