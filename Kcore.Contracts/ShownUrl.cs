@@ -10,7 +10,7 @@ public static class ShownUrl
 {
     private const string AfterScheme = "://";
 
-    /// <summary>Returns a text whose URLs have no user info and no query. The whole query goes, because any part can be a secret.</summary>
+    /// <summary>Returns a text whose URLs have no user info and no query. The whole query goes, because any part can be secret.</summary>
     [return: NotNullIfNotNull(nameof(text))]
     public static string? Of(string? text) => text?.Contains(AfterScheme, StringComparison.Ordinal) == true
         ? string.Join('\n', text.Split('\n').Select(line => Cut(line, "?")))

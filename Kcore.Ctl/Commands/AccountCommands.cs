@@ -96,7 +96,10 @@ internal sealed class AccountCommands(
             return command.Does(open, (parsed, session) => session.PrintReceipt(session.Client.DeleteToken(parsed.Required(name))));
         }
 
-        var tokens = new Option<bool>("--tokens") { Description = "also delete the tokens of this user, even if the user is gone already" };
+        var tokens = new Option<bool>("--tokens")
+        {
+            Description = "also delete the tokens of this user, even if the user is gone already",
+        };
         command.Add(tokens);
         return command.Does(open, (parsed, session) =>
             session.PrintReceipt(session.Client.DeleteUser(parsed.Required(name), parsed.GetValue(tokens))));

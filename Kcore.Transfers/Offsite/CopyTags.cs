@@ -5,8 +5,8 @@ using Kcore.Transfers.Store;
 namespace Kcore.Transfers.Offsite;
 
 /// <summary>
-/// The tags of a snapshot of restic. A job prunes only snapshots that have both of its own, so clusters, directories and series can share a
-/// repository. Snapshots of 0.2.0 have only the first tag. Their series is not known, so no job prunes them.
+/// The tags of a snapshot of restic. A job prunes only snapshots that have both of its own, so clusters, directories and series can share
+/// a repository. Snapshots of 0.2.0 have only the first tag. Their series is not known, so no job prunes them.
 /// </summary>
 internal sealed record CopyTags(string Vm, string Series)
 {

@@ -58,7 +58,8 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
     {
         ResticLine? last = null;
         using ChildProgram restic = Start(
-            ["backup", "--json", "--host", Host, "--tag", $"{tags}", "--exclude", $"*{BackupFolder.Unfinished}*", "--", folder], directory);
+            ["backup", "--json", "--host", Host, "--tag", $"{tags}", "--exclude", $"*{BackupFolder.Unfinished}*", "--", folder],
+            directory);
         int code = restic.Wait(
             line => last = TryRead(line, ResticJson.Default.ResticLine) ?? last,
             _ => context.Report.Progress(new TransferProgress($"offsite copy of {vm.Name}", Math.Min(last?.BytesDone ?? 0, bytes), bytes)));
@@ -72,7 +73,7 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
         return code == 0 ? last?.DataAdded ?? 0 : throw Failure(restic, $"has not got the backups of VM '{vm.Name}'");
     }
 
-    /// <summary>Deletes the snapshots of some series that are much older than their latest one, and the data that only these need.</summary>
+    /// <summary>Deletes the snapshots of some series that are much older than their latest, and the data that only these need.</summary>
     public void Prune(IEnumerable<CopyTags> series, int days)
     {
         // A restic that was killed has left its lock. This removes only the locks of processes that have ended.

@@ -156,7 +156,8 @@ internal sealed class VmReturn(TransferContext context, ReceiptWarnings notes, R
 
         foreach (VmDiskRequest iso in was.Isos ?? [])
         {
-            notes.Warn($"the CD drives of VM '{request.Name}' are empty, because a backup does not have the file {ShownUrl.Of(iso.Image)}");
+            notes.Warn(
+                $"the CD drives of VM '{request.Name}' are empty, because a backup does not have the file {ShownUrl.Of(iso.Image)}");
         }
 
         foreach (VmDeviceRequest device in stored.Devices)

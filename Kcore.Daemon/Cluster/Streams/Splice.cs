@@ -6,7 +6,9 @@ internal static class Splice
     private const int PieceBytes = 64 * 1024;
 
     /// <summary>Copies until the source ends. Flushes after each read, because the data may be a progress message that a user waits for.</summary>
-    /// <param name="copied">Receives the number of bytes before each write, and may delay or fail it. With it, the pieces are large enough for disks.</param>
+    /// <param name="copied">
+    /// Receives the number of bytes before each write, and may delay or fail it. With it, the pieces are large enough for disks.
+    /// </param>
     /// <exception cref="IOException">One of the two streams failed.</exception>
     public static async Task CopyAsync(Stream from, Stream to, CancellationToken token, Func<int, CancellationToken, Task>? copied = null)
     {

@@ -35,7 +35,8 @@ internal sealed class EntryComparison
         TunnelMacs = Compare(
             forwarding.SelectMany(f => f.Tunnel).Select(t => t.OnBridge && links.IsMoved(t.Device) ? t with { OnBridge = false } : t), Open(n => n.TunnelEntries));
         NicMacs = Compare(
-            forwarding.SelectMany(f => f.Bridge).Where(b => b.IsStatic || (b.Kind == BridgeEntryKind.Dynamic && !learning.Contains(b.Device))),
+            forwarding.SelectMany(f => f.Bridge)
+                .Where(b => b.IsStatic || (b.Kind == BridgeEntryKind.Dynamic && !learning.Contains(b.Device))),
             Open(n => n.BridgeEntries));
         Settings = [.. Compare(seen.Entries, desired.Entries), .. Compare(seen.Ports, desired.Ports), .. Compare(seen.Addresses, desired.Addresses), .. LostRoutes()];
     }

@@ -13,7 +13,8 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>Image lists of publishers and administrators, headers of images, archives, and the output of qemu-img.</summary>
 internal static class ImageTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks, Urls];
+    public static readonly Func<FuzzTarget>[] All =
+        [Checksums, Catalogue, Head, Archive, Info, Map, Partitions, Iso, Upload, Blocks, Urls];
 
     private const int InfoBytes = 4096;
 

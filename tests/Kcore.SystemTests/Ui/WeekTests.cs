@@ -135,7 +135,7 @@ public sealed class WeekTests(ITestOutputHelper output)
         await SwitchOffByKeyAsync("shop-restored");
     }
 
-    /// <summary>Waits until the dialog shows another refusal, and returns it. The text is empty if the dialog has closed instead.</summary>
+    /// <summary>Waits until the dialog shows another refusal, and returns it. The text is empty if the dialog has closed.</summary>
     private async Task<string> NextRefusalAsync(string former)
     {
         const string Refusal = "dialog [role=alert]";
