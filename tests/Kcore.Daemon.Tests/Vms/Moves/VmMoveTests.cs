@@ -98,7 +98,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     [InlineData(false)]
     public async Task After_a_failed_move_a_guest_restarts_only_if_it_was_shut_down(bool isAccepted)
     {
-        VmRecord vm = VmSample.Record with { Phase = VmPhase.Leaving, Move = new VmMove(1, TestFacts.B, MoveStage.Copying) };
+        VmRecord vm = VmSample.Record with { Phase = VmPhase.Leaving, DiskBytes = 1, Move = new VmMove(1, TestFacts.B, MoveStage.Copying) };
         _table.Change(_ => vm);
         VmFiles files = _directories.Of(vm.Name);
         VmDisks.MakeDirectory(files);
