@@ -118,7 +118,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     [Fact]
     public async Task A_VM_that_moves_does_not_become_the_owner_of_the_disk_of_another_VM()
     {
-        VmRecord vm = VmSample.Record with { Phase = VmPhase.Leaving, Move = new VmMove(1, TestFacts.B, MoveStage.Copying) };
+        VmRecord vm = VmSample.Record with { Phase = VmPhase.Leaving, DiskBytes = 1, Move = new VmMove(1, TestFacts.B, MoveStage.Copying) };
         _table.Change(_ => vm);
         VmFiles files = _directories.Of(vm.Name);
         VmDisks.MakeDirectory(files);
