@@ -1,30 +1,24 @@
+using Kcore.TestKit.Lan;
+
 namespace Kcore.TestKit;
 
 /// <summary>The package under test, which <c>./dev deb</c> builds.</summary>
 public static class PackageFile
 {
-    /// <summary>File that overrides <c>out/kcore_*.deb</c> of the repository.</summary>
+    /// <summary>File that overrides <c>out/kcore.deb</c> of the repository.</summary>
     public const string Variable = "KCORE_DEB";
+
+    private static string? Chosen => Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } file ? file : null;
+
+    /// <summary>Returns why no package can be tested, or null. If only programs were chosen, the package may have older code.</summary>
+    public static string? WhyNot() =>
+        Binaries.Chosen is not null && Chosen is null ? $"needs the package: use ./dev test --native, or set {Variable}" : null;
 
     public static string Find()
     {
-        if (Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } chosen)
-        {
-            return File.Exists(chosen) ? chosen : throw new FileNotFoundException($"{Variable}={chosen} does not exist");
-        }
-
-        for (DirectoryInfo? d = new(AppContext.BaseDirectory); d is not null; d = d.Parent)
-        {
-            string output = Path.Combine(d.FullName, "out");
-            if (File.Exists(Path.Combine(d.FullName, "Kcore.sln")))
-            {
-                string[] found = Directory.Exists(output) ? Directory.GetFiles(output, "kcore_*.deb") : [];
-                return found.Length == 1
-                    ? found[0]
-                    : throw new FileNotFoundException($"{found.Length} packages in {output}: run ./dev deb, or set {Variable}.");
-            }
-        }
-
-        throw new FileNotFoundException($"No repository above {AppContext.BaseDirectory}: set {Variable}.");
+        FileInfo file = new(Chosen ?? Path.Combine(Repository.Root, "out/kcore.deb"));
+        return file.Exists
+            ? (file.ResolveLinkTarget(returnFinalTarget: true) ?? file).FullName
+            : throw new FileNotFoundException($"{file} does not exist: run ./dev deb, or set {Variable}.");
     }
 }

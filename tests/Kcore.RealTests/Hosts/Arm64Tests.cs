@@ -11,7 +11,7 @@ public sealed class Arm64Tests(RealCluster cluster, ITestOutputHelper output) : 
     public async Task An_arm64_host_joins_amd64_hosts_and_shares_their_overlays()
     {
         string? package = Environment.GetEnvironmentVariable(PackageVariable);
-        Skip.If(string.IsNullOrEmpty(package), $"needs {PackageVariable}; see CONTRIBUTING.md");
+        Skip.If(string.IsNullOrEmpty(package), $"needs {PackageVariable}; see docs/internals/testing.md");
         RealHost arm = new(Cluster.Lan, HostQemu.Arm64, await RealImage.PrepareArm64Async(), 4);
         await arm.CreateAsync();
         Assert.Equal("aarch64", await arm.RunAsync("uname -m"));

@@ -41,7 +41,7 @@ internal sealed class SystemdLan : IAsyncDisposable
             return $"not installed: {string.Join(", ", missing)} (./dev setup installs them)";
         }
 
-        return ControlGroups.Find() is null ? "no cgroup v2 hierarchy is mounted" : null;
+        return ControlGroups.Find() is null ? "no cgroup v2 hierarchy is mounted" : PackageFile.WhyNot();
     }
 
     /// <inheritdoc cref="SystemdHost.BootAsync" path="/param[@name='losesUnflushed']"/>

@@ -3,32 +3,18 @@ namespace Kcore.TestKit.Lan;
 /// <summary>The programs under test.</summary>
 public static class Binaries
 {
-    /// <summary>Directory that overrides <c>out/bin</c> of the repository.</summary>
+    /// <summary>Directory that overrides <c>out/bin</c> of the repository. The short tests set it to <c>out/dev</c>.</summary>
     public const string Variable = "KCORE_BIN";
 
     public static string Daemon => Find("kcored");
 
     public static string Ctl => Find("kctl");
 
+    internal static string? Chosen => Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } directory ? directory : null;
+
     private static string Find(string name)
     {
-        if (Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } directory)
-        {
-            string chosen = Path.Combine(directory, name);
-            return File.Exists(chosen)
-                ? chosen
-                : throw new FileNotFoundException($"{Variable}={directory} holds no {name}");
-        }
-
-        for (DirectoryInfo? d = new(AppContext.BaseDirectory); d is not null; d = d.Parent)
-        {
-            string candidate = Path.Combine(d.FullName, "out", "bin", name);
-            if (File.Exists(candidate))
-            {
-                return candidate;
-            }
-        }
-
-        throw new FileNotFoundException($"No out/bin/{name} above {AppContext.BaseDirectory}: run ./dev build, or set {Variable}.");
+        string path = Path.Combine(Chosen ?? Path.Combine(Repository.Root, "out/bin"), name);
+        return File.Exists(path) ? path : throw new FileNotFoundException($"{path} does not exist: run ./dev build, or set {Variable}.");
     }
 }
