@@ -25,6 +25,7 @@ public sealed class BackupChainTests : IDisposable
         _directory.Delete(recursive: true);
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData(1)]
     [InlineData(2)]

@@ -108,6 +108,7 @@ public sealed partial class BackupCommandTests
         Assert.Contains($"{manifest} was changed after the backup", error, StringComparison.Ordinal);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Merged_backups_of_disks_that_change_their_size_stay_compressed_and_qemu_img_restores_them()
     {

@@ -96,6 +96,7 @@ public sealed partial class BackupCommandTests
         Assert.Contains("does not match its checksum", error.Message, StringComparison.Ordinal);
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData(false)]
     [InlineData(true)]
@@ -145,6 +146,7 @@ public sealed partial class BackupCommandTests
         }
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_long_chain_is_read_with_a_low_limit_of_open_files_and_then_begins_anew()
     {

@@ -12,6 +12,7 @@ public sealed partial class BackupCommandTests
 
     private string Repository => Path.Combine(_root.FullName, "far");
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public void A_repository_and_its_password_are_enough_to_list_check_and_restore_and_no_program_gets_a_secret_as_an_argument()
     {
@@ -40,6 +41,7 @@ public sealed partial class BackupCommandTests
             word => word.Contains(Password, StringComparison.Ordinal) || word.Contains(ServerKey, StringComparison.Ordinal));
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public void With_another_password_the_backup_is_made_and_its_copy_fails()
     {
@@ -59,6 +61,7 @@ public sealed partial class BackupCommandTests
         Assert.Equal(ExitCode.PermissionDenied, Run(1, ["restore", "vm", Vm, "--from", .. CopyOptions("wrong")[1..]]).Item1);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Old_copies_are_pruned_only_when_asked_and_only_by_their_own_series_and_directory()
     {

@@ -107,6 +107,7 @@ public sealed partial class BackupCommandTests : IDisposable
         AssertLeft(made[0].File, made[2].File, made[3].File);
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData(NbdClient.BootDisk, 500_000)]
     [InlineData("data", 1)]
@@ -200,6 +201,7 @@ public sealed partial class BackupCommandTests : IDisposable
         Assert.Equal([UnixFileMode.None, UnixFileMode.None], Directory.GetFiles(Share).Select(file => File.GetUnixFileMode(file) & Others));
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData("d4ee113.tar.xz")]
     [InlineData("18e2f6a.tar.xz")]

@@ -95,6 +95,7 @@ public sealed class LayerWriterTests : IDisposable
         return data;
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public void A_chain_that_is_too_long_for_one_QEMU_is_read_completely()
     {

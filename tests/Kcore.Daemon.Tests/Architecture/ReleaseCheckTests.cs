@@ -4,6 +4,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.Daemon.Tests.Architecture;
 
 /// <summary>Runs the script of <c>./dev release-check</c> in a small repository with made-up parts.</summary>
+[Trait("Category", "long")]
 public sealed class ReleaseCheckTests : IDisposable
 {
     private const string Script = "tests/release/check", Results = "tests/release/results";

@@ -123,6 +123,7 @@ public sealed class GroupKernelTests
             "the packet to be refused");
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_NIC_that_is_attached_again_and_again_is_never_reachable_on_a_closed_port()
     {

@@ -13,6 +13,7 @@ public sealed class Ipv6KernelTests
     private static readonly string Db = Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Guest(2)).ToString();
     private static readonly string Gateway = Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Prod.Gateway).ToString();
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Guests_and_hosts_reach_each_other_and_only_from_their_own_addresses()
     {

@@ -48,6 +48,7 @@ public sealed class KernelTests
         }
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Guests_of_one_overlay_on_two_nodes_reach_each_other_and_damage_is_repaired_within_a_second_112()
     {

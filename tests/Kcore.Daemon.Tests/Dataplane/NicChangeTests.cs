@@ -12,6 +12,7 @@ public sealed class NicChangeTests
     // The intents of unchanged NICs stay the same objects, as in the daemon.
     private static readonly OverlayIntent _prod = Intents.Prod, _second = Second;
 
+    [Trait("Category", "long")]
     [Fact]
     public void Changed_NICs_alone_lead_to_the_same_state_as_a_comparison_of_everything()
     {

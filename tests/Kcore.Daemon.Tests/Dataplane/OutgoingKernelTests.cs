@@ -11,6 +11,7 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>The outgoing rules of groups, tested with the real kernel and real traffic between two hosts.</summary>
 public sealed class OutgoingKernelTests
 {
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_member_reaches_only_what_its_group_allows_and_answers_everybody()
     {

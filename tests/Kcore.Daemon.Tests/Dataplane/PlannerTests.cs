@@ -270,6 +270,7 @@ public sealed class PlannerTests
         ]);
     }
 
+    [Trait("Category", "long")]
     [Fact]
     public void Stopping_after_any_step_and_planning_again_reaches_the_desired_state()
     {

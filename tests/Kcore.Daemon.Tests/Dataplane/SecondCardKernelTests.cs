@@ -11,6 +11,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kcore.Daemon.Tests.Dataplane;
 
 /// <summary>A host with several cards, tested with the real kernel.</summary>
+[Trait("Category", "long")]
 public sealed class SecondCardKernelTests
 {
     [SkippableTheory]

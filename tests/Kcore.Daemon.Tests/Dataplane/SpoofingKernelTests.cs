@@ -88,6 +88,7 @@ public sealed class SpoofingKernelTests
         KernelLab.In(router, $"ping -c 1 -W 1 -I eth0 {Intents.Guest(2)}");
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_floating_address_moves_to_a_guest_of_another_node_with_its_announcement()
     {

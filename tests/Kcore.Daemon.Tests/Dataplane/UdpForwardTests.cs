@@ -37,6 +37,7 @@ public sealed class UdpForwardTests
         static IPEndPoint? End(string? name) => name is null ? null : new IPEndPoint(new IPAddress([10, 0, 0, (byte)name[0]]), Port);
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData(false)]
     [InlineData(true)]

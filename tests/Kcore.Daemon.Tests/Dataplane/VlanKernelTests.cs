@@ -52,6 +52,7 @@ public sealed class VlanKernelTests
             "27500000", KernelLab.Ip(node.Namespace, "rule") + KernelLab.Ip(node.Namespace, "route show table all"), StringComparison.Ordinal);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_VLAN_that_carries_nothing_is_reported_until_its_router_answers()
     {

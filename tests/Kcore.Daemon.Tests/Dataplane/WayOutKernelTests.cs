@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kcore.Daemon.Tests.Dataplane;
 
 /// <summary>Which device guests use to leave the host, according to the real kernel.</summary>
+[Trait("Category", "long")]
 public sealed class WayOutKernelTests
 {
     [SkippableFact]

@@ -3,6 +3,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.Daemon.Tests.Packaging;
 
 /// <summary><c>packaging/build-repo</c> with packages that have no files. The real apt reads the result, with a root directory of its own.</summary>
+[Trait("Category", "long")]
 public sealed class AptRepositoryTests : IDisposable
 {
     /// <summary>

@@ -18,6 +18,7 @@ public sealed class ListChangeTests
         Assert.Equal([early, late, other], change.New.ToArray());
     }
 
+    [Trait("Category", "long")]
     [Fact]
     public void The_later_version_follows_from_the_earlier_one_and_the_changed_places()
     {

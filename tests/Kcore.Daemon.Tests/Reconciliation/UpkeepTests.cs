@@ -77,6 +77,7 @@ public sealed class UpkeepTests : IAsyncLifetime
         Assert.True(_shelf.Begun.Last().At >= TimeSpan.FromMilliseconds(200));
     }
 
+    [Trait("Category", "long")]
     [Fact]
     public async Task A_step_that_fails_for_an_hour_is_tried_at_most_once_a_minute_and_its_cause_is_logged_once()
     {

@@ -8,6 +8,7 @@ public sealed class CatalogBatchTests
     private static readonly NodeId[] Origins = [new(1), new(2), new(3)];
     private static readonly string[] Keys = ["a", "b", "c", "d"];
 
+    [Trait("Category", "long")]
     [Fact]
     public void One_transaction_of_many_changes_leaves_what_each_by_itself_would_have_left()
     {

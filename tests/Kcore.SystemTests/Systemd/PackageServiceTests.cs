@@ -76,7 +76,6 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         await host.RunAsync("setpriv", "--reuid=65534", "--regid=65534", "--groups=kcore", "kctl", "get", "networks");
     }
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Nodes_with_one_key_find_each_other_and_their_guests_reach_each_other()
     {
@@ -254,7 +253,6 @@ public sealed partial class PackageServiceTests(InstalledCluster cluster) : Host
         Assert.NotEqual(0, (await host.TryAsync("ip", "link", "show", "dev", nic.Device)).ExitCode);
     }
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Restarting_and_reinstalling_the_daemon_loses_no_packet()
     {

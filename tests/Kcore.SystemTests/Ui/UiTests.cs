@@ -10,6 +10,7 @@ namespace Kcore.SystemTests.Ui;
 [Collection(PageNodes.Name)]
 public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(nodes, output)
 {
+    [Trait("Category", "short")]
     [SkippableFact]
     public async Task A_VM_of_another_node_is_changed_rolled_back_cloned_used_and_deleted()
     {

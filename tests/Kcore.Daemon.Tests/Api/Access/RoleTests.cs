@@ -118,6 +118,7 @@ public sealed class RoleTests
         }
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task An_operator_reaches_no_other_VM_and_a_viewer_no_secret()
     {

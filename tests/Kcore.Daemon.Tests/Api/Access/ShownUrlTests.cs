@@ -59,6 +59,7 @@ public sealed class ShownUrlTests
         Assert.Equal((Shown, Shown, Shown), (error.Message, error.Problem.Message, error.Problem.Details[0]));
     }
 
+    [Trait("Category", "long")]
     [Fact]
     public async Task A_proxy_that_refuses_is_named_without_its_login()
     {

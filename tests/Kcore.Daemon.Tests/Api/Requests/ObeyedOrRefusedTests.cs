@@ -34,6 +34,7 @@ public sealed class ObeyedOrRefusedTests
         Assert.Equal("application/x-ndjson", (await lines.SendAsync("POST /v1/vms/web/snapshots {}")).MediaType);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task The_refusal_of_a_restore_by_a_schedule_suggests_a_command_with_this_schedule()
     {

@@ -4,6 +4,7 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Tests.Cluster.Members;
 
 /// <summary>The gossip loop and its disk. Probes never wait for the disk, but the node's own facts always do.</summary>
+[Trait("Category", "long")]
 public sealed class SlowDiskTests
 {
     [Fact]

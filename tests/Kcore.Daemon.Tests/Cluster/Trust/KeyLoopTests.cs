@@ -7,6 +7,7 @@ public sealed class KeyLoopTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
+    [Trait("Category", "long")]
     [Fact]
     public async Task A_rotation_begins_only_when_the_previous_one_has_ended_and_leaves_one_key()
     {

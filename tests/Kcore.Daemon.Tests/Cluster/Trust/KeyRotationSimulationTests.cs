@@ -9,6 +9,7 @@ namespace Kcore.Daemon.Tests.Cluster.Trust;
 /// Whole clusters that rotate their keys in random order, with late and lost messages, restarts and partitions. Nodes select the keys for a datagram like the
 /// daemon: they call <see cref="KeyRing.SendKeys"/> with what they know about the receiver.
 /// </summary>
+[Trait("Category", "long")]
 public sealed class KeyRotationSimulationTests
 {
     private const int Steps = 3_000;

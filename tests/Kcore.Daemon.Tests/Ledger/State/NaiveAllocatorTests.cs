@@ -7,6 +7,7 @@ using Kcore.Gossip;
 namespace Kcore.Daemon.Tests.Ledger.State;
 
 /// <summary>Compares every answer of the allocator with that of a simple model.</summary>
+[Trait("Category", "long")]
 public sealed class NaiveAllocatorTests
 {
     private const uint Network = 0x0A_01_00_00;

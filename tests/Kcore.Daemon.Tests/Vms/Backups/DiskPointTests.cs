@@ -14,6 +14,7 @@ using Kcore.Transfers.Formats;
 namespace Kcore.Daemon.Tests.Vms.Backups;
 
 /// <summary>Backs up the disk of a real QEMU while it is written, and compares each backup with the exact content of the disk at its moment.</summary>
+[Trait("Category", "long")]
 public sealed class DiskPointTests : IDisposable
 {
     private const long DiskBytes = 12 << 20;

@@ -3,6 +3,7 @@ using Kcore.TestKit.Lan;
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
 /// <summary>A VM without cloud-init gets no address on an overlay without DHCP.</summary>
+[Trait("Category", "long")]
 public sealed class AddressWarningTests
 {
     [SkippableFact]

@@ -78,6 +78,7 @@ public sealed class BackupCommandTests
         }
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData(false)]
     [InlineData(true)]

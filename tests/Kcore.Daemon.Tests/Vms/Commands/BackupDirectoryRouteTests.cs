@@ -6,6 +6,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>The test of a directory for backups, with the real worker.</summary>
 public sealed class BackupDirectoryRouteTests
 {
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_directory_is_created_and_accepted_only_on_request_and_then_serves_a_schedule()
     {

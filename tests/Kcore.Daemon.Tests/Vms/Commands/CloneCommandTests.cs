@@ -33,6 +33,7 @@ public sealed class CloneCommandTests
         Assert.Null((await bench.DescribeAsync("db")).Nics[0].Link);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_renamed_VM_is_no_clone_of_itself_but_the_heir_of_its_name_is_one_while_it_exists()
     {
@@ -58,6 +59,7 @@ public sealed class CloneCommandTests
         Assert.Null((await bench.DescribeAsync("db")).Nics[0].Link);
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData(true)]
     [InlineData(false)]

@@ -102,6 +102,7 @@ public sealed class DiskCommandTests
         Assert.False(File.Exists(kept.Path));
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task No_disk_is_enlarged_while_a_backup_reads_it()
     {

@@ -4,6 +4,7 @@ using Kcore.TestKit.Lan;
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
 /// <summary>The commands for a VM that has brought its hardware along.</summary>
+[Trait("Category", "long")]
 public sealed class HardwareCommandTests
 {
     private const string Uuid = "7b10d7af-b932-4c66-b2c3-3996152ec465", Generation = "54d1c06c-8f5b-440f-b5b2-6eab1380e13d";

@@ -22,6 +22,7 @@ public sealed class ImageCommandTests
         ("disk.tar.gz", "cp --sparse=always \"$0\" disk.raw && tar -S --gzip -cf disk.tar.gz disk.raw"),
     ];
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Every_format_becomes_the_same_disk_and_boots()
     {

@@ -7,6 +7,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>The addresses with which the NICs of a VM may send.</summary>
 public sealed class NicCommandTests
 {
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Spoofing_is_allowed_for_single_NICs_and_changes_while_the_VM_runs()
     {

@@ -47,6 +47,7 @@ public sealed class PowerCommandTests
         }
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_VM_that_is_stopped_while_it_boots_shuts_down_by_its_power_button()
     {

@@ -7,6 +7,7 @@ using Kcore.TestKit.Processes;
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
 /// <summary>The directories of backups that released versions have written (<c>Storage/Released/README.md</c>).</summary>
+[Trait("Category", "long")]
 public sealed class ReleasedBackupTests
 {
     private const string Vm = "off-1";

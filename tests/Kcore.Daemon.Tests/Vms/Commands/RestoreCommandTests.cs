@@ -101,6 +101,7 @@ public sealed class RestoreCommandTests
                 .Distinct());
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task After_a_disaster_the_VM_returns_with_all_settings_on_a_host_with_another_name()
     {
@@ -186,6 +187,7 @@ public sealed class RestoreCommandTests
         Assert.Equal([false, true], (await ListAsync(bench, $"list --from {folder}/db")).Select(b => b.Damage is not null));
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData(true)]
     [InlineData(false)]

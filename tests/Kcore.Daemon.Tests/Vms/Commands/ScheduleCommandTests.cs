@@ -9,6 +9,7 @@ public sealed class ScheduleCommandTests
 {
     private const string Password = "correct horse battery";
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_schedule_backs_up_checks_and_copies_in_tasks_and_no_answer_has_its_password()
     {
@@ -86,6 +87,7 @@ public sealed class ScheduleCommandTests
         Assert.DoesNotContain("hunter2", error, StringComparison.Ordinal);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Both_spellings_of_a_clone_are_a_task_of_the_daemon()
     {

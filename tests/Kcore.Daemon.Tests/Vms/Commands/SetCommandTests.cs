@@ -100,6 +100,7 @@ public sealed class SetCommandTests
             Assert.Single(await ChangesAsync(bench)));
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_VM_shows_its_groups_its_ports_and_its_memory_and_is_warned_of_a_network_of_one_node()
     {

@@ -12,6 +12,7 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
 /// <summary>A file that is shorter than its disk is a lost disk.</summary>
+[Trait("Category", "long")]
 public sealed class ShortDiskTests
 {
     private const string Short = "is too short";

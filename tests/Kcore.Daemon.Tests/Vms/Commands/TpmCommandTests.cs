@@ -5,6 +5,7 @@ using Kcore.TestKit.Vms;
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
 /// <summary>A guest counts in a real swtpm. The value with which it continues after a boot shows which state it has.</summary>
+[Trait("Category", "long")]
 public sealed class TpmCommandTests
 {
     [SkippableFact]

@@ -11,6 +11,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 /// <summary>Uploads and imports through the API, with the real worker.</summary>
 public sealed class UploadRouteTests
 {
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task An_uploaded_backup_is_imported_after_a_dry_run_and_a_description_reaches_no_file_of_the_host()
     {

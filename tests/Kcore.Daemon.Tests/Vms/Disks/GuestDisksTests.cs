@@ -44,6 +44,7 @@ public sealed class GuestDisksTests : IAsyncLifetime
         Directory.Delete(_directory, recursive: true);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_running_guest_gets_a_disk_and_loses_it_at_the_latest_when_it_ends()
     {

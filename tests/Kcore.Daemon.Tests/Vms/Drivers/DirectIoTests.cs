@@ -3,6 +3,7 @@ using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
+[Trait("Category", "long")]
 public sealed class DirectIoTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-direct-").FullName;

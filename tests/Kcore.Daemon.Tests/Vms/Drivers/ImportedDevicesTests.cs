@@ -12,6 +12,7 @@ using Kcore.TestKit.Vms;
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
 /// <summary>The command lines of imported VMs, most of them with the real QEMU.</summary>
+[Trait("Category", "long")]
 public sealed class ImportedDevicesTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-imported-").FullName;

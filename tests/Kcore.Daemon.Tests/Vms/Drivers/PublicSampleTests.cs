@@ -14,6 +14,7 @@ namespace Kcore.Daemon.Tests.Vms.Drivers;
 /// <summary>
 /// Takes the test files of other projects through the import, up to the command line of QEMU. docs/internals/import.md says how to get them.
 /// </summary>
+[Trait("Category", "long")]
 public sealed class PublicSampleTests(ITestOutputHelper output)
 {
     /// <summary>A disk for the samples that have only NICs.</summary>

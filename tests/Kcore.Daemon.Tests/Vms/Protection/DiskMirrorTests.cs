@@ -15,6 +15,7 @@ using Xunit.Abstractions;
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
 /// <summary>Mirrors the disks of a real QEMU while they are written, and compares the files of both nodes byte by byte.</summary>
+[Trait("Category", "long")]
 public sealed partial class DiskMirrorTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const long DiskBytes = 12 << 20;

@@ -104,6 +104,7 @@ public sealed class ScheduleStateTests
     }
 
     /// <summary>Nodes fail and end at random for 20 days. The one that is responsible makes the backup, or fails.</summary>
+    [Trait("Category", "long")]
     [Fact]
     public void Every_night_has_one_backup_while_at_least_one_node_can_make_it()
     {

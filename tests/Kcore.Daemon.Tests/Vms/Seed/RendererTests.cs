@@ -11,6 +11,7 @@ namespace Kcore.Daemon.Tests.Vms.Seed;
 /// Translates the network configuration with cloud-init itself, for all distributions of the image catalogue. The test unpacks Debian's package, because an installed
 /// cloud-init would configure the host at its next boot.
 /// </summary>
+[Trait("Category", "long")]
 public sealed class RendererTests : IDisposable
 {
     /// <summary>For each program, the default route of IPv6, and what makes a guest get an IPv6 address by DHCP.</summary>
