@@ -3,6 +3,7 @@ using System.Net.WebSockets;
 using System.Text;
 using Kcore.Client;
 using Kcore.Ctl.Ui;
+using Kcore.TestKit;
 using static Kcore.Ctl.Tests.FakeDaemon;
 
 namespace Kcore.Ctl.Tests;
@@ -65,7 +66,7 @@ public sealed class IsoCommandTests
     public async Task The_page_gets_the_screen_through_a_web_socket()
     {
         using var daemon = new FakeDaemon(_ => Encoding.UTF8.GetBytes("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kcore-screen\r\n\r\nRFB 003.008\n")) { HoldOpen = true };
-        using var server = UiServer.Start(0, new SocketEndpoint(daemon.Path), UiSecrets.New(), "#/screen/win");
+        using var server = UiServer.Start(TestPorts.Reserve(), new SocketEndpoint(daemon.Path), UiSecrets.New(), "#/screen/win");
         using CancellationTokenSource end = new();
         Task running = server.RunAsync(end.Token);
         CookieContainer cookies = new();

@@ -4,6 +4,7 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using Kcore.Client;
 using Kcore.Ctl.Ui;
+using Kcore.TestKit;
 
 namespace Kcore.Ctl.Tests;
 
@@ -102,7 +103,7 @@ public sealed class UiServerTests
     /// <summary>Starts a server, logs the client in, and ends the server after the use.</summary>
     private static async Task ServeAsync(HttpClient client, FakeDaemon daemon, Func<Task> use)
     {
-        using var server = UiServer.Start(0, new SocketEndpoint(daemon.Path), UiSecrets.New());
+        using var server = UiServer.Start(TestPorts.Reserve(), new SocketEndpoint(daemon.Path), UiSecrets.New());
         using CancellationTokenSource end = new();
         Task running = server.RunAsync(end.Token);
         client.BaseAddress = new Uri(server.Access.Origin + server.Access.Root);

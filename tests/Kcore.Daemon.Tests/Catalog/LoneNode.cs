@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
@@ -13,6 +12,7 @@ using Kcore.Daemon.Ledger.Requests;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Rooms;
 using Kcore.Daemon.Storage.Events;
+using Kcore.TestKit;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -67,7 +67,7 @@ internal sealed class LoneNode : IAsyncDisposable
         ["Node:Socket"] = Path.Combine(Directory.CreateDirectory(Path.Combine(directory, "run")).FullName, "kcored.sock"),
         ["Node:Supervisor"] = "process",
         ["Cluster:KeyFile"] = Path.Combine(directory, "cluster.key"),
-        ["Cluster:GossipPort"] = FreePort().ToString(CultureInfo.InvariantCulture),
+        ["Cluster:GossipPort"] = TestPorts.Reserve().ToString(CultureInfo.InvariantCulture),
         ["Cluster:Discovery"] = "off",
     });
 
@@ -133,12 +133,5 @@ internal sealed class LoneNode : IAsyncDisposable
         _log.Dispose();
         _directory.Delete(recursive: true);
         _stop.Dispose();
-    }
-
-    private static int FreePort()
-    {
-        using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        probe.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        return ((IPEndPoint)probe.LocalEndPoint!).Port;
     }
 }

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Networks;
 using Kcore.Daemon.Catalog;
@@ -127,7 +126,7 @@ public sealed class ConfirmedCatalogTests : IAsyncLifetime
         await _node.StartAsync();
         await DoAsync(Commands.Pool());
         using var stop = new CancellationTokenSource();
-        var endpoint = new IPEndPoint(IPAddress.Loopback, FreePort());
+        IPEndPoint endpoint = TestPorts.ReserveOnLoopback();
         using var ring = new KeyRing(new ClusterSecret([.. Enumerable.Repeat((byte)1, ClusterSecret.Size)]));
         using var serving = new ClusterTls(ring, _node.Self.Id.Value, TimeProvider.System);
         using var asking = new ClusterTls(ring, 0xB, TimeProvider.System);
@@ -177,12 +176,5 @@ public sealed class ConfirmedCatalogTests : IAsyncLifetime
     {
         ProposeOutcome outcome = await Log.ReconfigureAsync(Configuration.Of([Log.Status.Self, Nobody]), default);
         Assert.Equal(ProposeOutcome.Appended, outcome);
-    }
-
-    private static int FreePort()
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, 0);
-        probe.Start();
-        return ((IPEndPoint)probe.LocalEndpoint).Port;
     }
 }

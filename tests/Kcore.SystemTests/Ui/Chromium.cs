@@ -1,3 +1,4 @@
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 using OpenQA.Selenium.Chrome;
 
@@ -31,6 +32,9 @@ internal static class Chromium
             "--remote-debugging-pipe");
         var service = ChromeDriverService.CreateDefaultService(Path.GetDirectoryName(DriverProgram), Path.GetFileName(DriverProgram));
         service.SuppressInitialDiagnosticInformation = true;
+
+        // Selenium would probe an ephemeral port and release it before the driver binds it.
+        service.Port = TestPorts.Reserve();
         ChromeDriver driver = new(service, options, 2 * patience);
         driver.Manage().Timeouts().AsynchronousJavaScript = patience;
         return driver;

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Contracts;
+using Kcore.TestKit;
 using OpenQA.Selenium;
 
 namespace Kcore.SystemTests.Ui;
@@ -39,7 +39,7 @@ public sealed class PageTests : PageTest
     [SkippableFact]
     public async Task A_bookmark_works_after_a_restart_of_the_command_and_keeps_filter_and_order()
     {
-        int port = FreePort();
+        int port = TestPorts.Reserve();
         await OpenAsync("vms", port: port);
         await Page.PressAsync("team=shop", "Name");
         await Page.SeesAsync("web-02", "tbody tr:first-child:nth-last-child(3)");
@@ -252,12 +252,5 @@ public sealed class PageTests : PageTest
         Array.ForEach(headers, header => request.Headers.Add(header.Name, header.Value));
         using HttpResponseMessage response = await client.SendAsync(request);
         return response.StatusCode;
-    }
-
-    private static int FreePort()
-    {
-        using TcpListener probe = new(IPAddress.Loopback, 0);
-        probe.Start();
-        return ((IPEndPoint)probe.LocalEndpoint).Port;
     }
 }

@@ -10,6 +10,7 @@ using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
+using Kcore.TestKit;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -27,12 +28,12 @@ internal sealed class TwoNodes : IAsyncDisposable
     public static readonly NodeId B = new(0xB);
 
     private readonly string _socket = Path.Combine(Path.GetTempPath(), $"kcore-forward-{Guid.NewGuid():n}.sock");
-    private readonly IPEndPoint _endpoint = new(IPAddress.Loopback, FreePort());
     private readonly List<IDisposable> _owned = [];
     private readonly CancellationTokenSource _stopOrigin = new();
     private readonly WebApplication _origin;
     private readonly WebApplication _target;
     private readonly ForwardedRequests _forwarded = new(node => node == A ? "node-a" : "?");
+    private IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
     private CancellationTokenSource _stopTarget = new();
     private Task _listening = Task.CompletedTask;
 
@@ -95,6 +96,9 @@ internal sealed class TwoNodes : IAsyncDisposable
     {
         await _stopTarget.CancelAsync();
         await _listening;
+
+        // A child of another test may still hold the listening socket.
+        _endpoint = TestPorts.ReserveOnLoopback();
     }
 
     public async Task StopOriginAsync()
@@ -131,13 +135,6 @@ internal sealed class TwoNodes : IAsyncDisposable
         _stopOrigin.Dispose();
         _stopTarget.Dispose();
         File.Delete(_socket);
-    }
-
-    private static int FreePort()
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, 0);
-        probe.Start();
-        return ((IPEndPoint)probe.LocalEndpoint).Port;
     }
 
     private NodeProxy ProxyOf(NodeId self, string name, CancellationToken stopping) => new(

@@ -10,9 +10,9 @@ public sealed class MetricsServerTests
     [Fact]
     public async Task A_port_that_somebody_else_has_is_waited_for_and_serves_nothing_but_the_metrics()
     {
-        using TcpListener other = new(IPAddress.Loopback, 0);
+        IPEndPoint listen = TestPorts.ReserveOnLoopback();
+        using TcpListener other = new(listen);
         other.Start();
-        IPEndPoint listen = (IPEndPoint)other.LocalEndpoint;
         SteppedTime time = new();
         RecordedLog words = new();
         using CancellationTokenSource stop = new();
@@ -55,10 +55,7 @@ public sealed class MetricsServerTests
     [Fact]
     public async Task Silent_connections_keep_a_collector_out_for_seconds_only()
     {
-        using TcpListener free = new(IPAddress.Loopback, 0);
-        free.Start();
-        IPEndPoint listen = (IPEndPoint)free.LocalEndpoint;
-        free.Stop();
+        IPEndPoint listen = TestPorts.ReserveOnLoopback();
         using CancellationTokenSource stop = new();
         Task server = new MetricsServer(listen, () => "kcore_peers 2\n", TimeProvider.System, new RecordedLog()).RunAsync(stop.Token);
         using HttpClient client = new() { BaseAddress = new Uri($"http://{listen}") };

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Members;
@@ -11,6 +10,7 @@ using Kcore.Daemon.Storage;
 using Kcore.Daemon.Tests.Storage;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
+using Kcore.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Cluster.Members;
@@ -69,7 +69,7 @@ internal sealed class GossipPair : IAsyncDisposable
             NodeIdentity identity = NodeIdentity.Load(new MetaStore(_test.Database), $"machine-{id}", NullLogger.Instance);
             Id = identity.Id;
             _tls = new ClusterTls(ring, Id.Value, time);
-            Endpoint = FreeEndpoint();
+            Endpoint = TestPorts.ReserveOnLoopback();
             long started = time.GetTimestamp();
             var scope = new ClusterRef(99, 1);
             var self = new LocalMember(Id, 1, id, Endpoint, 7947, $"node-{id}");
@@ -128,13 +128,6 @@ internal sealed class GossipPair : IAsyncDisposable
             Loop.Dispose();
             _tls.Dispose();
             _test.Dispose();
-        }
-
-        private static IPEndPoint FreeEndpoint()
-        {
-            using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-            probe.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-            return (IPEndPoint)probe.LocalEndPoint!;
         }
     }
 

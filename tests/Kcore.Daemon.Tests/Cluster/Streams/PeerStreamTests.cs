@@ -20,7 +20,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
     private readonly SteppedTime _time = new();
     private readonly CancellationTokenSource _stop = new();
     private readonly List<IDisposable> _owned = [];
-    private readonly IPEndPoint _endpoint = new(IPAddress.Loopback, FreePort());
+    private readonly IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
     private Task _listening = Task.CompletedTask;
 
     public Task InitializeAsync()
@@ -112,7 +112,7 @@ public sealed class PeerStreamTests : IAsyncLifetime
 
     [Fact]
     public async Task Nobody_at_the_other_end_is_an_IO_error() =>
-        await Assert.ThrowsAsync<IOException>(() => Connector(Tls(1, Client)).CallAsync(new IPEndPoint(IPAddress.Loopback, FreePort()), StreamKind.Hello, default, default));
+        await Assert.ThrowsAsync<IOException>(() => Connector(Tls(1, Client)).CallAsync(TestPorts.ReserveOnLoopback(), StreamKind.Hello, default, default));
 
     [Fact]
     public async Task Who_stays_silent_is_dropped_after_the_handshake_limit()
@@ -204,13 +204,6 @@ public sealed class PeerStreamTests : IAsyncLifetime
         }
 
         _stop.Dispose();
-    }
-
-    private static int FreePort()
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, 0);
-        probe.Start();
-        return ((IPEndPoint)probe.LocalEndpoint).Port;
     }
 
     /// <summary>Returns 0 if the other end has closed or reset the connection.</summary>

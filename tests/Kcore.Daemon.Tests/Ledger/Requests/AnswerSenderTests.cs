@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
 using Kcore.Daemon.Ledger.Replication;
@@ -23,7 +22,7 @@ public sealed class AnswerSenderTests : IAsyncLifetime
     private readonly FrameThreads _threads = new("test", 1);
     private readonly ConcurrentQueue<AnswerSender> _lanes = new();
     private readonly ConcurrentQueue<byte> _read = new();
-    private readonly IPEndPoint _endpoint = new(IPAddress.Loopback, FreePort());
+    private readonly IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
     private Task _listening = Task.CompletedTask;
 
     public Task InitializeAsync()
@@ -160,12 +159,5 @@ public sealed class AnswerSenderTests : IAsyncLifetime
         _owned.Add(tls);
         _owned.Add(ring);
         return tls;
-    }
-
-    private static int FreePort()
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, 0);
-        probe.Start();
-        return ((IPEndPoint)probe.LocalEndpoint).Port;
     }
 }

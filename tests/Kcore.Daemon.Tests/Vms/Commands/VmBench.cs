@@ -136,6 +136,9 @@ internal sealed class VmBench : IAsyncDisposable
     {
         await StopDaemonAsync();
         meanwhile?.Invoke();
+
+        // A child of another test may still hold the socket of the old port.
+        _options.Cluster.GossipPort = TestPorts.Reserve();
         await StartDaemonAsync(prepare);
     }
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net;
-using System.Net.Sockets;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Streams;
 using Kcore.Daemon.Cluster.Trust;
@@ -23,7 +22,7 @@ public sealed class RaftTransportTests : IAsyncLifetime
 
     private readonly List<IDisposable> _owned = [];
     private readonly ConcurrentQueue<RaftMessage> _received = new();
-    private IPEndPoint _endpoint = new(IPAddress.Loopback, FreePort());
+    private IPEndPoint _endpoint = TestPorts.ReserveOnLoopback();
     private CancellationTokenSource _stop = new();
     private Task _listening = Task.CompletedTask;
     private int _sessions;
@@ -103,7 +102,7 @@ public sealed class RaftTransportTests : IAsyncLifetime
 
         await Task.Delay(100);
         _stop = new CancellationTokenSource();
-        _endpoint = new IPEndPoint(IPAddress.Loopback, FreePort());
+        _endpoint = TestPorts.ReserveOnLoopback();
         Listen(Server);
         await SendUntilAsync(transport, Heartbeat(3), m => m.Term == 3);
         Assert.True(_received.Count(m => m.Term == 2) <= 128);
@@ -158,13 +157,6 @@ public sealed class RaftTransportTests : IAsyncLifetime
 
     private static RaftMessage.AppendRequest Append(byte[] data) =>
         new(0, 0, 0, [new RaftEntry(1, 1, RaftEntryKind.Command, data)]) { Group = new RaftGroup(Cluster.Id, Cluster.Epoch), From = Client, To = Server, Term = 1 };
-
-    private static int FreePort()
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, 0);
-        probe.Start();
-        return ((IPEndPoint)probe.LocalEndpoint).Port;
-    }
 
     private void Listen(MemberId self) => _listening = new PeerListener(
         _endpoint,
