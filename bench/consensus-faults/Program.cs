@@ -6,40 +6,16 @@ using Kcore.TestKit.Lan;
 
 // Injects faults into real daemons while clients attach and detach NICs. Both checkers verify the answers that clients
 // received, and the state of the hosts is compared with the log.
-const string Usage = "./dev bench consensus-faults [--operations 10000] [--nodes 3,5] [--seed N] [--swap yes|no]";
 const int PhaseOperations = 250;
 const int Clients = 12;
-int operations = 10_000;
-int[] sizes = [3, 5];
-int seed = 1;
-bool swaps = false;
-try
+var (operations, sizes, seed, swaps) = ProgramArguments.Read(args, "Attaches and detaches NICs under faults.", line => (
+    line.Number("--operations", 10_000, "Operations of all clusters together"),
+    line.List("--nodes", "3,5", "Cluster sizes", ProgramArguments.Between(3, 9)),
+    line.Number("--seed", 1, "Seed of the faults", least: int.MinValue),
+    line.Value("--swap", "no", "With yes, stop a voter permanently at the end", ProgramArguments.OneOf("yes", "no")) is "yes"));
+if (swaps && sizes.Contains(3))
 {
-    for (int i = 0; i + 1 < args.Length; i += 2)
-    {
-        switch (args[i])
-        {
-            case "--operations": operations = int.Parse(args[i + 1], CultureInfo.InvariantCulture); break;
-            case "--nodes": sizes = [.. args[i + 1].Split(',').Select(n => int.Parse(n, CultureInfo.InvariantCulture))]; break;
-            case "--seed": seed = int.Parse(args[i + 1], CultureInfo.InvariantCulture); break;
-            case "--swap": swaps = args[i + 1] switch { "yes" => true, "no" => false, _ => throw new FormatException("--swap is yes or no") }; break;
-            default: throw new FormatException($"unknown word '{args[i]}'");
-        }
-    }
-
-    if (args.Length % 2 != 0 || operations < 1 || sizes.Any(s => s is < 3 or > 9))
-    {
-        throw new FormatException("every option has a value; 3 to 9 nodes");
-    }
-
-    if (swaps && sizes.Any(s => s is 3))
-    {
-        throw new FormatException("--swap needs a node that does not vote: 4 or more, 7 for five voters");
-    }
-}
-catch (FormatException e)
-{
-    Console.Error.WriteLine($"{e.Message}\n\n{Usage}");
+    Console.Error.WriteLine("--swap needs a node that does not vote: 4 or more, 7 for five voters");
     return 2;
 }
 

@@ -1,34 +1,27 @@
 using System.Collections.Immutable;
-using System.Globalization;
+using Kcore.TestKit;
+using static Kcore.TestKit.ProgramArguments;
 
 namespace Kcore.Bench.Consensus;
 
 /// <summary>Options of the command line.</summary>
-internal sealed record Options
+internal sealed class Options(ProgramArguments line)
 {
-    public const string Usage =
-        """
-        ./dev bench consensus [--nodes 1,3] [--clients 1,16,64,256] [--rounds 5] [--kills 5] [--transfers 5] [--only kcore|etcd] [--quick]
-          --rounds     number of measurements with new clusters; the sides take turns for each number of clients
-          --kills      leaders killed with SIGKILL per round, three nodes
-          --transfers  planned changes of leader per round, three nodes
-          --quick      one round of one third of the operations
-        """;
+    private readonly int? _rounds = line.Optional("--rounds", "Measurements with new clusters [default: 5]", Between(1, 100));
 
-    public ImmutableArray<int> Nodes { get; init; } = [1, 3];
+    public ImmutableArray<int> Nodes { get; } = line.List("--nodes", "1,3", "Cluster sizes", Size);
 
-    public ImmutableArray<int> Clients { get; init; } = [1, 16, 64, 256];
+    public ImmutableArray<int> Clients { get; } = line.List("--clients", "1,16,64,256", "Numbers of clients", Between(1, 1024));
 
-    public int Rounds { get; init; } = 5;
+    public int Kills { get; } = line.Number("--kills", 5, "Leaders killed with SIGKILL per round, with three nodes", 0, 1000);
 
-    public int Kills { get; init; } = 5;
+    public int Transfers { get; } = line.Number("--transfers", 5, "Planned changes of leader per round, with three nodes", 0, 1000);
 
-    public int Transfers { get; init; } = 5;
+    public string? Only { get; } = line.Value("--only", null, "Measure only kcore or etcd", OneOf("kcore", "etcd"));
 
-    /// <summary>The only side to measure. Null for both sides.</summary>
-    public string? Only { get; init; }
+    public bool Quick { get; } = line.Flag("--quick", "One round of one third of the operations");
 
-    public bool Quick { get; init; }
+    public int Rounds => _rounds ?? (Quick ? 1 : 5);
 
     public bool Wants(string side) => Only is null || Only == side;
 
@@ -37,32 +30,6 @@ internal sealed record Options
 
     public int WarmUpOperations => Quick ? 1000 : 4000;
 
-    /// <exception cref="FormatException">The arguments are invalid. The message names the mistake.</exception>
-    public static Options Parse(IReadOnlyList<string> arguments)
-    {
-        Options options = new();
-        for (int i = 0; i < arguments.Count; i++)
-        {
-            string name = arguments[i];
-            string Value() => ++i < arguments.Count ? arguments[i] : throw new FormatException($"{name} needs a value");
-            options = name switch
-            {
-                "--nodes" => options with { Nodes = [.. Value().Split(',').Select(n => Number(n, 1, 3))] },
-                "--clients" => options with { Clients = [.. Value().Split(',').Select(n => Number(n, 1, 1024))] },
-                "--rounds" => options with { Rounds = Number(Value(), 1, 100) },
-                "--kills" => options with { Kills = Number(Value(), 0, 1000) },
-                "--transfers" => options with { Transfers = Number(Value(), 0, 1000) },
-                "--only" => options with { Only = Value() is var side and ("kcore" or "etcd") ? side : throw new FormatException("--only takes kcore or etcd") },
-                "--quick" => options with { Quick = true, Rounds = 1 },
-                _ => throw new FormatException($"unknown word '{name}'"),
-            };
-        }
-
-        return options.Nodes.Contains(2) ? throw new FormatException("two nodes have one voter and a learner; measure 1 or 3") : options;
-    }
-
-    private static int Number(string text, int least, int most) =>
-        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int value) && value >= least && value <= most
-            ? value
-            : throw new FormatException($"'{text}' is not a number from {least} to {most}");
+    private static int Size(string text) =>
+        text is "2" ? throw new FormatException("two nodes have one voter and a learner; measure 1 or 3") : Between(1, 3)(text);
 }

@@ -1,19 +1,11 @@
 using System.Globalization;
 using Kcore.Bench.Consensus;
+using Kcore.TestKit;
 using Kcore.TestKit.Processes;
 
 // Compares committing an allocation in real kcored daemons with committing a record in real etcd, and with a raw write
 // to the disk. All of them run in turns on the same machine, hosts and directory.
-Options options;
-try
-{
-    options = Options.Parse(args);
-}
-catch (FormatException e)
-{
-    Console.Error.WriteLine($"{e.Message}\n\n{Options.Usage}");
-    return 2;
-}
+Options options = ProgramArguments.Read(args, "Compares the Raft log with etcd.", line => new Options(line));
 
 if ((await Command.RunAsync("sh", ["-c", "command -v strace"])).ExitCode != 0)
 {

@@ -1,36 +1,15 @@
-using System.Globalization;
 using Kcore.Bench.Dataplane;
+using Kcore.TestKit;
 
 // Compares the cost of the data plane with the limit of the kernel and with manual setups, and tests how kcored repairs
 // damage. Without a word, it runs program and traffic.
-List<string> words = [];
-string only = "";
-bool isolated = false;
-Dictionary<string, int> numbers = new(StringComparer.Ordinal) { ["--rounds"] = 7, ["--seconds"] = 600, ["--seed"] = 1 };
-for (int i = 0; i < args.Length; i++)
-{
-    if (args[i] is "program" or "traffic" or "scale" or "growth" or "groups" or "chaos")
-    {
-        words.Add(args[i]);
-    }
-    else if (numbers.ContainsKey(args[i]) && i + 1 < args.Length && int.TryParse(args[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out int value) && value > 0)
-    {
-        numbers[args[i++]] = value;
-    }
-    else if (args[i] is "--isolated")
-    {
-        isolated = true;
-    }
-    else if (args[i] is "--only" && i + 1 < args.Length)
-    {
-        only = args[++i];
-    }
-    else
-    {
-        Console.Error.WriteLine("usage: dataplane [program] [traffic] [scale [--isolated]] [growth] [groups] [chaos] [--rounds N] [--seconds N] [--seed N] [--only BLOW]");
-        return 2;
-    }
-}
+var (words, rounds, isolated, seconds, seed, only) = ProgramArguments.Read(args, "Measures and damages the data plane.", line => (
+    line.Parts("program and traffic (default), scale, growth, groups, chaos", "program", "traffic", "scale", "growth", "groups", "chaos"),
+    line.Number("--rounds", 7, "Rounds of each measurement"),
+    line.Flag("--isolated", "scale: use isolated networks"),
+    line.Number("--seconds", 600, "chaos: the duration"),
+    line.Number("--seed", 1, "chaos: the seed"),
+    line.Text("--only", "chaos: only this kind of damage") ?? ""));
 
 if (words.Count == 0)
 {
@@ -39,17 +18,17 @@ if (words.Count == 0)
 
 if (words.Contains("program"))
 {
-    await Programming.RunAsync(numbers["--rounds"]);
+    await Programming.RunAsync(rounds);
 }
 
 if (words.Contains("traffic"))
 {
-    await Traffic.RunAsync(numbers["--rounds"]);
+    await Traffic.RunAsync(rounds);
 }
 
 if (words.Contains("scale"))
 {
-    await Scale.RunAsync(Math.Min(numbers["--rounds"], 3), isolated);
+    await Scale.RunAsync(Math.Min(rounds, 3), isolated);
 }
 
 if (words.Contains("growth"))
@@ -59,7 +38,7 @@ if (words.Contains("growth"))
 
 if (words.Contains("groups"))
 {
-    await Admission.RunAsync(numbers["--rounds"]);
+    await Admission.RunAsync(rounds);
 }
 
-return words.Contains("chaos") ? await Chaos.RunAsync(TimeSpan.FromSeconds(numbers["--seconds"]), numbers["--seed"], only) : 0;
+return words.Contains("chaos") ? await Chaos.RunAsync(TimeSpan.FromSeconds(seconds), seed, only) : 0;

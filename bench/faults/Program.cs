@@ -1,46 +1,20 @@
-using System.Globalization;
 using Kcore.Bench.Faults;
+using Kcore.TestKit;
 
 // Injects faults into a cluster with guests and records whether `kctl status` and `kctl doctor` name the cause. Then it
 // checks healthy hosts for false alarms. Without a word, it runs both parts.
-List<string> words = [];
-string only = "", table = "";
-Recording? recording = null;
-int rounds = 20;
 if (args is ["compare", { } first, { } second])
 {
     return Recording.Compare(first, second) ? 0 : 1;
 }
 
-for (int i = 0; i < args.Length; i++)
-{
-    bool hasValue = i + 1 < args.Length;
-    if (args[i] is "faults" or "healthy")
-    {
-        words.Add(args[i]);
-    }
-    else if (args[i] is "--only" && hasValue)
-    {
-        only = args[++i];
-    }
-    else if (args[i] is "--table" && hasValue)
-    {
-        table = args[++i];
-    }
-    else if (args[i] is "--record" && hasValue)
-    {
-        recording = new Recording(args[++i]);
-    }
-    else if (args[i] is "--rounds" && hasValue && int.TryParse(args[++i], NumberStyles.None, CultureInfo.InvariantCulture, out int value) && value > 0)
-    {
-        rounds = value;
-    }
-    else
-    {
-        Console.Error.WriteLine("usage: faults [faults] [healthy] [--only WORDS] [--rounds N] [--table FILE] [--record DIRECTORY]\n       faults compare BEFORE AFTER");
-        return 2;
-    }
-}
+const string Description = "Checks the diagnosis of faults. 'compare BEFORE AFTER' compares two directories of --record.";
+var (words, only, rounds, table, directory) = ProgramArguments.Read(args, Description, line => (
+    line.Parts("faults, healthy, or both (default)", "faults", "healthy"),
+    line.Text("--only", "Only the cases whose name contains one of these comma-separated words") ?? "",
+    line.Number("--rounds", 20, "Checks of each healthy host"),
+    line.Text("--table", "File for the table of results") ?? "",
+    line.Text("--record", "Directory for the output of each fault")));
 
 if (words.Count == 0)
 {
@@ -51,7 +25,7 @@ Report report = new(table);
 bool isReached = true;
 if (words.Contains("faults"))
 {
-    isReached &= await FaultRun.RunAsync(only, report, recording);
+    isReached &= await FaultRun.RunAsync(only, report, directory is null ? null : new Recording(directory));
 }
 
 if (words.Contains("healthy"))

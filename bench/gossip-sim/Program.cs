@@ -1,13 +1,9 @@
 using Kcore.Bench.GossipSim;
 using Kcore.Bench.GossipSim.Goals;
+using Kcore.TestKit;
 
 // Measures which of its goals the gossip core reaches, with the real core in virtual time. Prints a table in Markdown.
-if (BenchOptions.Parse(args) is not { } options)
-{
-    Console.Error.WriteLine(BenchOptions.Usage);
-    return 2;
-}
-
+BenchOptions options = ProgramArguments.Read(args, "Measures the goals of gossip in a simulation.", line => new BenchOptions(line));
 if (options.Replay is { } seed)
 {
     return SwarmGoals.Replay(seed, options.Journal);

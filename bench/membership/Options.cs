@@ -1,25 +1,13 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Kcore.TestKit;
+using static Kcore.TestKit.ProgramArguments;
 
 namespace Kcore.Bench.Membership;
 
 /// <summary>Options of the command line.</summary>
-internal sealed record Options
+internal sealed class Options(ProgramArguments line)
 {
-    public const string Usage =
-        """
-        ./dev bench membership [--nodes 3,8,16,32] [--runs 3] [--quick] [--only kcore|serf] [--mdns]
-        ./dev bench membership --nodes 100 [--only kcore|serf|filled]
-        ./dev bench membership --power-cuts 5 [--nodes 16] [--only kcore|serf]
-        ./dev bench membership --false-deaths 30m [--nodes 8] [--loss 20] [--only kcore|serf]
-        ./dev bench membership --replay 60m [--nodes 4] [--one-stays-dead]
-        ./dev bench membership --absence 11m [--nodes 4]
-        ./dev bench membership --split 10m [--nodes 8] [--only kcore|serf]
-        ./dev bench membership --updates 200 [--nodes 16,32] [--runs 1] [--only kcore|serf]
-        ./dev bench membership --crashes 10 [--nodes 16,32] [--runs 1] [--only kcore|serf]
-        ./dev bench membership --cost 120 [--nodes 8,16]
-        """;
-
     /// <summary>Larger clusters get the course for scale.</summary>
     public const int LargestDetailed = 32;
 
@@ -28,86 +16,37 @@ internal sealed record Options
 
     public static readonly ImmutableArray<string> Sides = ["kcore", "serf"];
 
-    public ImmutableArray<int> Nodes { get; init; } = [];
+    public ImmutableArray<int> Nodes { get; } = line.List("--nodes", null, "Cluster sizes, such as 3,8,16,32", Between(3, 250));
 
-    /// <summary>Number of runs with each side, in turns. Null for three, or one of the course for scale.</summary>
-    public int? Runs { get; init; }
+    public int? Runs { get; } = line.Optional("--runs", "Runs with each side [default: 3, or 1 above 32 nodes]", Between(1, 1000));
 
-    /// <summary>Number of starts of all agents with their stored state, without other measurements.</summary>
-    public int? PowerCuts { get; init; }
+    public bool Quick { get; } = line.Flag("--quick", "Fewer updates and crashes, in shorter times");
 
-    /// <summary>Whether to run fewer updates and crashes, in shorter times.</summary>
-    public bool Quick { get; init; }
+    public string? Only { get; } = line.Value("--only", null, "Measure only kcore, serf or filled", OneOf([.. Sides, Filled]));
 
-    /// <summary>The only side to measure. Null for both sides.</summary>
-    public string? Only { get; init; }
+    public bool Mdns { get; } = line.Flag("--mdns", "Let kcored use discovery, as in a normal installation. Serf has none by default");
 
-    /// <summary>Whether kcored uses discovery, as in a normal installation. Serf has none by default.</summary>
-    public bool Mdns { get; init; }
+    public int? PowerCuts { get; } = line.Optional("--power-cuts", "Only start all agents from stored state, so often", Between(1, 1000));
 
-    /// <summary>Share of all frames to drop, in percent.</summary>
-    public int Loss { get; init; } = 20;
+    public TimeSpan? FalseDeaths { get; } = line.Optional("--false-deaths", "Only count false deaths, for a time such as 30m", Duration);
 
-    public TimeSpan? FalseDeaths { get; init; }
+    public int Loss { get; } = line.Number("--loss", 20, "Percent of all frames to drop with --false-deaths", 0, 100);
 
-    public TimeSpan? Replay { get; init; }
+    public TimeSpan? Replay { get; } = line.Optional("--replay", "Only record datagrams for this time, and replay them", Duration);
 
-    /// <summary>Whether the last node stays down during the replay.</summary>
-    public bool OneStaysDead { get; init; }
+    public bool OneStaysDead { get; } = line.Flag("--one-stays-dead", "Keep the last node down during the replay");
 
-    public TimeSpan? Absence { get; init; }
+    public TimeSpan? Absence { get; } = line.Optional("--absence", "Only check the return of a node after this time", Duration);
 
-    public TimeSpan? Split { get; init; }
+    public TimeSpan? Split { get; } = line.Optional("--split", "Only measure how a partition of this duration heals", Duration);
 
-    /// <summary>Number of updates after the join, without other measurements. Null for the whole course.</summary>
-    public int? Updates { get; init; }
+    public int? Updates { get; } = line.Optional("--updates", "Only measure so many updates after the join", Between(1, 100_000));
 
-    /// <summary>Number of crashes after the join, without other measurements. Null for the whole course.</summary>
-    public int? Crashes { get; init; }
+    public int? Crashes { get; } = line.Optional("--crashes", "Only measure so many crashes after the join", Between(1, 10_000));
 
-    /// <summary>Number of updates whose cost is measured, without other measurements.</summary>
-    public int? Cost { get; init; }
-
-    /// <exception cref="FormatException">The arguments are invalid. The message names the mistake.</exception>
-    public static Options Parse(IReadOnlyList<string> arguments)
-    {
-        Options options = new();
-        for (int i = 0; i < arguments.Count; i++)
-        {
-            string name = arguments[i];
-            string Value() => ++i < arguments.Count ? arguments[i] : throw new FormatException($"{name} needs a value");
-            options = name switch
-            {
-                "--nodes" => options with { Nodes = [.. Value().Split(',').Select(n => Number(n, 3, 250))] },
-                "--runs" => options with { Runs = Number(Value(), 1, 1000) },
-                "--quick" => options with { Quick = true },
-                "--only" => options with { Only = Side(Value()) },
-                "--power-cuts" => options with { PowerCuts = Number(Value(), 1, 1000) },
-                "--mdns" => options with { Mdns = true },
-                "--loss" => options with { Loss = Number(Value(), 0, 100) },
-                "--false-deaths" => options with { FalseDeaths = Duration(Value()) },
-                "--replay" => options with { Replay = Duration(Value()) },
-                "--one-stays-dead" => options with { OneStaysDead = true },
-                "--absence" => options with { Absence = Duration(Value()) },
-                "--updates" => options with { Updates = Number(Value(), 1, 100_000) },
-                "--crashes" => options with { Crashes = Number(Value(), 1, 10_000) },
-                "--cost" => options with { Cost = Number(Value(), 1, 100_000) },
-                "--split" => options with { Split = Duration(Value()) },
-                _ => throw new FormatException($"unknown word '{name}'"),
-            };
-        }
-
-        return options;
-    }
+    public int? Cost { get; } = line.Optional("--cost", "Only measure the cost of so many updates", Between(1, 100_000));
 
     public bool Wants(string side) => Only is null || Only == side;
-
-    private static string Side(string text) => text is "kcore" or "serf" or Filled ? text : throw new FormatException("--only takes kcore, serf or filled");
-
-    private static int Number(string text, int least, int most) =>
-        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int value) && value >= least && value <= most
-            ? value
-            : throw new FormatException($"'{text}' is not a number from {least} to {most}");
 
     private static TimeSpan Duration(string text)
     {

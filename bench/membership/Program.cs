@@ -6,16 +6,7 @@ using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 
 // Compares the membership of real kcored daemons with real Serf agents. Both run in turns on the same machine, namespaces and switch.
-Options options;
-try
-{
-    options = Options.Parse(args);
-}
-catch (FormatException e)
-{
-    Console.Error.WriteLine($"{e.Message}\n\n{Options.Usage}");
-    return 2;
-}
+Options options = ProgramArguments.Read(args, "Compares the membership of kcored with Serf.", line => new Options(line));
 
 if (options.Replay is { } recorded)
 {

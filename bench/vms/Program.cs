@@ -1,5 +1,5 @@
-using System.Globalization;
 using Kcore.Bench.Vms;
+using Kcore.TestKit;
 
 // Compares virtual machines with the same hypervisor started manually. Without a word, it runs all measurements. 'faults'
 // measures nothing: it checks moves of a running VM while something fails, for about ten minutes. 'protect' cuts the power of
@@ -17,86 +17,75 @@ if (args is ["install"])
     return 0;
 }
 
-List<string> words = [];
-Dictionary<string, int> numbers = new(StringComparer.Ordinal) { ["--rounds"] = 10, ["--vms"] = 20, ["--backups"] = 50, ["--minutes"] = 60, ["--seed"] = 1 };
-(numbers["--gibibytes"], numbers["--seconds"], numbers["--lans"]) = (4, 3, 1);
-(numbers["--cuts"], numbers["--site-cuts"], numbers["--cost-rounds"]) = (50, 20, 3);
-numbers["--rounds"] = args.Contains("writes") ? 3 : numbers["--rounds"];
-for (int i = 0; i < args.Length; i++)
-{
-    if (args[i] is "create" or "traffic" or "moves" or "backups" or "memory" or "storm" or "big" or "protection" or "empty" or "import" or "offsite"
-        or "protect" or "writes" or "upload")
-    {
-        words.Add(args[i]);
-    }
-    else if (numbers.ContainsKey(args[i]) && i + 1 < args.Length && int.TryParse(args[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out int value)
-        && (value > 0 || args[i] is "--cuts" or "--site-cuts" or "--cost-rounds"))
-    {
-        numbers[args[i++]] = value;
-    }
-    else
-    {
-        Console.Error.WriteLine("usage: vms [create] [traffic] [moves] [backups] [memory] [--rounds N] [--vms N] [--backups N], vms faults, or vms install");
-        Console.Error.WriteLine("       vms protect [--cuts N] [--site-cuts N] [--cost-rounds N] [--lans N]    (0 skips a part)");
-        Console.Error.WriteLine("       vms writes [--rounds N] [--seconds N]");
-        Console.Error.WriteLine("       vms storm [--minutes N] [--seed N]");
-        Console.Error.WriteLine("       vms big [backups] [moves] [protection] [offsite] [empty] [--gibibytes N]");
-        Console.Error.WriteLine("       vms import [--gibibytes N]");
-        Console.Error.WriteLine("       vms upload [--gibibytes N]");
-        return 2;
-    }
-}
+var options = ProgramArguments.Read(args, "Measures and checks VMs. 'faults' and 'install' take no other arguments.", line => (
+    Parts: line.Parts(
+        "create, traffic, moves, backups and memory (default); or one of protect, writes, storm, import and upload; "
+            + "or big with any of backups, moves, protection, offsite and empty",
+        "create", "traffic", "moves", "backups", "memory", "protect", "writes", "storm", "import", "upload",
+        "big", "protection", "offsite", "empty"),
+    Rounds: line.Number("--rounds", args.Contains("writes") ? 3 : 10, "create, traffic, moves, writes: rounds"),
+    Vms: line.Number("--vms", 20, "memory: number of VMs"),
+    Backups: line.Number("--backups", 50, "backups: their number"),
+    Minutes: line.Number("--minutes", 60, "storm: the duration"),
+    Seed: line.Number("--seed", 1, "storm: the seed"),
+    Gibibytes: line.Number("--gibibytes", 4, "big, import, upload: size of the data"),
+    Seconds: line.Number("--seconds", 3, "writes: duration of each measurement"),
+    Lans: line.Number("--lans", 1, "protect: clusters that share the power cuts"),
+    Cuts: line.Number("--cuts", 50, "protect: power cuts of the VM's host, or 0", least: 0),
+    SiteCuts: line.Number("--site-cuts", 20, "protect: power cuts of all hosts, or 0", least: 0),
+    CostRounds: line.Number("--cost-rounds", 3, "protect: rounds that measure the cost, or 0", least: 0)));
+List<string> words = options.Parts;
 
 if (words.Contains("protect"))
 {
-    await (numbers["--cost-rounds"] > 0 ? ProtectionCosts.RunAsync(numbers["--cost-rounds"]) : Task.CompletedTask);
-    return await new PowerCuts(numbers["--cuts"], numbers["--site-cuts"]).RunAsync(numbers["--lans"]) ? 0 : 1;
+    await (options.CostRounds > 0 ? ProtectionCosts.RunAsync(options.CostRounds) : Task.CompletedTask);
+    return await new PowerCuts(options.Cuts, options.SiteCuts).RunAsync(options.Lans) ? 0 : 1;
 }
 
 if (words.Contains("writes"))
 {
-    return await Writes.RunAsync(numbers["--rounds"], numbers["--seconds"]);
+    return await Writes.RunAsync(options.Rounds, options.Seconds);
 }
 
 if (words.Contains("storm"))
 {
-    return await Storm.RunAsync(TimeSpan.FromMinutes(numbers["--minutes"]), numbers["--seed"]) ? 0 : 1;
+    return await Storm.RunAsync(TimeSpan.FromMinutes(options.Minutes), options.Seed) ? 0 : 1;
 }
 
 if (words.Contains("import"))
 {
-    await Import.RunAsync(numbers["--gibibytes"]);
+    await Import.RunAsync(options.Gibibytes);
     return 0;
 }
 
 if (words.Contains("upload"))
 {
-    await FileUpload.RunAsync(numbers["--gibibytes"]);
+    await FileUpload.RunAsync(options.Gibibytes);
     return 0;
 }
 
 if (words.Remove("big"))
 {
     await using VmLab three = await VmLab.CreateAsync(nodes: 3);
-    return await new Big(three, numbers["--gibibytes"]).RunAsync(words) == 0 ? 0 : 1;
+    return await new Big(three, options.Gibibytes).RunAsync(words) == 0 ? 0 : 1;
 }
 
 await using VmLab lab = await VmLab.CreateAsync();
 if (words.Count == 0 || words.Contains("create"))
 {
-    await Creation.RunAsync(lab, numbers["--rounds"]);
+    await Creation.RunAsync(lab, options.Rounds);
 }
 
 if (words.Count == 0 || words.Contains("traffic"))
 {
-    await Throughput.RunAsync(lab, numbers["--rounds"]);
+    await Throughput.RunAsync(lab, options.Rounds);
 }
 
-int wrong = words.Count == 0 || words.Contains("moves") ? await Moves.RunAsync(lab, numbers["--rounds"]) : 0;
-wrong += words.Count == 0 || words.Contains("backups") ? await Backups.RunAsync(lab, numbers["--backups"]) : 0;
+int wrong = words.Count == 0 || words.Contains("moves") ? await Moves.RunAsync(lab, options.Rounds) : 0;
+wrong += words.Count == 0 || words.Contains("backups") ? await Backups.RunAsync(lab, options.Backups) : 0;
 if (words.Count == 0 || words.Contains("memory"))
 {
-    await Memory.RunAsync(lab, numbers["--vms"]);
+    await Memory.RunAsync(lab, options.Vms);
 }
 
 return wrong == 0 ? 0 : 1;

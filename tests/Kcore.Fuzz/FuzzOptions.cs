@@ -1,74 +1,37 @@
-using System.Globalization;
+using Kcore.TestKit;
+using static Kcore.TestKit.ProgramArguments;
 
 namespace Kcore.Fuzz;
 
 /// <summary>Options of the command line.</summary>
-internal sealed record FuzzOptions
+internal sealed class FuzzOptions(ProgramArguments line)
 {
-    public const string Usage =
+    public const string Description =
         """
-        Kcore.Fuzz [--cases N] [--seconds N] [--seed N] [--filter WORD] [--jobs N] [--trx FILE]
-
         Passes changed valid inputs to every reader of untrusted bytes. A reader may refuse an input with the exceptions
         that it declares. Any other exception, a hang, or too much memory for the size of the input is a failure.
-
-        --cases N     cases of a cheap target; expensive targets get fewer (default 200000, or no limit with --seconds)
-        --seconds N   time limit for all targets together
-        --seed N      seed (default 1); 0 draws a random one
-        --filter WORD run only targets whose name contains the word
-        --jobs N      targets that run at the same time (default: one per core)
-        --trx FILE    write the results in the format of dotnet test
         """;
 
     private const long CasesDefault = 200_000;
 
-    private long? CasesGiven { get; init; }
+    private readonly long? _cases = line.Optional(
+        "--cases", $"Cases of a cheap target; others get fewer [default: {CasesDefault}, unless --seconds]", Between(1, long.MaxValue));
 
     /// <summary>Maximum number of cases. The time limit may end the run earlier.</summary>
-    public long Cases => CasesGiven ?? (Time is null ? CasesDefault : long.MaxValue);
+    public long Cases => _cases ?? (Time is null ? CasesDefault : long.MaxValue);
 
-    /// <summary>Time limit for all targets together. Null if only the number of cases limits the run.</summary>
-    public TimeSpan? Time { get; private init; }
+    public TimeSpan? Time { get; } =
+        line.Optional("--seconds", "Time limit for all targets together", text => TimeSpan.FromSeconds(Between(1, int.MaxValue)(text)));
 
-    public ulong Seed { get; private init; } = 1;
+    public ulong Seed { get; } = line.Value("--seed", "1", "The seed; 0 draws a random one", Between(0UL, ulong.MaxValue)) is > 0 and var n
+        ? n
+        : BitConverter.ToUInt64(Guid.NewGuid().ToByteArray());
 
-    public string Filter { get; private init; } = "";
+    public string Filter { get; } = line.Text("--filter", "Only targets whose name contains one of these comma-separated words") ?? "";
 
-    public int Jobs { get; private init; } = Environment.ProcessorCount;
+    public int Jobs { get; } = line.Number("--jobs", Environment.ProcessorCount, "Targets that run at the same time");
 
-    public string? Trx { get; private init; }
+    public string? Trx { get; } = line.Text("--trx", "File for the results, in the format of dotnet test");
 
-    /// <summary>Returns null if the arguments are invalid.</summary>
-    public static FuzzOptions? Parse(string[] arguments)
-    {
-        var options = new FuzzOptions();
-        for (int i = 0; i < arguments.Length; i += 2)
-        {
-            if (i + 1 == arguments.Length)
-            {
-                return null;
-            }
-
-            bool isNumber = ulong.TryParse(arguments[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out ulong number);
-            bool isPositive = isNumber && number is > 0 and < int.MaxValue;
-            FuzzOptions? next = arguments[i] switch
-            {
-                "--cases" when isNumber && number is > 0 and < long.MaxValue => options with { CasesGiven = (long)number },
-                "--seconds" when isPositive => options with { Time = TimeSpan.FromSeconds(number) },
-                "--seed" when isNumber => options with { Seed = number == 0 ? BitConverter.ToUInt64(Guid.NewGuid().ToByteArray()) : number },
-                "--filter" => options with { Filter = arguments[i + 1] },
-                "--jobs" when isPositive => options with { Jobs = (int)number },
-                "--trx" => options with { Trx = arguments[i + 1] },
-                _ => null,
-            };
-            if (next is null)
-            {
-                return null;
-            }
-
-            options = next;
-        }
-
-        return options;
-    }
+    public bool Wants(FuzzTarget target) => Filter.Length == 0 || Matches(target.Name, Filter);
 }

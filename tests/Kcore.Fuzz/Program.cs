@@ -3,10 +3,11 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Xml.Linq;
 using Kcore.Fuzz.Targets;
+using Kcore.TestKit;
 
 namespace Kcore.Fuzz;
 
-/// <summary>Entry point: <see cref="FuzzOptions.Usage"/>.</summary>
+/// <summary>Entry point: <see cref="FuzzOptions.Description"/>.</summary>
 internal static class Program
 {
     private static readonly TimeSpan HangAfter = TimeSpan.FromMinutes(1);
@@ -32,13 +33,8 @@ internal static class Program
 
     public static int Main(string[] arguments)
     {
-        if (FuzzOptions.Parse(arguments) is not { } options)
-        {
-            Console.Error.WriteLine(FuzzOptions.Usage);
-            return 64;
-        }
-
-        FuzzTarget[] targets = [.. Targets.Select(make => make()).Where(target => target.Name.Contains(options.Filter, StringComparison.Ordinal))];
+        FuzzOptions options = ProgramArguments.Read(arguments, FuzzOptions.Description, line => new FuzzOptions(line), usageCode: 64);
+        FuzzTarget[] targets = [.. Targets.Select(make => make()).Where(options.Wants)];
         if (targets.Length == 0)
         {
             Console.Error.WriteLine($"No target's name contains '{options.Filter}'.");

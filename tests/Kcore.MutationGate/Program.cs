@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
+using Kcore.TestKit;
 
 namespace Kcore.MutationGate;
 
@@ -15,12 +16,7 @@ internal static class Program
             return SuiteRunner.Run(tests, mutated, contains);
         }
 
-        if (GateOptions.Parse(arguments) is not { } options)
-        {
-            Console.Error.WriteLine(GateOptions.Usage);
-            return 64;
-        }
-
+        GateOptions options = ProgramArguments.Read(arguments, GateOptions.Description, line => new GateOptions(line), usageCode: 64);
         using var stop = new CancellationTokenSource();
         Console.CancelKeyPress += (_, pressed) =>
         {
