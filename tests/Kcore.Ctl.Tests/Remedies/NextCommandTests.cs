@@ -3,6 +3,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
 using Kcore.Ctl.Commands;
+using Microsoft.CodeAnalysis.CSharp;
 
 namespace Kcore.Ctl.Tests.Remedies;
 
@@ -92,7 +93,7 @@ public sealed partial class NextCommandTests
         using var kctl = new Kctl();
         RootCommand root = kctl.Commands();
         (_, string source) = Assert.Single(Sources("Kcore.Daemon/Catalog/Validation"), f => f.Path.EndsWith("/KctlCommand.cs", StringComparison.Ordinal));
-        string[] words = [.. SourceToken.Read(source).Where(t => t.Kind == TokenKind.Text).Select(t => t.Value)];
+        string[] words = [.. CSharpSyntaxTree.ParseText(source).GetRoot().DescendantNodes().Select(NextText.ContentOf).OfType<string>()];
         Command? command = null;
         int options = 0;
         for (int i = 0; i < words.Length; i++)
@@ -147,12 +148,12 @@ public sealed partial class NextCommandTests
     /// <summary>Replaces each interpolation by a word that is valid in its place. One at the beginning stands for the command that the user has typed.</summary>
     private static string Filled(string text)
     {
-        string[] words = text.Replace("\\\"", "\"", StringComparison.Ordinal).Split(' ');
+        string[] words = text.Split(' ');
         for (int i = 0; i < words.Length; i++)
         {
             string sample = i > 0 && Samples.TryGetValue(words[i - 1], out string? special) ? special : Sample;
-            words[i] = i == 0 && words.Length > 1 && words[i].Length == 1 ? words[i].Replace(SourceToken.Hole.ToString(), "kctl create", StringComparison.Ordinal)
-                : words[i].Replace(SourceToken.Hole.ToString(), sample, StringComparison.Ordinal);
+            words[i] = i == 0 && words.Length > 1 && words[i].Length == 1 ? words[i].Replace(NextText.Hole.ToString(), "kctl create", StringComparison.Ordinal)
+                : words[i].Replace(NextText.Hole.ToString(), sample, StringComparison.Ordinal);
         }
 
         return string.Join(' ', words);
@@ -180,7 +181,7 @@ public sealed partial class NextCommandTests
         return code is ExitCode.Usage or ExitCode.Internal ? error.Split('\n')[0] : null;
     }
 
-    private static string Shown(string text) => text.Replace(SourceToken.Hole, '…');
+    private static string Shown(string text) => text.Replace(NextText.Hole, '…');
 
     private static IEnumerable<(string Path, string Source)> Sources(params string[] folders)
     {
