@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.RegularExpressions;
 using Kcore.TestKit;
+using Markdig;
+using Markdig.Extensions.AutoIdentifiers;
+using Markdig.Renderers.Html;
+using Markdig.Syntax;
 
 namespace Kcore.SystemTests.Documentation;
 
@@ -8,6 +12,9 @@ namespace Kcore.SystemTests.Documentation;
 /// <param name="Path">Relative to the root of the repository.</param>
 internal sealed partial record MarkdownPage(string Path, string Text)
 {
+    private static readonly MarkdownPipeline GitHub =
+        new MarkdownPipelineBuilder().UsePipeTables().UseAutoIdentifiers(AutoIdentifierOptions.GitHub).Build();
+
     public static ImmutableArray<MarkdownPage> All { get; } =
         [.. Repository.Files().Where(path => path.EndsWith(".md", StringComparison.Ordinal)).Select(path => new MarkdownPage(path, Repository.Read(path)))];
 
@@ -21,13 +28,13 @@ internal sealed partial record MarkdownPage(string Path, string Text)
     public int Words => Text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries).Length;
 
     /// <summary>The headings, with their leading number signs.</summary>
-    public IEnumerable<string> Headings => Heading().Matches(Fence().Replace(Text, "")).Select(match => match.Value);
+    public IEnumerable<string> Headings => HeadingBlocks().Select(heading => Text.Substring(heading.Span.Start, heading.Span.Length));
 
     /// <summary>The anchors that GitHub gives the headings.</summary>
-    public IEnumerable<string> Anchors => Headings.Select(heading => NotInAnchor().Replace(heading.TrimStart('#', ' '), "").Replace(' ', '-'));
+    public IEnumerable<string> Anchors => HeadingBlocks().Select(heading => heading.GetAttributes().Id!);
 
     /// <summary>The targets of links and pictures within the repository. A target without a path is on this page.</summary>
-    public IEnumerable<string> Links => Link().Matches(Code().Replace(Fence().Replace(Text, ""), ""))
+    public IEnumerable<string> Links => Link().Matches(Markdown.ToHtml(Text, GitHub))
         .Select(match => match.Groups["target"].Value).Where(target => !target.Contains(':', StringComparison.Ordinal));
 
     public ImmutableArray<ShownCommand> Commands => ShownCommand.ReadAll(Text.Split('\n'));
@@ -38,18 +45,9 @@ internal sealed partial record MarkdownPage(string Path, string Text)
     public MarkdownPage Section(string title) =>
         this with { Text = Text.Split("\n## ").Single(section => section.StartsWith(title + "\n", StringComparison.Ordinal)) };
 
-    [GeneratedRegex("^#+ .+$", RegexOptions.Multiline, matchTimeoutMilliseconds: 10000)]
-    private static partial Regex Heading();
+    private IEnumerable<HeadingBlock> HeadingBlocks() => Markdown.Parse(Text, GitHub).Descendants<HeadingBlock>();
 
-    [GeneratedRegex("^```.*?^```", RegexOptions.Multiline | RegexOptions.Singleline, matchTimeoutMilliseconds: 10000)]
-    private static partial Regex Fence();
-
-    [GeneratedRegex("`[^`\n]*`", RegexOptions.None, matchTimeoutMilliseconds: 10000)]
-    private static partial Regex Code();
-
-    [GeneratedRegex("""(?:\]\(|<img src=")(?<target>[^)"\s]+)""", RegexOptions.None, matchTimeoutMilliseconds: 10000)]
+    /// <summary>Reads the rendered page, because a page can also contain links as HTML.</summary>
+    [GeneratedRegex("""<(?:a href|img src)="(?<target>[^"]+)""", RegexOptions.None, matchTimeoutMilliseconds: 10000)]
     private static partial Regex Link();
-
-    [GeneratedRegex(@"[^\w -]", RegexOptions.None, matchTimeoutMilliseconds: 10000)]
-    private static partial Regex NotInAnchor();
 }
