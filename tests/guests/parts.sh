@@ -5,7 +5,7 @@
 EFI_SYSTEM_PARTITION=C12A7328-F81F-11D2-BA4B-00A0C93EC93B
 
 # make_initrd PACKAGES ROOTFS OUT MODULE...: an initial RAM disk with busybox, the files below ROOTFS, and kernel modules, whose names
-# are in /modules/order in the order in which they must be loaded.
+# are in /modules/order in the order in which they must be loaded. Modules that are built into the kernel are left out.
 make_initrd() {
   local packages=$1 rootfs=$2 out=$3 root module applet
   shift 3
@@ -17,7 +17,9 @@ make_initrd() {
     [[ $applet == busybox ]] || ln -s busybox "$root/bin/$applet"
   done < <("$packages/bin/busybox" --list)
   for module in "$@"; do
-    find "$packages/lib/modules" -name "$module.ko" -exec cp {} "$root/modules/" \;
+    if grep -q "/$module\.ko$" "$packages"/lib/modules/*/modules.builtin; then continue; fi
+    find "$packages/lib/modules" \( -name "$module.ko" -o -name "$module.ko.xz" \) -exec cp {} "$root/modules/" \;
+    [[ ! -e $root/modules/$module.ko.xz ]] || "$packages/bin/busybox" unxz "$root/modules/$module.ko.xz"
     [[ -e $root/modules/$module.ko ]] || { echo "the kernel package has no module $module" >&2; return 1; }
     echo "$module" >> "$root/modules/order"
   done

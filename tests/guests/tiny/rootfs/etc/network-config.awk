@@ -1,16 +1,16 @@
 # Reads the part of a NoCloud network-config (version 2) that Kcore writes, and prints one line for each NIC:
-#   MAC static|dhcp MTU GATEWAY NAMESERVERS ADDRESSES
+#   MAC static|dhcp MTU GATEWAY NAMESERVERS ADDRESSES DOMAINS
 # A dash stands for a missing value, commas separate several values.
 
 function join(list, value) { return list == "-" ? value : list "," value }
 
 function begin() {
-  mac = mtu = gateway = servers = addresses = "-"
+  mac = mtu = gateway = servers = addresses = domains = "-"
   method = "static"
 }
 
 function finish() {
-  if (mac != "-") print mac, method, mtu, gateway, servers, addresses
+  if (mac != "-") print mac, method, mtu, gateway, servers, addresses, domains
   begin()
 }
 
@@ -37,6 +37,7 @@ section == "addresses:" || section == "nameservers:" {
   for (i = 1; i <= NF; i++) {
     if ($i == "-" || $i ~ /:$/) continue
     if (section == "addresses:") addresses = join(addresses, $i)
+    else if ($1 == "search:") domains = join(domains, $i)
     else servers = join(servers, $i)
   }
 }
