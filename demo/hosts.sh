@@ -3,18 +3,23 @@
 # $STATE/HOST has the disk of a host (etc, var), its log, and the files that a power cut loses (run).
 
 HOSTS=(node-a node-b node-c)
-ROUTER=192.168.40.1
-declare -A ADDRESS=([node-a]=192.168.40.11 [node-b]=192.168.40.12 [node-c]=192.168.40.13)
+ROUTER=192.0.2.1
+declare -A ADDRESS=([node-a]=192.0.2.11 [node-b]=192.0.2.12 [node-c]=192.0.2.13)
 # Links to the API socket of a host that has power.
 ANY_SOCKET=$STATE/kcored.sock
 # With diagnostics, each killed .NET process would leave its sockets in /tmp.
 HOST_ENVIRONMENT=("PATH=$STATE/bin:/usr/sbin:/usr/bin:/sbin:/bin" "DOTNET_ROOT=$STATE/dotnet" DOTNET_EnableDiagnostics=0 DOTNET_TieredPGO=0)
 
-create_hosts() {
-  local host key
+create_lan() {
   ip netns add lan
   ip -n lan link add switch up type bridge mcast_snooping 0
   ip -n lan address add $ROUTER/24 dev switch
+  # The name server of the router knows no names, but it answers, so guests do not wait for a timeout.
+  ip netns exec lan dnsmasq --no-resolv --no-hosts --local=/#/ --pid-file --group=nogroup
+}
+
+create_hosts() {
+  local host key
   key=$(od -An -v -N32 -tx1 /dev/urandom | tr -d ' \n')
   for host in "${HOSTS[@]}"; do
     mkdir -p "$STATE/$host"/var/{lib,tmp}
