@@ -52,6 +52,7 @@ public sealed class MetricsServerTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => server);
     }
 
+    [Trait("Category", "long")]
     [Fact]
     public async Task Silent_connections_keep_a_collector_out_for_seconds_only()
     {
