@@ -65,6 +65,7 @@ public sealed class ScheduleCommandTests : IDisposable
         Assert.Empty(_posted);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public void A_node_of_the_schedule_opens_the_repository_after_the_dry_run()
     {

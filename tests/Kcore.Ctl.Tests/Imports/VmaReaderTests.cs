@@ -54,6 +54,7 @@ public sealed class VmaReaderTests
         Assert.Contains(cause, Refusal(archive.ToArray()), StringComparison.Ordinal);
     }
 
+    [Trait("Category", "long")]
     [SkippableTheory]
     [InlineData("gzip")]
     [InlineData("zstd")]

@@ -21,6 +21,9 @@ public sealed class SpoofingKernelTests
         LabNode node = lab.AddNode(1);
         string web = lab.AddNamespace("web");
         string db = lab.AddNamespace("db");
+
+        // Duplicate address detection would keep the guest from sending with its link-local address for up to 2 s.
+        KernelLab.In(web, "sysctl -qw net.ipv6.conf.default.accept_dad=0");
         OverlayIntent overlay = LabNode.Overlay(Intents.Netns("web", 1, $"/run/netns/{web}"), Intents.Netns("db", 2, $"/run/netns/{db}") with { Device = "kv-db" });
         node.Start();
         await node.ConvergeAsync(overlay);

@@ -44,11 +44,11 @@ public sealed class VmReachTests(VmNodes nodes, ITestOutputHelper output) : VmTe
 
         // Start the daemon from a new file, as an upgrade of the package does.
         await Nodes.A.KillAsync();
-        string upgraded = Path.Combine(Nodes.A.Directory, "kcored");
+        string upgraded = Path.Combine(Nodes.A.Directory, "upgraded");
 
         // If this process wrote the file, a child that another test is starting could keep it open: "Text file busy".
-        await Command.OutputAsync("cp", Binaries.Daemon, upgraded);
-        Nodes.A.Start(VmNodes.UsualSettings with { Program = upgraded });
+        await Command.OutputAsync("cp", "-rLT", Path.GetDirectoryName(Binaries.Daemon)!, upgraded);
+        Nodes.A.Start(VmNodes.UsualSettings with { Program = Path.Combine(upgraded, "kcored") });
         await Nodes.A.AnswersAsync();
         await ping.AnsweredAsync(500, TimeSpan.FromSeconds(30));
         PingReport report = await ping.StopAsync();

@@ -4,13 +4,14 @@ namespace Kcore.TestKit.Lan;
 internal static class AbsentFiles
 {
     // `ip netns exec` starts the program in a mount namespace. The script mounts an overlay over the directory of each path and deletes the path there.
-    // Other programs see no change.
+    // Other programs see no change. A directory only becomes empty, because an overlay would hide mounts such as /usr/share/dotnet.
     private const string Script = """
         set -e
         scratch=$1
         shift
         mount -t tmpfs none "$scratch"
         while [ "$1" != -- ]; do
+          if [ -d "$1" ]; then mount -t tmpfs none "$1"; shift; continue; fi
           layer=$(mktemp -d -p "$scratch")
           mkdir "$layer/upper" "$layer/work"
           directory=$(dirname "$1")

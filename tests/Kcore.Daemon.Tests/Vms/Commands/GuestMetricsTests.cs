@@ -6,6 +6,7 @@ namespace Kcore.Daemon.Tests.Vms.Commands;
 
 public sealed class GuestMetricsTests
 {
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task Promtool_accepts_the_metrics_of_VMs_the_rules_and_the_queries_of_the_dashboard()
     {

@@ -18,6 +18,7 @@ public sealed class ImportCommandTests
     private static readonly byte[] Boot = [.. BootSector.ObeysPowerButton, .. new byte[DiskBytes - BootSector.ObeysPowerButton.Length]];
     private static readonly byte[] Data = [.. Enumerable.Range(0, DiskBytes).Select(i => (byte)(i % 251))];
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_backup_of_Proxmox_brings_mixed_disks_variables_and_TPM_and_a_truncated_one_leaves_nothing()
     {
@@ -138,6 +139,7 @@ public sealed class ImportCommandTests
         Assert.Equal(2, (await bench.DescribeAsync("db")).Spec!.Nics!.Value.Length);
     }
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_TPM_state_of_a_newer_version_is_refused_by_the_dry_run_and_in_a_pipe()
     {

@@ -18,6 +18,7 @@ public sealed class MemoryPassesTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
+    [Trait("Category", "long")]
     [SkippableFact]
     public async Task A_guest_without_KVM_that_changes_its_memory_faster_than_it_is_sent_arrives_with_every_write()
     {

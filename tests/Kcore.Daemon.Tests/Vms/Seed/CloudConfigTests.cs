@@ -88,6 +88,7 @@ public sealed class CloudConfigTests
     }
 
     /// <summary>Changes samples at random, and compares the result with the reader of cloud-init.</summary>
+    [Trait("Category", "long")]
     [SkippableFact]
     public void PyYAML_reads_the_same_texts()
     {
