@@ -1,6 +1,7 @@
 // test-report DIRECTORY: sums up the files that test-project has written. Exits with 1 if a test has failed, or none has passed.
 #:property PublishAot=false
-#:property IsTestProject=true
+// A program in one file needs no namespace.
+#:property NoWarn=$(NoWarn);MA0047
 
 using System.Globalization;
 using System.Xml.Linq;
