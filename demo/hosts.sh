@@ -16,6 +16,8 @@ create_lan() {
   ip -n lan address add $ROUTER/24 dev switch
   # The name server of the router knows no names, but it answers, so guests do not wait for a timeout.
   ip netns exec lan dnsmasq --no-resolv --no-hosts --local=/#/ --pid-file --group=nogroup
+  # Stands in for a file server, so that users can try backups.
+  mount --mkdir -t tmpfs -o mode=755 share "$STATE/share"
 }
 
 create_hosts() {

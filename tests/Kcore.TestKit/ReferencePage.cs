@@ -7,6 +7,9 @@ public sealed class ReferencePage(string name)
     private const string Rewrite = $"{Variable}=1 ./dev test unit --filter Reference";
     private const string Notice = $"The rest of this page is generated from the code. `{Rewrite}` rewrites it.\n\n";
 
+    /// <summary>Whether tests write the generated parts of the manual.</summary>
+    public static bool IsRewriting => Environment.GetEnvironmentVariable(Variable) == "1";
+
     public string Path { get; } = $"docs/reference/{name}.md";
 
     public string Text => Repository.Read(Path);
@@ -54,7 +57,7 @@ public sealed class ReferencePage(string name)
     /// <summary>As <see cref="DifferenceFromGenerated"/>, for a file that is generated as a whole.</summary>
     public static string? DifferenceOfFile(string path, string wanted)
     {
-        if (Environment.GetEnvironmentVariable(Variable) == "1")
+        if (IsRewriting)
         {
             File.WriteAllText(System.IO.Path.Combine(Repository.Root, path), wanted);
         }

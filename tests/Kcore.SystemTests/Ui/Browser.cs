@@ -65,8 +65,15 @@ internal sealed class Browser : IAsyncDisposable
 
         // Chromium cancels its requests when an address appears, as a link-local one does after a second.
         Netns.Sysctl(netns, "net/ipv6/conf/all/disable_ipv6", "1");
-        return await new Browser(Chromium.Start(Patience, await Chromium.InNamespaceAsync(netns, lan.Directory)), server: null, link).EnterAsync();
+        return await OpenInAsync(netns, lan.Directory, link);
     }
+
+    /// <summary>Opens a link in a network namespace.</summary>
+    public static async Task<Browser> OpenInAsync(string netns, string directory, string link) =>
+        await new Browser(Chromium.Start(Patience, await Chromium.InNamespaceAsync(netns, directory)), server: null, link).EnterAsync();
+
+    /// <summary>Opens a link on the loopback address of this machine.</summary>
+    public static Task<Browser> OpenLinkAsync(string link) => new Browser(Chromium.Start(Patience), server: null, link).EnterAsync();
 
     /// <summary>Lets <c>kctl ui</c> end in an orderly way, as after Ctrl-C, and starts it again.</summary>
     public async Task RestartServerAsync(string socket, string directory, int port)

@@ -1,0 +1,67 @@
+using Kcore.SystemTests.Ui;
+using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+
+namespace Kcore.SystemTests.Demo;
+
+/// <summary>Takes the pictures of the README and the guide. The user admin logs in by HTTPS, from the LAN of the demo.</summary>
+internal static class DemoPictures
+{
+    private const string Setup = """
+        set -e
+        vm() { demo/kctl create vm "$@" --network private --image tiny --cpus 1 --memory 256M --disk 256M --firmware bios --wait; }
+        demo/kctl set vm web --password demo-password
+        demo/kctl restart vm web
+        vm shop --target-node node-c --replica-on node-b
+        vm wiki --target-node node-c
+        demo/kctl set vm web --description 'Web server of the shop' --label env=prod
+        demo/kctl create schedule nightly --to /var/backups --new --node node-a
+        demo/kctl backup vm --all --schedule nightly --wait
+        demo/kctl set cluster --https 8443
+        """;
+
+    public static async Task WriteAsync(RunningDemo demo)
+    {
+        string printed = await RunningDemo.RunAsync(Setup), lan = Path.GetFileName(demo.Work);
+        string link = Assert.Single(printed.Split(' ', '\n'), word => word.Contains("/login#", StringComparison.Ordinal));
+        await RunningDemo.RunAsync($"nsenter --net={RunningDemo.Root}/run/netns/lan sh -c 'ip netns attach {lan} $$'");
+        try
+        {
+            await Until.SeenAsync("the node serves HTTPS", async () =>
+                await Netns.ExecAsync(lan, "curl", "-fsSk", "--noproxy", "*", link) is { ExitCode: not 0 } failed ? failed.Stderr : null);
+            await using Browser page = await Browser.OpenInAsync(lan, demo.Work, link);
+            await page.FillAsync(("password", WebCluster.Password));
+            await page.PressAsync("Set password");
+            await page.SeesAsync("admin via node-a", ".sidebar");
+            await TakeAsync(page);
+        }
+        finally
+        {
+            await RunningDemo.RunAsync($"ip netns delete {lan}");
+        }
+    }
+
+    private static async Task TakeAsync(Browser page)
+    {
+        await RunningDemo.ProtectedAsync("shop");
+        await RunningDemo.RunAsync("demo/power off node-c");
+        await page.SeesAsync("1 VM failed over. 1 VM is still down.", ".incident.bad");
+        await SaveAsync(page, "overview", "overview");
+
+        await RunningDemo.RunAsync("demo/power on node-c");
+        await page.SeesAsync("Nodes online 3 of 3", "#counts");
+        await RunningDemo.RunAsync("demo/kctl set vm web --replica-on node-b");
+        await RunningDemo.ProtectedAsync("web");
+        await SaveAsync(page, "vms/web", "vm");
+    }
+
+    private static async Task SaveAsync(Browser page, string view, string name)
+    {
+        await page.GoAsync(view);
+
+        // The load is sampled every 15 s. Skip the samples in which VMs or hosts have booted.
+        await Task.Delay(TimeSpan.FromSeconds(35));
+        Appearance.Desktop.Show(page, $"demo {name}");
+        page.Driver.GetScreenshot().SaveAsFile(Path.Combine(Repository.Root, "docs/images", $"{name}.png"));
+    }
+}
