@@ -9,12 +9,12 @@ internal static class DemoPictures
 {
     private const string Setup = """
         set -e
-        vm() { demo/kctl create vm "$@" --network private --image tiny --cpus 1 --memory 256M --disk 256M --firmware bios --wait; }
-        demo/kctl set vm web --password demo-password
+        demo/kctl set vm db --protect=false
+        demo/kctl set vm web --description 'Web server of the shop' --label env=prod --password demo-password
         demo/kctl restart vm web
-        vm shop --target-node node-c --replica-on node-b
-        vm wiki --target-node node-c
-        demo/kctl set vm web --description 'Web server of the shop' --label env=prod
+        demo/kctl create vm wiki --target-node node-c --network private --image tiny --memory 256M --disk 256M --wait
+        demo/kctl migrate vm db --to node-c
+        demo/kctl set vm db --replica-on node-b
         demo/kctl create schedule nightly --to /var/backups --new --node node-a
         demo/kctl backup vm --all --schedule nightly --wait
         demo/kctl set cluster --https 8443
@@ -43,7 +43,7 @@ internal static class DemoPictures
 
     private static async Task TakeAsync(Browser page)
     {
-        await RunningDemo.ProtectedAsync("shop");
+        await RunningDemo.ProtectedAsync("db");
         await RunningDemo.RunAsync("demo/power off node-c");
         await page.SeesAsync("1 VM failed over. 1 VM is still down.", ".incident.bad");
         await SaveAsync(page, "overview", "overview");
