@@ -8,7 +8,9 @@ declare -A ADDRESS=([node-a]=192.0.2.11 [node-b]=192.0.2.12 [node-c]=192.0.2.13)
 # Links to the API socket of a host that has power.
 ANY_SOCKET=$STATE/kcored.sock
 # With diagnostics, each killed .NET process would leave its sockets in /tmp.
-HOST_ENVIRONMENT=("PATH=$STATE/bin:/usr/sbin:/usr/bin:/sbin:/bin" "DOTNET_ROOT=$STATE/dotnet" DOTNET_EnableDiagnostics=0 DOTNET_TieredPGO=0)
+HOST_ENVIRONMENT=(
+  "PATH=$STATE/bin:/usr/sbin:/usr/bin:/sbin:/bin" "DOTNET_ROOT=$STATE/dotnet" DOTNET_EnableDiagnostics=0 DOTNET_TieredPGO=0
+)
 
 create_lan() {
   ip netns add lan

@@ -18,9 +18,9 @@ internal sealed class RunningDemo : IAsyncDisposable
 
     public RunningDemo()
     {
-        string log = Path.Combine(Work, "output");
+        string log = Path.Combine(Work, "output"), programs = Path.GetDirectoryName(Binaries.Daemon)!;
         File.WriteAllText(log, "");
-        Dictionary<string, string> environment = new(StringComparer.Ordinal) { [Binaries.Variable] = Path.GetDirectoryName(Binaries.Daemon)! };
+        Dictionary<string, string> environment = new(StringComparer.Ordinal) { [Binaries.Variable] = programs };
         Process = BackgroundProcess.Start(Path.Combine(Repository.Root, "demo/run"), ["--stay", "--details"], log, environment);
     }
 
