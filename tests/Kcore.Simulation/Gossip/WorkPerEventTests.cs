@@ -6,7 +6,6 @@ using Kcore.Simulation.Engine;
 namespace Kcore.Simulation.Gossip;
 
 /// <summary>Counts what one event costs each of the other nodes, beyond their idle work, in a cluster and in one that is five times as large.</summary>
-[Trait("Category", "short")]
 public sealed class WorkPerEventTests
 {
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(12);

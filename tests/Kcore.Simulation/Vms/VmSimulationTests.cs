@@ -4,7 +4,6 @@ using Kcore.TestKit.Processes;
 namespace Kcore.Simulation.Vms;
 
 /// <summary>Runs tests/Kcore.VmSimulation. It is a program of its own, because it needs a thread pool with one thread.</summary>
-[Trait("Category", "short")]
 public sealed class VmSimulationTests : IDisposable
 {
     private const string Program = "Kcore.VmSimulation";

@@ -12,7 +12,6 @@ public sealed class AddressTests(ThreeNodes three, ITestOutputHelper output) : S
 {
     private const int Attaches = 60;
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Addresses_rise_and_a_returned_one_is_not_given_again()
     {

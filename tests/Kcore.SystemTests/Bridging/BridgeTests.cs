@@ -13,7 +13,6 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
 {
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Guests_are_on_the_uplinks_network_and_the_uplink_is_given_back_as_it_was()
     {
@@ -135,7 +134,6 @@ public sealed class BridgeTests(ThreeNodes three, ITestOutputHelper output) : Sh
         }
     }
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task A_VLAN_network_works_or_says_that_the_kernel_has_no_VLANs()
     {

@@ -12,7 +12,6 @@ public sealed class ConvergenceTests(ITestOutputHelper output)
     /// <summary>Largest IP packet that the test lets through, in bytes.</summary>
     private const int ProbeBytes = 230;
 
-    [Trait("Category", "short")]
     [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
     public async Task Two_halves_that_both_wrote_agree_after_their_reunion()

@@ -11,7 +11,6 @@ namespace Kcore.SystemTests.Consensus;
 /// <summary>Address allocation while voters fail, stop or become unreachable.</summary>
 public sealed class VoterTests(ITestOutputHelper output)
 {
-    [Trait("Category", "short")]
     [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
     public async Task Three_nodes_vote_and_the_leader_may_die_for_good()

@@ -9,7 +9,6 @@ namespace Kcore.SystemTests.Containers;
 /// <summary>Containers that a runtime connects with the CNI plugin.</summary>
 public sealed class CniTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Containers_on_two_nodes_reach_each_other_and_keep_their_address_when_they_restart()
     {

@@ -13,7 +13,6 @@ public sealed class EncryptedNetworkTests(ThreeNodes three, ITestOutputHelper ou
 {
     private const string Network = "secret";
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Guests_reach_each_other_and_no_byte_of_theirs_is_seen_in_clear_whatever_happens_to_WireGuard()
     {

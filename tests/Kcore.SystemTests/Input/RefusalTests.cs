@@ -38,7 +38,6 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         { 97, "attach nic x --network unknown-one", "NotFound", 3, "unknown-one" },
     };
 
-    [Trait("Category", "short")]
     [SkippableTheory]
     [MemberData(nameof(Refusals))]
     public async Task Wrong_input_is_refused_with_its_category_text_and_exit_code(int behaviour, string words, string category, int exitCode, string texts)
@@ -70,7 +69,6 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         await RefusedAsync("a name that differs only in case", $"create network Fixed {Vxlan} --gateway-ip 10.92.0.1", "InvalidArgument", 2, "fixed");
     }
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task A_file_makes_its_networks_once_and_takes_them_away_from_the_last_to_the_first()
     {
@@ -112,7 +110,6 @@ public sealed class RefusalTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Empty(await A.NicsAsync("strict"));
     }
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task With_the_daemon_down_kctl_says_so_and_exits_with_6()
     {

@@ -10,7 +10,6 @@ namespace Kcore.SystemTests.Lab;
 /// <summary>A test fails if one of its daemons crashes, although the test itself checks nothing.</summary>
 public sealed class CrashTests(ITestOutputHelper output)
 {
-    [Trait("Category", "short")]
     [SkippableTheory]
     [InlineData("nothing")]
     [InlineData("start")]
@@ -27,7 +26,6 @@ public sealed class CrashTests(ITestOutputHelper output)
         }
     });
 
-    [Trait("Category", "short")]
     [SkippableTheory]
     [InlineData("")]
     [InlineData("WRN [1511] kcored transfer: ")]
@@ -60,7 +58,6 @@ public sealed class CrashTests(ITestOutputHelper output)
         Assert.Contains("h2 has ended unplanned with 0/SUCCESS", crashed.Message, StringComparison.Ordinal);
     }
 
-    [Trait("Category", "short")]
     [Fact]
     public void A_planned_exit_excuses_neither_an_exception_nor_an_exit_in_the_next_test()
     {

@@ -15,7 +15,6 @@ public sealed class AdoptionTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public Task A_guest_of_another_program_is_a_full_member_of_the_network_and_keeps_its_address() => OwnLan.OnAsync(3, output, async lan =>
     {

@@ -44,7 +44,6 @@ public sealed class MoveTests(ThreeNodes three, ITestOutputHelper output) : Shar
         Assert.NotEqual(before.Address, after.Address);
     }
 
-    [Trait("Category", "short")]
     [Trait(Durations.Bench, Durations.Reactions)]
     [SkippableFact]
     public async Task A_guest_moves_with_MAC_and_address()

@@ -12,7 +12,6 @@ namespace Kcore.SystemTests.Overlay;
 [Collection(OverlayNodes.Name)]
 public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output) : SharedLanTest(three, output)
 {
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task An_overlay_has_a_bridge_a_tunnel_and_a_gateway_and_no_DHCP()
     {
@@ -97,7 +96,6 @@ public sealed class OverlayShapeTests(ThreeNodes three, ITestOutputHelper output
         });
     }
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Guests_reach_each_other_with_all_flood_entries_removed_and_no_ARP_on_the_wire()
     {

@@ -21,7 +21,6 @@ public sealed class ReachTests(ThreeNodes three, ITestOutputHelper output) : Sha
     /// <param name="Mtu">MTU of its path to the guests, in bytes.</param>
     private sealed record Source(string Name, string Namespace, int Mtu);
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Every_guest_is_reached_from_everywhere_before_and_after_it_moves()
     {

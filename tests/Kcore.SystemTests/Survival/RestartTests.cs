@@ -14,7 +14,6 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(
         int.Parse(Environment.GetEnvironmentVariable("KCORE_TEST_PAUSE_SECONDS") ?? "60", CultureInfo.InvariantCulture));
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task Killing_and_stopping_daemons_loses_no_packet_and_a_fresh_start_changes_nothing()
     {
@@ -80,7 +79,6 @@ public sealed class RestartTests(ThreeNodes three, ITestOutputHelper output) : S
         Assert.Equal(indexes, await network.IndexesAsync());
     }
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task All_daemons_killed_come_back_by_themselves_with_the_same_leases_and_digest()
     {

@@ -11,7 +11,6 @@ public sealed class RestorationTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Patience = Until.Patience;
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public Task A_host_that_had_networks_of_every_type_is_as_before_byte_for_byte() => OwnLan.OnAsync(2, output, async lan =>
     {

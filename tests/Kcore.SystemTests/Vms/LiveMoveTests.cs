@@ -16,7 +16,6 @@ public sealed class LiveMoveTests(VmNodes nodes, ITestOutputHelper output) : VmT
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
-    [Trait("Category", "short")]
     [SkippableFact]
     public async Task A_running_VM_moves_there_and_back_without_losing_a_connection_or_a_write()
     {
