@@ -169,7 +169,7 @@ public sealed class AptRepositoryTests : IDisposable
 
     private async Task BeginAsync(string script)
     {
-        Skip.IfNot(File.Exists("/usr/bin/gpg-agent") && File.Exists("/usr/bin/apt-get"), "needs apt and gnupg (./dev test installs it)");
+        Skip.IfNot(File.Exists("/usr/bin/gpg-agent") && File.Exists("/usr/bin/apt-get"), "needs apt and gnupg (./dev setup installs it)");
         await _tree.CreateAsync();
         await RunAsync(script);
     }

@@ -13,7 +13,7 @@ internal sealed class PackagingTree : IDisposable
         echo '$Format:%ct$' > packaging/commit-time
         echo '<Version>0.2.0</Version>' > Directory.Build.props
         echo '[more](MORE.md#top)' > README.md
-        touch global.json dev MORE.md docs/page.md Kcore.Daemon/Program.cs
+        touch global.json dev scripts MORE.md docs/page.md Kcore.Daemon/Program.cs
         """;
 
     private readonly DirectoryInfo _home = Directory.CreateTempSubdirectory("kcore-");

@@ -38,7 +38,8 @@ internal sealed class Workspace(LanNode node, string directory, ITestOutputHelpe
     /// <param name="package">The package of the provider. Null uses the program that was built with the tests, which is not native.</param>
     public static Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Workspace, Task> test, string? package = null)
     {
-        Skip.IfNot(File.Exists(Program), "needs tofu in out/tools/opentofu, which ./dev test installs with micromamba");
+        Skip.IfNot(File.Exists(Program), "needs tofu in out/tools/opentofu, which ./dev test long installs with micromamba");
+        Skip.If(package is not null && PackageFile.WhyNot() is not null, PackageFile.WhyNot());
         return ProtectedCluster.RunAsync(output, async cluster =>
         {
             string directory = Path.Combine(cluster.Lan.Directory, "tofu");

@@ -119,7 +119,7 @@ public sealed class HttpsTests(ITestOutputHelper output)
     public Task Behind_the_nginx_of_the_manual_events_arrive_and_a_new_certificate_ends_no_connection() => OwnLan.OnAsync(1, output, async lan =>
     {
         string nginx = Path.Combine(Repository.Root, "out/tools/nginx"), folder = lan.Directory, url = "https://127.0.0.1:4443";
-        Skip.IfNot(File.Exists(nginx), "needs out/tools/nginx, which ./dev test extracts");
+        Skip.IfNot(File.Exists(nginx), "needs out/tools/nginx, which ./dev test long extracts");
         await StartAsync(lan, new DaemonSettings());
         string own = Path.Combine(_node.Directory, "https.pem"), proxy = await NewCertificateAsync(Path.Combine(folder, "proxy.pem"));
         string block = Repository.Read("docs/reference/https.md").Split("```nginx\n")[1].Split("```")[0]

@@ -25,7 +25,7 @@ public sealed class GuestMetricsTests
         Assert.Matches("""kcore_vm_backup_timestamp_seconds\{vm="db",schedule="nightly"} \d""", page);
 
         string promtool = Path.Combine(Repository.Root, "out/tools/promtool");
-        Skip.IfNot(File.Exists(promtool), "needs out/tools/promtool, which ./dev test extracts");
+        Skip.IfNot(File.Exists(promtool), "needs out/tools/promtool, which ./dev test long extracts");
         string[] queries =
         [
             .. from panel in JsonNode.Parse(Repository.Read("packaging/grafana/kcore.dashboard.json"))!["panels"]!.AsArray()
