@@ -47,7 +47,7 @@ internal static class FlushGuarantee
             // The older daemon must end while it replicates.
             await (node == owner ? course.CompleteAsync() : Task.CompletedTask);
             await (isKilled ? node.KillAsync() : node.TerminateAsync());
-            await site.HostOf(node).StartAsync(Binaries.Daemon);
+            site.HostOf(node).Start(Binaries.Daemon);
             await node.AnswersAsync(Patience);
             await FaultCourse.VotersAsync(site.Lan, 3);
         }

@@ -1,4 +1,5 @@
 using System.Text;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl.Tests;
@@ -8,11 +9,7 @@ public sealed class ProgramPathTests : IDisposable
 {
     private readonly string _name = $"program-{Guid.NewGuid():n}";
 
-    public ProgramPathTests()
-    {
-        File.WriteAllText(_name, "#!/bin/sh\n");
-        File.SetUnixFileMode(_name, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-    }
+    public ProgramPathTests() => Executable.Write(_name, "#!/bin/sh\n");
 
     public void Dispose() => File.Delete(_name);
 

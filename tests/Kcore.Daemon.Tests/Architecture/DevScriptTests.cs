@@ -22,11 +22,11 @@ public sealed class DevScriptTests : IDisposable
     [InlineData("", 0, 1, "no test matches it\n0 passed, 1 failed, 0 skipped")]
     public async Task The_report_passes_only_if_tests_ran_and_none_failed(string? results, int status, int exitCode, string end)
     {
-        await WriteAsync("P.status", $"{status}\n");
-        await WriteAsync("P.log", "last line\n");
+        Write("P.status", $"{status}\n");
+        Write("P.log", "last line\n");
         if (results is not null)
         {
-            await WriteAsync("P.trx", $"""<TestRun xmlns="urn:any">{results}</TestRun>""");
+            Write("P.trx", $"""<TestRun xmlns="urn:any">{results}</TestRun>""");
         }
 
         string report = Path.Combine(Repository.Root, "scripts/parts/test-report.cs");
@@ -44,7 +44,7 @@ public sealed class DevScriptTests : IDisposable
     [InlineData("test long", 1, "  FAILED  ./dev test long\n2 passed, 1 failed, 1 skipped")]
     public async Task Continuous_integration_fails_with_each_of_its_steps(string failing, int exitCode, string end)
     {
-        await WriteAsync("dev", $"""
+        Write("dev", $"""
             #!/bin/sh
             [ "$*" != '{failing}' ] || exit 1
             [ "$1" != test ] || echo '2 passed, 0 failed, 1 skipped'
@@ -60,7 +60,7 @@ public sealed class DevScriptTests : IDisposable
     public async Task The_linter_finds_missing_quotes_in_a_new_shell_script()
     {
         Skip.IfNot(File.Exists("/usr/bin/shellcheck"), "needs shellcheck (./dev setup installs it)");
-        await WriteAsync("new script", "#!/bin/sh\nrm $1\n");
+        Write("new script", "#!/bin/sh\nrm $1\n");
 
         CommandResult result = await RunAsync(Path.Combine(await CopyAsync("scripts"), "lint"), "shell");
 
@@ -84,7 +84,5 @@ public sealed class DevScriptTests : IDisposable
         return Path.Combine(_tree.FullName, folder);
     }
 
-    /// <summary>Another process writes the executable, because a child of a parallel test could inherit the open file (ETXTBSY).</summary>
-    private Task<string> WriteAsync(string name, string text) =>
-        Command.OutputAsync("sh", "-c", """printf %s "$1" > "$0" && chmod +x "$0" """, Path.Combine(_tree.FullName, name), text);
+    private void Write(string name, string text) => Executable.Write(Path.Combine(_tree.FullName, name), text);
 }

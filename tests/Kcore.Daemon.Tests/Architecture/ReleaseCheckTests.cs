@@ -172,11 +172,9 @@ public sealed class ReleaseCheckTests : IDisposable
 
         Write(".gitignore", "out/\n");
         Write("tests/release/parts", Sets + parts);
-        Write("out/dev", Dev);
-
-        // Another program writes the scripts. If this process did, one of its forks could still have them open, and their start would fail with ETXTBSY.
-        await Command.OutputAsync("install", Path.Combine(_tree, "out/dev"), Path.Combine(_tree, "dev"));
-        await Command.OutputAsync("install", Path.Combine(Repository.Root, Script), Path.Combine(_tree, Script));
+        Directory.CreateDirectory(Path.Combine(_tree, "out"));
+        Executable.Write(Path.Combine(_tree, "dev"), Dev);
+        Executable.Copy(Path.Combine(Repository.Root, Script), Path.Combine(_tree, Script));
         await GitAsync("init", "--quiet");
         await CommitAsync();
     }

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Programs;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Programs;
 
@@ -17,12 +18,8 @@ internal sealed class ScriptedHost : TimeProvider, IDisposable
     public string PathOf(string name) => Path.Combine(_directory, name);
 
     /// <summary>Writes a program. With the command <c>hang</c>, it does not answer.</summary>
-    public string Script(string name, string commands)
-    {
-        File.WriteAllText(PathOf(name), $"#!/bin/sh\ncd '{_directory}'\necho {name} \"$@\" >> calls\nhang() {{ : > hangs; exec sleep 600; }}\n{commands}\n");
-        File.SetUnixFileMode(PathOf(name), UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        return PathOf(name);
-    }
+    public string Script(string name, string commands) => Executable.Write(
+        PathOf(name), $"#!/bin/sh\ncd '{_directory}'\necho {name} \"$@\" >> calls\nhang() {{ : > hangs; exec sleep 600; }}\n{commands}\n");
 
     public SystemdSupervisor Systemd() => new(new UnitFiles(_directory, transientDirectory: _directory), this, _directory);
 

@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Tasks;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Restores;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -93,13 +94,7 @@ public sealed class TransferWorkersTests : IDisposable
 
     private TransferWorkers Script(string text)
     {
-        // A process that starts while this one writes the file would keep it open, and the kernel would refuse to run it.
-        string path = Path.Combine(_directory.FullName, "worker");
-        using (Process writer = Process.Start("sh", ["-c", """printf '#!/bin/sh\n%s\n' "$1" > "$0" && chmod +x "$0" """, path, text]))
-        {
-            writer.WaitForExit();
-        }
-
+        string path = Executable.Write(Path.Combine(_directory.FullName, "worker"), $"#!/bin/sh\n{text}\n");
         return new TransferWorkers(WorkerProgram.Own with { Path = path }, new NodeOptions(), _time, NullLogger.Instance);
     }
 }

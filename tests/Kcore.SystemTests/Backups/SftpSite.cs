@@ -40,7 +40,7 @@ internal sealed class SftpSite(NodeLan lan) : OtherSite(lan)
         await CreateAsync();
 
         // The user may have no access to the sources.
-        File.Copy(sshd, PathOf("sshd"));
+        Executable.Copy(sshd, PathOf("sshd"));
         Directory.CreateDirectory(Store);
         await Command.OutputAsync("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", PathOf("host"));
         await Command.OutputAsync("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", PathOf("client"));
@@ -57,12 +57,11 @@ internal sealed class SftpSite(NodeLan lan) : OtherSite(lan)
             """);
 
         // ssh finds the home directory without the environment. The default key exchange takes ten times as long.
-        await File.WriteAllTextAsync(PathOf("bin/ssh"), $"""
+        Executable.Write(PathOf("bin/ssh"), $"""
             #!/bin/sh
             for pid in $(ip netns pids "$(ip netns identify)"); do tr '\0' ' ' < /proc/$pid/cmdline; echo; done >> {CommandLines} 2> /dev/null
             exec /usr/bin/ssh -F none -p {Port} -i {PathOf("client")} -o IdentityAgent=none -o UserKnownHostsFile={PathOf("known_hosts")} \
               -o KexAlgorithms=curve25519-sha256 "$@"
             """);
-        File.SetUnixFileMode(PathOf("bin/ssh"), UnixFileMode.UserRead | UnixFileMode.UserExecute);
     }
 }

@@ -17,8 +17,8 @@ public sealed class DocumentedHosts : InstalledCluster
         await HypervisorFiles.InstallAsync(host);
         File.Copy(await RequiresVms.TinyAsync(), host.PathOf("/root/linux.raw"));
         BootSector.WriteImage(host.PathOf("/root/sector.raw"));
-        await File.WriteAllTextAsync(host.PathOf("/root/clean.sh"), CleanScript);
-        await host.RunAsync("sh", "-c", "chmod +x /root/*.sh; ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519");
+        Executable.Write(host.PathOf("/root/clean.sh"), CleanScript);
+        await host.RunAsync("sh", "-c", "ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519");
     }
 
     /// <summary>Deletes all guests, groups and networks of the cluster, and the disks that this host has kept.</summary>

@@ -222,6 +222,6 @@ internal sealed class Drill(NodeLan lan, string image, ITestOutputHelper output)
     private async Task AddHostAsync(LanNode node)
     {
         _hosts.Add(await PowerCutHost.CreateAsync(node, DiskMebibytes));
-        await _hosts[^1].StartAsync(Binaries.Daemon, VmNodes.BiosSettings);
+        _hosts[^1].Start(Binaries.Daemon, VmNodes.BiosSettings);
     }
 }

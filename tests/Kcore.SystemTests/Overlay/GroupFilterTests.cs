@@ -92,8 +92,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
         // Only the daemon sees this program instead of nft.
         string[] inDaemon = ["--target", $"{node.Pid}", "--mount"];
         string broken = Path.Combine(lan.Directory, "nft");
-        await File.WriteAllTextAsync(broken, "#!/bin/sh\necho 'Error: Could not process rule: Cannot allocate memory' >&2\nexit 1\n");
-        File.SetUnixFileMode(broken, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        Executable.Write(broken, "#!/bin/sh\necho 'Error: Could not process rule: Cannot allocate memory' >&2\nexit 1\n");
         await Command.OutputAsync("nsenter", [.. inDaemon, "mount", "--bind", broken, "/usr/sbin/nft"]);
         (await node.KctlAsync("set", "group", "db", "--allow", $"any:{Ssh}")).OrThrow();
         await Until.SeenAsync(Patience, "status says that nft fails", async () =>

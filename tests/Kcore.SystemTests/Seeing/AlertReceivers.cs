@@ -47,8 +47,8 @@ internal sealed class AlertReceivers(NodeLan lan) : IAsyncDisposable
         _servers.AddRange(lan.Nodes.Select(node =>
             BackgroundProcess.Start("ip", ["netns", "exec", node.Namespace, "/usr/bin/python3", "-c", Servers, _folder], PathOf($"{node.Name}.log"))));
         await ReceivedAsync("ready", lan.Nodes.Count);
-        await WriteProgramAsync("sendmail", "exec msmtp --host=127.0.0.1 --port=2525 --from=kcore@example.org");
-        await WriteProgramAsync("kcored", $"PATH='{_folder}':$PATH exec '{Binaries.Daemon}'");
+        WriteProgram("sendmail", "exec msmtp --host=127.0.0.1 --port=2525 --from=kcore@example.org");
+        WriteProgram("kcored", $"PATH='{_folder}':$PATH exec '{Binaries.Daemon}'");
         return new DaemonSettings { Program = PathOf("kcored"), Absent = [.. ((string[])["/usr/sbin/sendmail", "/usr/bin/sendmail"]).Where(File.Exists)] };
     }
 
@@ -78,9 +78,5 @@ internal sealed class AlertReceivers(NodeLan lan) : IAsyncDisposable
 
     private string PathOf(string name) => Path.Combine(_folder, name);
 
-    private async Task WriteProgramAsync(string name, string command)
-    {
-        await File.WriteAllTextAsync(PathOf(name), $"#!/bin/sh\n{command} \"$@\"\n");
-        await Command.OutputAsync("chmod", "+x", PathOf(name));
-    }
+    private void WriteProgram(string name, string command) => Executable.Write(PathOf(name), $"#!/bin/sh\n{command} \"$@\"\n");
 }

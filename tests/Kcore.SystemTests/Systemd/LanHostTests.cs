@@ -1,4 +1,5 @@
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 using static Kcore.SystemTests.Systemd.DhcpLan;
 
 namespace Kcore.SystemTests.Systemd;
@@ -41,8 +42,8 @@ public sealed class LanHostTests
 
         // A guest gets its lease from the LAN, and keeps its port while kcored is stopped. The hosts renew their leases meanwhile.
         await ShellAsync(first, "kctl wait network lan");
-        await File.WriteAllTextAsync(first.PathOf("/root/guest.sh"), GuestScript);
-        await ShellAsync(first, "chmod +x /root/guest.sh; ip netns exec guest dhclient -1 -sf /root/guest.sh -pf /run/guest.pid -lf /run/guest.leases eth0");
+        Executable.Write(first.PathOf("/root/guest.sh"), GuestScript);
+        await ShellAsync(first, "ip netns exec guest dhclient -1 -sf /root/guest.sh -pf /run/guest.pid -lf /run/guest.leases eth0");
         await KeptAsync(lan);
         await EachAsync(lan.Hosts, "systemctl stop kcored");
         await lan.RenewedAsync(lan.Hosts);

@@ -101,8 +101,9 @@ public sealed class VmServiceTests(VmHosts cluster) : HostsTest(cluster), IClass
     {
         const string Qemu = "/usr/bin/qemu-system-x86_64";
         await host.RunAsync("mv", Qemu, Qemu + ".real");
-        await File.WriteAllTextAsync(host.PathOf(Qemu), $"#!/bin/sh\ncase $1 in -name) echo 'first line' >&2; echo 'no such luck' >&2; exit 1 ;; esac\nexec {Qemu}.real \"$@\"\n");
-        await host.RunAsync("chmod", "0755", Qemu);
+        Executable.Write(
+            host.PathOf(Qemu),
+            $"#!/bin/sh\ncase $1 in -name) echo 'first line' >&2; echo 'no such luck' >&2; exit 1 ;; esac\nexec {Qemu}.real \"$@\"\n");
         Directory.CreateDirectory(host.PathOf($"/etc/systemd/system/{UnitOf(host)}.service.d"));
         await File.WriteAllTextAsync(host.PathOf($"/etc/systemd/system/{UnitOf(host)}.service.d/soon.conf"), "[Service]\nRestartSec=100ms\n");
         await host.RunAsync("systemctl", "daemon-reload");

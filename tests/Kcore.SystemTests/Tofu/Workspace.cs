@@ -44,7 +44,15 @@ internal sealed class Workspace(LanNode node, string directory, ITestOutputHelpe
         {
             string directory = Path.Combine(cluster.Lan.Directory, "tofu");
             var workspace = new Workspace(cluster.C, directory, output);
-            await (package is null ? InstallAsync(directory) : Command.OutputAsync("dpkg-deb", "--extract", package, directory));
+            if (package is null)
+            {
+                Install(directory);
+            }
+            else
+            {
+                await Command.OutputAsync("dpkg-deb", "--extract", package, directory);
+            }
+
             await workspace.ConfigureAsync("");
             await workspace.RunAsync("init");
             await test(cluster, workspace);
@@ -91,12 +99,11 @@ internal sealed class Workspace(LanNode node, string directory, ITestOutputHelpe
     }
 
     /// <summary>Creates a local mirror whose provider is a script that starts the assembly.</summary>
-    private static async Task InstallAsync(string root)
+    private static void Install(string root)
     {
         string mirror = Directory.CreateDirectory($"{root}/usr/share/terraform/plugins/registry.opentofu.org/kcore/kcore/0.1.0/linux_amd64").FullName;
         string script = Path.Combine(mirror, "terraform-provider-kcore");
-        await File.WriteAllTextAsync(script, $"#!/bin/sh\nexec dotnet '{AppContext.BaseDirectory}terraform-provider-kcore.dll'\n");
-        File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        Executable.Write(script, $"#!/bin/sh\nexec dotnet '{AppContext.BaseDirectory}terraform-provider-kcore.dll'\n");
     }
 
     private async Task<CommandResult> TryAsync(params string[] words)

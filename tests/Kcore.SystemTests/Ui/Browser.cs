@@ -70,7 +70,7 @@ internal sealed class Browser : IAsyncDisposable
 
     /// <summary>Opens a link in a network namespace.</summary>
     public static async Task<Browser> OpenInAsync(string netns, string directory, string link) =>
-        await new Browser(Chromium.Start(Patience, await Chromium.InNamespaceAsync(netns, directory)), server: null, link).EnterAsync();
+        await new Browser(Chromium.Start(Patience, Chromium.InNamespace(netns, directory)), server: null, link).EnterAsync();
 
     /// <summary>Opens a link on the loopback address of this machine.</summary>
     public static Task<Browser> OpenLinkAsync(string link) => new Browser(Chromium.Start(Patience), server: null, link).EnterAsync();

@@ -13,15 +13,8 @@ internal static class Chromium
         Skip.IfNot(File.Exists(Program) && File.Exists(DriverProgram), "needs chromium-headless-shell and chromium-driver (./dev setup installs them)");
 
     /// <summary>Writes a script that runs Chromium in a network namespace, and returns its path.</summary>
-    public static async Task<string> InNamespaceAsync(string netns, string directory)
-    {
-        string script = Path.Combine(directory, Path.GetFileName(Program));
-        await File.WriteAllTextAsync(script + ".sh", $"#!/bin/sh\nexec ip netns exec {netns} {Program} \"$@\"\n");
-
-        // A child of another test could inherit the open file, which then cannot be executed. So another process writes the script.
-        await Command.OutputAsync("install", script + ".sh", script);
-        return script;
-    }
+    public static string InNamespace(string netns, string directory) =>
+        Executable.Write(Path.Combine(directory, Path.GetFileName(Program)), $"#!/bin/sh\nexec ip netns exec {netns} {Program} \"$@\"\n");
 
     /// <summary>The driver uses a pipe, because it could not reach a port in another namespace. The browser accepts all certificates.</summary>
     public static ChromeDriver Start(TimeSpan patience, string program = Program)

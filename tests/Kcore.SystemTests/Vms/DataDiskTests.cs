@@ -1,6 +1,7 @@
 using Kcore.Contracts;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using Xunit.Abstractions;
 
@@ -56,8 +57,7 @@ public sealed class DataDiskTests(VmNodes nodes, ITestOutputHelper output) : VmT
 
         // Only one of the two nodes has this storage.
         string fast = Directory.CreateDirectory(Path.Combine(Nodes.B.Directory, "fast")).FullName, daemon = Path.Combine(Nodes.B.Directory, "kcored-with-storage");
-        await File.WriteAllTextAsync(daemon, $"#!/bin/sh\nexport KCORE_STORAGE__FAST={fast}\nexec {Binaries.Daemon} \"$@\"\n");
-        File.SetUnixFileMode(daemon, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        Executable.Write(daemon, $"#!/bin/sh\nexport KCORE_STORAGE__FAST={fast}\nexec {Binaries.Daemon} \"$@\"\n");
         await RestartAsync(Nodes.B, VmNodes.BiosSettings with { Program = daemon });
         try
         {

@@ -39,12 +39,11 @@ public sealed partial class PowerCutHost : IAsyncDisposable
     }
 
     /// <summary>Starts a daemon that sees the boot id of this host. <see cref="LanNode.Start"/> starts the same program again.</summary>
-    public async Task StartAsync(string daemon, DaemonSettings? settings = null)
+    public void Start(string daemon, DaemonSettings? settings = null)
     {
         // 'ip netns exec' gives the script a mount namespace of its own.
         string script = Path.Combine(Node.Directory, "kcored");
-        await File.WriteAllTextAsync(script, $"#!/bin/sh -e\nmount --bind '{BootId}' /proc/sys/kernel/random/boot_id\nexec '{daemon}' \"$@\"\n");
-        File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        Executable.Write(script, $"#!/bin/sh -e\nmount --bind '{BootId}' /proc/sys/kernel/random/boot_id\nexec '{daemon}' \"$@\"\n");
         Node.Start((settings ?? new DaemonSettings()) with { Program = script });
     }
 

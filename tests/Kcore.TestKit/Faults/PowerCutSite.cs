@@ -23,7 +23,7 @@ public sealed class PowerCutSite : IAsyncDisposable
             foreach (LanNode node in site.Lan.Nodes)
             {
                 site._hosts.Add(await PowerCutHost.CreateAsync(node));
-                await site._hosts[^1].StartAsync(daemon);
+                site._hosts[^1].Start(daemon);
             }
 
             await FaultCourse.VotersAsync(site.Lan, 3);

@@ -27,7 +27,7 @@ public static class Command
         {
             if (input is not null)
             {
-                await process.StandardInput.WriteAsync(input);
+                await process.StandardInput.WriteAsync(input).ConfigureAwait(false);
             }
 
             process.StandardInput.Close();
@@ -40,7 +40,7 @@ public static class Command
         using CancellationTokenSource deadline = new(limit ?? Patience);
         try
         {
-            await process.WaitForExitAsync(deadline.Token);
+            await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException e)
         {
@@ -49,13 +49,20 @@ public static class Command
         }
 
         TimeSpan elapsed = Stopwatch.GetElapsedTime(begun);
-        return new CommandResult(line, process.ExitCode, await stdout, await stderr, elapsed);
+        return new CommandResult(line, process.ExitCode, await stdout.ConfigureAwait(false), await stderr.ConfigureAwait(false), elapsed);
     }
 
     /// <summary>Runs the program. If it does not exit with 0, throws an exception with its output.</summary>
     /// <returns>Its standard output.</returns>
     public static async Task<string> OutputAsync(string file, params IReadOnlyList<string> arguments) =>
         (await RunAsync(file, arguments)).OrThrow().Stdout;
+
+    /// <summary>Like <see cref="RunAsync"/>, for callers that cannot await. The program gets the namespaces of this thread.</summary>
+    public static CommandResult Run(string file, params IReadOnlyList<string> arguments) =>
+        RunAsync(file, arguments).GetAwaiter().GetResult();
+
+    /// <inheritdoc cref="OutputAsync"/>
+    public static string Output(string file, params IReadOnlyList<string> arguments) => Run(file, arguments).OrThrow().Stdout;
 
     internal static Process Start(
         string file, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string>? environment)

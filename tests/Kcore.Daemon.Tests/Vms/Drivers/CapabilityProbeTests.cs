@@ -1,5 +1,6 @@
 using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Vms.Drivers;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Drivers;
 
@@ -47,11 +48,5 @@ public sealed class CapabilityProbeTests : IDisposable
 
     private static Task<HostCapabilities> Probe(VmOptions paths) => new CapabilityProbe(paths, TimeProvider.System).ReadAsync(CancellationToken.None);
 
-    private string Write(string name, string text)
-    {
-        string path = Path.Combine(_directory, name);
-        File.WriteAllText(path, text);
-        File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserExecute);
-        return path;
-    }
+    private string Write(string name, string text) => Executable.Write(Path.Combine(_directory, name), text);
 }

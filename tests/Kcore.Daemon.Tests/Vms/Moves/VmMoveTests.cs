@@ -4,7 +4,6 @@ using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
 using Kcore.Daemon.Tests.Storage;
@@ -148,7 +147,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     [Fact]
     public async Task A_node_whose_QEMU_lacks_the_machine_type_refuses_the_VM()
     {
-        using HypervisorHost hypervisors = await HypervisorsAsync();
+        using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
         VmRecord vm = VmSample.Record with { Machine = "pc-q35-9.2" };
 
@@ -163,7 +162,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     [Fact]
     public async Task A_node_that_is_only_asked_whether_it_accepts_a_VM_keeps_the_copy_of_its_disk()
     {
-        using HypervisorHost hypervisors = await HypervisorsAsync();
+        using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
         VmRecord vm = VmSample.Record with { MemoryBytes = 1 };
         VmRecord copy = _table.Change(_ => vm with { Phase = VmPhase.Standby, Protection = new VmProtection(TestFacts.B, 1) { FlushedSinceBoot = "boot" } })!;
@@ -177,7 +176,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     [Fact]
     public async Task The_question_whether_a_node_accepts_a_VM_does_not_disturb_a_move_that_has_begun()
     {
-        using HypervisorHost hypervisors = await HypervisorsAsync();
+        using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
         VmRecord vm = VmSample.Record with { MemoryBytes = 1 };
         VmRecord arriving = _table.Change(_ => vm with { Phase = VmPhase.Arriving, Move = new VmMove(5, TestFacts.B, MoveStage.Copying) })!;
@@ -190,7 +189,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     [Fact]
     public async Task All_disks_arrive_together_and_a_repeated_transfer_replaces_them()
     {
-        using HypervisorHost hypervisors = await HypervisorsAsync();
+        using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
         _node.Catalog.Current.Replace(TestFacts.Snapshot([]));
         var files = new DiskStore(_directories);
@@ -233,7 +232,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     [Fact]
     public async Task Only_a_VM_that_was_off_returns_to_its_node_while_the_file_system_of_a_data_disk_is_not_mounted()
     {
-        using HypervisorHost hypervisors = await HypervisorsAsync();
+        using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
         var move = new VmMove(5, TestFacts.B, MoveStage.Copying);
         VmRecord vm = VmSample.Record with { Phase = VmPhase.Arriving, Disks = [new VmDisk("data", 5, 0) { Storage = "fast" }], Move = move };
@@ -265,13 +264,7 @@ public sealed class VmMoveTests : IAsyncLifetime
         new AttachmentTable(_database.Database), null!,
         _node.Events, TimeProvider.System);
 
-    private async Task<HypervisorHost> HypervisorsAsync()
-    {
-        string qemu = Path.Combine(_directory, "qemu");
-        await File.WriteAllTextAsync(qemu, "#!/bin/sh\n[ $1 = --version ] && echo QEMU emulator version 7.2.22 || echo 'q35 PC (alias of pc-q35-7.2)\nvirt ARM (alias of virt-7.2)'\n");
-        File.SetUnixFileMode(qemu, UnixFileMode.UserRead | UnixFileMode.UserExecute);
-        return new HypervisorHost(new CapabilityProbe(new VmOptions { Qemu = qemu }, TimeProvider.System), TimeProvider.System);
-    }
+    private static HypervisorHost Hypervisors() => new(new FixedCapabilities(), TimeProvider.System);
 
     /// <summary>Another node that refuses every step of a move.</summary>
     /// <param name="isAccepting">Whether it only refuses the steps after the announcement.</param>

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Tests.Catalog;
@@ -44,11 +43,7 @@ internal sealed class CopyNode : IAsyncDisposable
             Storages = ImmutableSortedDictionary<string, string>.Empty.Add("fast", Directory.CreateDirectory(Path.Combine(_directory, "fast")).FullName),
         };
         (Files, Disks, Table) = (new DiskStore(Directories), new VmDisks(Directories), new VmTable(_database.Database));
-        string qemu = Path.Combine(_directory, "qemu");
-        File.WriteAllText(
-            qemu, "#!/bin/sh\n[ $1 = --version ] && echo QEMU emulator version 7.2.22 || echo 'q35 PC (alias of pc-q35-7.2)\nvirt ARM (alias of virt-7.2)'\n");
-        File.SetUnixFileMode(qemu, UnixFileMode.UserRead | UnixFileMode.UserExecute);
-        _hypervisors = new HypervisorHost(new CapabilityProbe(new VmOptions { Qemu = qemu }, time), time);
+        _hypervisors = new HypervisorHost(new FixedCapabilities(), time);
         var runner = new VmRunner(
             new ChildSupervisor(new HomeNamespace(null), time), new VmUnits("/usr/sbin/kcored", Directories), time);
         Disposal = new DiskDisposal(_node.Self, Directories, Disks, _node.Events);

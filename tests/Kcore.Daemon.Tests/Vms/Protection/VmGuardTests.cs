@@ -5,6 +5,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Running;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Protection;
 
@@ -23,8 +24,7 @@ public sealed class VmGuardTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         string daemon = Path.Combine(_directory, "kcored");
-        await File.WriteAllTextAsync(daemon, "#!/bin/sh\nexec sleep 600\n");
-        File.SetUnixFileMode(daemon, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        Executable.Write(daemon, "#!/bin/sh\nexec sleep 600\n");
         _units = new VmUnits(daemon, new VmDirectories(_directory, _directory));
         await _node.StartAsync();
         (_hypervisor, _guard) = (RunningProcess.Find(_process.Id, _ => true)!, New());
