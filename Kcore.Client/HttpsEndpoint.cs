@@ -35,7 +35,7 @@ public sealed class HttpsEndpoint : ApiEndpoint
         (headers.Host, headers.Authorization) = (_address.Authority, new AuthenticationHeaderValue("Bearer", _token));
 
     public override ProblemException Lost(string what, params string[] details) => new(
-        new Problem(ErrorCode.Unavailable, what, ["KCORE_HOST names this host", .. details], $"ssh {_address.IdnHost} kctl cluster status"),
+        new Problem(ErrorCode.Unavailable, what, ["KCORE_HOST names this host", .. details], Remedy.Run($"ssh {_address.IdnHost} kctl cluster status")),
         FailureKind.Unreachable);
 
     private async Task<ApiStream> ConnectAsync(CancellationToken interrupted)
@@ -75,5 +75,5 @@ public sealed class HttpsEndpoint : ApiEndpoint
         ErrorCode.PermissionDenied,
         _pin is null ? $"this computer does not trust the certificate of {_address}" : $"the certificate of {_address} does not match KCORE_PIN",
         [$"its pin is {shown}", "if kctl cluster status on that host shows the same pin, set KCORE_PIN to it", "the token was not sent"],
-        $"ssh {_address.IdnHost} kctl cluster status"));
+        Remedy.Run($"ssh {_address.IdnHost} kctl cluster status")));
 }

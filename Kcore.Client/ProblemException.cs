@@ -30,7 +30,7 @@ public class ProblemException(Problem problem, FailureKind kind = FailureKind.Re
     public bool IsRefusal => Problem.Code
         is ErrorCode.InvalidArgument or ErrorCode.NotFound or ErrorCode.AlreadyExists or ErrorCode.FailedPrecondition or ErrorCode.ResourceExhausted;
 
-    public static ProblemException Invalid(string message, string? next = null, params ImmutableArray<string> details) =>
+    public static ProblemException Invalid(string message, Remedy? next = null, params ImmutableArray<string> details) =>
         new(new Problem(ErrorCode.InvalidArgument, message, details, next));
 
     /// <summary>One word of a command is invalid. kctl shows the command with another word in its place.</summary>
@@ -40,7 +40,7 @@ public class ProblemException(Problem problem, FailureKind kind = FailureKind.Re
 
     /// <summary>The reply of the daemon is malformed, which is a bug in the client or in kcored.</summary>
     public static ProblemException BadReply(string message, params ImmutableArray<string> details) => new(new Problem(
-        ErrorCode.Internal, message, [.. details, "kctl and kcored may have different versions", "journalctl -u kcored can show more"], "kctl version"));
+        ErrorCode.Internal, message, [.. details, "kctl and kcored may have different versions", "journalctl -u kcored can show more"], Remedy.Run("kctl version")));
 
     /// <summary>The daemon was killed or restarted during the request. It is unknown whether the change was made.</summary>
     public static ProblemException WentAway() => new(
@@ -53,7 +53,7 @@ public class ProblemException(Problem problem, FailureKind kind = FailureKind.Re
 
     /// <param name="state">What becomes of the work.</param>
     /// <param name="next">A command that shows this state.</param>
-    public static ProblemException Interrupted(string state, string next) =>
+    public static ProblemException Interrupted(string state, Remedy next) =>
         new(new Problem(ErrorCode.Unavailable, $"interrupted; {state}", [], next), FailureKind.Interrupted);
 
     /// <summary>Returns a failure of the same kind with another text.</summary>

@@ -23,7 +23,7 @@ public sealed class SocketEndpoint(string path, string? credential = null) : Api
         catch (ArgumentException)
         {
             throw ProblemException.Invalid(
-                $"the socket path must have 1 to 107 bytes: '{path}'", "kctl --help", "--socket and KCORE_SOCKET select another one");
+                $"the socket path must have 1 to 107 bytes: '{path}'", Remedy.Run("kctl --help"), "--socket and KCORE_SOCKET select another one");
         }
 
         var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
@@ -46,7 +46,7 @@ public sealed class SocketEndpoint(string path, string? credential = null) : Api
         new(new Problem(ErrorCode.Unavailable, what, [$"socket: {path}", .. details], StatusCommand()), FailureKind.Unreachable);
 
     /// <summary>Every error of a daemon that does not answer suggests this command.</summary>
-    public static string StatusCommand() => "systemctl status kcored";
+    public static Remedy StatusCommand() => Remedy.Run("systemctl status kcored");
 
     private static ProblemException Explain(string path, SocketException e) => (e.SocketErrorCode, e.NativeErrorCode) switch
     {
@@ -54,7 +54,7 @@ public sealed class SocketEndpoint(string path, string? credential = null) : Api
             ErrorCode.PermissionDenied,
             $"you may not use kcored's socket {path}",
             ["the socket is open to root and to members of the group kcore", "a new member of the group has to log in again", "sudo kctl works without it"],
-            "sudo usermod -aG kcore $USER")),
+            Remedy.Run("sudo usermod -aG kcore $USER"))),
         (_, ENOENT or ENOTDIR) or (SocketError.AddressNotAvailable, _) => Down(path, "there is no such socket: kcored is not running here"),
         (SocketError.ConnectionRefused, _) or (_, ECONNREFUSED) => Down(path, "nobody listens on the socket: kcored is not running"),
         _ => Down(path, e.Message),

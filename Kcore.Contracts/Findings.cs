@@ -36,7 +36,7 @@ public sealed record FindingInfo(string Check, string Severity, string Text, str
     public ImmutableArray<string>? Consequences { get; init; }
 
     /// <summary><see cref="Next"/> in a form for programs.</summary>
-    public FindingAction? Action { get; init; }
+    public Remedy? Action { get; init; }
 }
 
 /// <summary>A VM that a finding concerns.</summary>
@@ -52,21 +52,5 @@ public sealed record AffectedVm(string Name, string State)
     /// <summary>One sentence. Null if the text of the finding says it.</summary>
     public string? Text { get; init; }
 
-    public FindingAction? Action { get; init; }
-}
-
-/// <summary>Something that helps. A client prints the command, or draws a button that calls the operation.</summary>
-public sealed record FindingAction(string Command)
-{
-    /// <summary>The text of the button. Null if no operation of the API does what the command does.</summary>
-    public string? Label { get; init; }
-
-    /// <summary>The <c>operationId</c> in the OpenAPI description.</summary>
-    public string? Operation { get; init; }
-
-    /// <summary>The values for the path and the query of the operation, by name. For <c>restoreBackup</c>, also the VM of its body.</summary>
-    public ImmutableSortedDictionary<string, string>? Arguments { get; init; }
-
-    /// <summary>The body of the request as JSON text. Null if the operation takes none.</summary>
-    public string? Body { get; init; }
+    public Remedy? Action { get; init; }
 }

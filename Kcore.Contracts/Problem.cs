@@ -1,21 +1,53 @@
 using System.Collections.Immutable;
+using System.Text.Json.Serialization;
 
 namespace Kcore.Contracts;
 
 /// <summary>Body of every error response (media type <c>application/problem+json</c>, RFC 9457, with members specific to Kcore).</summary>
 /// <param name="Code">Category of the error.</param>
 /// <param name="Message">One sentence that says what is wrong.</param>
-/// <param name="Details">The numbers and names that led to the error, and other remedies than <paramref name="Next"/>.</param>
-/// <param name="Next">One complete command that helps and can be pasted into a shell. Null if there is none.</param>
-public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<string> Details, string? Next)
+/// <param name="Details">The numbers and names that led to the error, and other remedies than <paramref name="Remedy"/>.</param>
+public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<string> Details, [property: JsonIgnore] Remedy? Remedy)
 {
     public const string MediaType = "application/problem+json";
 
-    /// <summary>A detail of a refusal whose cause ends by itself. Clients recognise it by this text, which older nodes send too.</summary>
-    public const string Temporary = "the command can be repeated afterwards";
+#pragma warning disable CA1720 // The member "object" has this name in JSON.
+    /// <param name="retry">Only versions up to 0.2.0 omit it.</param>
+    [JsonConstructor]
+    public Problem(
+        ErrorCode code, string message, ImmutableArray<string> details, string? next,
+        Remedy? action, string? reason, string? @object, string? retry)
+        : this(code, message, details, action ?? (next is null ? null : retry is null ? ReleasedTexts.RemedyOf(next) : Remedy.Run(next))) =>
+        (Reason, Object, Retry) = retry is null ? ReleasedTexts.CauseOf(this) : (reason, @object, retry);
 
-    /// <summary>The operation that does the same as <see cref="Next"/>. Null if there is none, and in answers to kctl and to other nodes.</summary>
-    public FindingAction? Action { get; init; }
+    /// <summary>One complete command that helps and can be pasted into a shell. Null if there is none.</summary>
+    public string? Next => Remedy?.Command;
+
+    /// <summary>Null if <see cref="Next"/> says everything.</summary>
+    public Remedy? Action => Remedy is { Arguments: not null } or { Declares: true } ? Remedy : null;
+
+    /// <summary>One of <see cref="Reasons"/>. Null if programs need to know only the code.</summary>
+    public string? Reason { get; init; }
+
+    /// <summary>What the problem is about, such as <c>network/private</c>, if the request leaves that open.</summary>
+    public string? Object { get; init; }
+#pragma warning restore CA1720
+
+    /// <summary>One of <see cref="Retries"/>.</summary>
+    public string Retry { get; init; } = Code is ErrorCode.Unavailable or ErrorCode.Internal ? Retries.Unknown : Retries.No;
+
+    /// <summary>The request has not reached the node that can serve it.</summary>
+    public static Problem Undelivered(string cause, Remedy? next = null, params ImmutableArray<string> details) =>
+        new(ErrorCode.Unavailable, cause + ReleasedTexts.Unchanged, details, next) { Reason = Reasons.Undelivered, Retry = Retries.Safe };
+
+    /// <summary>A VM is occupied with work that ends by itself.</summary>
+    public static Problem Busy(string vm, string message, Remedy next) =>
+        new(ErrorCode.FailedPrecondition, message, [ReleasedTexts.Busy], next)
+        {
+            Reason = Reasons.Busy,
+            Object = $"vm/{vm}",
+            Retry = Retries.Safe,
+        };
 
     /// <summary>Returns the problem with the URLs of its message and its details as <see cref="ShownUrl"/> shows them.</summary>
     public Problem Shown() => this with
@@ -37,4 +69,23 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
         ErrorCode.Unavailable => 503,
         _ => 500,
     };
+}
+
+/// <summary>The causes at which a program branches. They are texts, so that a client can read those of a later version.</summary>
+public static class Reasons
+{
+    public const string Undelivered = "undelivered", Busy = "busy", NoSuchRoute = "no-such-route", HasReplica = "has-replica";
+}
+
+/// <summary>Whether a client may send the same request again.</summary>
+public static class Retries
+{
+    /// <summary>The request fails again until somebody removes the cause.</summary>
+    public const string No = "no";
+
+    /// <summary>Nothing was changed, and the cause can end by itself.</summary>
+    public const string Safe = "safe";
+
+    /// <summary>The request may have had an effect.</summary>
+    public const string Unknown = "unknown";
 }

@@ -17,7 +17,7 @@ internal sealed class CommandFailure(Problem problem, ExitCode exitCode) : Probl
     public bool IsSuggestion { get; init; }
 
     /// <param name="next">The complete command that the user probably meant.</param>
-    public static CommandFailure Suggest(string message, string next) =>
+    public static CommandFailure Suggest(string message, Remedy next) =>
         new(new Problem(ErrorCode.InvalidArgument, message, [], next)) { IsSuggestion = true };
 
     public override ProblemException With(Problem other) => new CommandFailure(other, ExitCode) { IsSuggestion = IsSuggestion };

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
+using Kcore.Contracts;
 using Kcore.Daemon;
 using Kcore.Daemon.Api;
 using Kcore.Daemon.Api.Requests;
@@ -162,7 +163,7 @@ static int Recover(string? file, Dictionary<string, string?> flags, RecoverFlags
 {
     try
     {
-        string typed = string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Select(KctlCommand.Quoted).Prepend("kcored"));
+        string typed = string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Select(ShellWord.Of).Prepend("kcored"));
         OfflineRecovery.Run(
             DaemonOptions.Load(file, flags).Node.DataDir, new RecoverRequest(asked.Survivors, asked.Lost, asked.Show, asked.Yes, typed), Console.Out);
         return 0;

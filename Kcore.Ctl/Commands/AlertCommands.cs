@@ -10,7 +10,7 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Commands for alerts, which send the problems of the cluster to a webhook or by mail.</summary>
 internal static class AlertCommands
 {
-    private const string List = "kctl get alerts";
+    private static readonly Remedy List = Remedy.ListAlerts;
     private const string Example = "kctl create alert ops --to https://chat.example.org/hooks/abc123";
 
     public static Command BuildCreate(Func<ParseResult, Session> open)

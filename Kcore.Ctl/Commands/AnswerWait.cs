@@ -37,7 +37,7 @@ internal static class AnswerWait
                 if (ping.State is "Failed" or "Stopped" or "Deleting")
                 {
                     throw new CommandFailure(new Problem(
-                        ErrorCode.FailedPrecondition, $"VM '{vm}' exists but does not run: {ping.Reason ?? ping.State}", [], $"kctl describe vm {vm}"));
+                        ErrorCode.FailedPrecondition, $"VM '{vm}' exists but does not run: {ping.Reason ?? ping.State}", [], Remedy.ShowVm(vm)));
                 }
 
                 waitingFor = ping.Address is { } address ? $"an answer from {address}" : "its address";
@@ -45,7 +45,7 @@ internal static class AnswerWait
                 if (unaddressed is { } since && surroundings.Time.GetElapsedTime(since) >= AddressMax)
                 {
                     throw new CommandFailure(
-                        new Problem(ErrorCode.Unavailable, $"VM '{vm}' runs, but its node cannot ping it: {ping.Reason ?? "its address is not known"}", [], $"kctl console vm {vm}"),
+                        new Problem(ErrorCode.Unavailable, $"VM '{vm}' runs, but its node cannot ping it: {ping.Reason ?? "its address is not known"}", [], Remedy.OpenConsole(vm)),
                         ExitCode.TimedOut);
                 }
             }
@@ -67,7 +67,7 @@ internal static class AnswerWait
                         ErrorCode.Unavailable,
                         $"VM '{vm}' does not answer after {timeout.TotalSeconds:0.#} s; the VM runs on",
                         [$"waited for {waitingFor}"],
-                        $"kctl console vm {vm}"),
+                        Remedy.OpenConsole(vm)),
                     ExitCode.TimedOut);
             }
 
@@ -85,6 +85,6 @@ internal static class AnswerWait
     }
 
     private static CommandFailure Interrupted(string vm) => new(
-        new Problem(ErrorCode.Unavailable, $"interrupted while waiting; VM '{vm}' runs on", [], $"kctl get vm {vm}"),
+        new Problem(ErrorCode.Unavailable, $"interrupted while waiting; VM '{vm}' runs on", [], Remedy.ShowState(vm)),
         ExitCode.Interrupted);
 }

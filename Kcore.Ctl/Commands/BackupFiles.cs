@@ -34,7 +34,7 @@ internal sealed class BackupFiles
             {
                 string[] names = parsed.GetValue(flags._names) is [_, ..] given
                     ? given
-                    : throw CommandFailure.Invalid("--schedule needs the name of a VM", $"kctl describe schedule {scheduled}");
+                    : throw CommandFailure.Invalid("--schedule needs the name of a VM", Remedy.ShowSchedule(scheduled));
                 Print(session, [.. names.SelectMany(vm => session.Client.ListBackups(scheduled, vm.Trim()).Value)]);
                 return;
             }

@@ -16,7 +16,7 @@ namespace Kcore.Ctl.Commands;
 /// <summary>The command <c>kctl backup vm</c>.</summary>
 internal sealed class BackupVm
 {
-    private const string Help = "kctl help backup vm";
+    private static readonly Remedy Help = Remedy.Run("kctl help backup vm");
 
     private readonly Argument<string[]> _names = new("NAME") { Arity = ArgumentArity.ZeroOrMore, Description = "the VMs" };
     private readonly Option<bool> _all = new("--all") { Description = "all VMs of the cluster, or of --schedule" };
@@ -116,7 +116,7 @@ internal sealed class BackupVm
                 ErrorCode.FailedPrecondition,
                 string.Join(", and ", parts),
                 [.. all.Select(f => string.Join("; ", f.Problem.Details.OrEmpty().Prepend($"VM '{f.Vm}': {f.Problem.Message}")))],
-                $"kctl backup vm {string.Join(' ', all.Select(f => f.Vm))} --to {target}"),
+                Remedy.Run($"kctl backup vm {string.Join(' ', all.Select(f => f.Vm))} --to {target}")),
             ExitCode.Partial);
     }
 
@@ -149,7 +149,7 @@ internal sealed class BackupVm
         target += copy is null ? "" : $" --copy-to {ShellWord.Of(copy.Repository.Address)} --password-file {ShellWord.Of(parsed.Required(_passwordFile))}";
         ImmutableArray<string>? vms = parsed.GetValue(_all) ? null
             : parsed.GetValue(_names) is { Length: > 0 } given ? [.. given]
-            : throw ProblemException.Invalid("no VM was given", $"kctl backup vm --all --to {target}");
+            : throw ProblemException.Invalid("no VM was given", Remedy.Run($"kctl backup vm --all --to {target}"));
         var job = new BackupJob(directory, vms)
         {
             IsNew = parsed.GetValue(_new),

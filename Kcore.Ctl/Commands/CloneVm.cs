@@ -36,7 +36,7 @@ internal static class CloneVm
             {
                 Name = names is [var only] ? only : throw ProblemException.Invalid(
                     names.Length == 0 ? "the name of the clone is required" : $"the clone has two names: '{names[0]}' and '{names[1]}'",
-                    $"kctl clone vm {CommandText.Quoted(original)} {CommandText.Quoted(suggested)}"),
+                    Remedy.Run($"kctl clone vm {CommandText.Quoted(original)} {CommandText.Quoted(suggested)}")),
                 Cpu = parsed.GetValue(cpus),
                 MemoryBytes = Sizes.Parse(memory.Name, parsed.GetValue(memory), ByteSize.MiB),
                 Nics = parsed.GetValue(networks) is { Length: > 0 } chosen ? [.. chosen.Select(network => new VmNicRequest { Network = network })] : null,
@@ -52,7 +52,7 @@ internal static class CloneVm
     /// <param name="source">A VM, or one of its snapshots as VM/SNAPSHOT.</param>
     /// <param name="given">The name of the clone, and the settings in which it differs.</param>
     public static Reply<VmReceipt> Send(Session session, string source, CreateVmRequest given, bool? allowSpoofing) => given.AnyNode == true
-        ? throw ProblemException.Invalid("the node of a clone is not chosen automatically; --target-node names one", "kctl get nodes")
+        ? throw ProblemException.Invalid("the node of a clone is not chosen automatically; --target-node names one", Remedy.ListNodes)
         : Send(session, source, given, given.TargetNode ?? session.Client.GetVersion().Value.Node, allowSpoofing);
 
     private static Reply<VmReceipt> Send(Session session, string source, CreateVmRequest given, string? node, bool? allowSpoofing)
@@ -75,7 +75,7 @@ internal static class CloneVm
         return LongRequest.Run(
             session,
             $"VM '{given.Name}'",
-            ($"the task that creates VM '{given.Name}' goes on", Next: "kctl get tasks"),
+            ($"the task that creates VM '{given.Name}' goes on", Next: Remedy.ListTasks),
             onProgress => session.Client.CopyVm(parts[0], request, onProgress));
     }
 }

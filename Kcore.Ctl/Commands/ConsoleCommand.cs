@@ -31,7 +31,7 @@ internal static class ConsoleCommand
             string vm = parsed.Required(name);
             if (!session.IsText)
             {
-                throw CommandFailure.Invalid("a console has no other format than text: -o does not apply", $"kctl console vm {vm}");
+                throw CommandFailure.Invalid("a console has no other format than text: -o does not apply", Remedy.OpenConsole(vm));
             }
 
             if (parsed.GetValue(graphical))
@@ -46,7 +46,7 @@ internal static class ConsoleCommand
             }
 
             return parsed.GetValue(follow)
-                ? throw CommandFailure.Invalid("--follow goes with --log; the console follows anyway", $"kctl console vm {vm} --log --follow")
+                ? throw CommandFailure.Invalid("--follow goes with --log; the console follows anyway", Remedy.Run($"kctl console vm {vm} --log --follow"))
                 : Attach(session, vm);
         });
     }
@@ -60,7 +60,7 @@ internal static class ConsoleCommand
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm}' has no VNC console, because it was created from the image of a disk",
                 ["a VM has one if it was created with --iso or --os"],
-                $"kctl console vm {vm}"));
+                Remedy.OpenConsole(vm)));
         }
 
         return UiCommand.Serve(session.Surroundings, session.Client, port: 0, opens, $"#/screen/{Uri.EscapeDataString(vm)}");
@@ -117,7 +117,7 @@ internal static class ConsoleCommand
             if (session.Surroundings.Time.GetElapsedTime(begun) > StatePatience)
             {
                 throw new CommandFailure(new Problem(
-                    ErrorCode.Unavailable, $"kcored closed the console of VM '{vm}', which runs on", ["kcored does so when it restarts, or when output is read too slowly"], $"kctl console vm {vm}"));
+                    ErrorCode.Unavailable, $"kcored closed the console of VM '{vm}', which runs on", ["kcored does so when it restarts, or when output is read too slowly"], Remedy.OpenConsole(vm)));
             }
 
             session.Surroundings.Pause(StatePause);

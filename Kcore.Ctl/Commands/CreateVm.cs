@@ -144,7 +144,7 @@ internal sealed class CreateVm
     private static Reply<ChangeReceipt> Publish(Session session, CreateVmRequest request, string? node, ImmutableArray<string> rules, bool isDry)
     {
         string network = request.Nics is [{ Network: { Length: > 0 } first }, ..] && first != "default" ? first
-            : throw CommandFailure.Invalid("--publish needs --network: the network 'default' forwards no ports", "kctl get networks");
+            : throw CommandFailure.Invalid("--publish needs --network: the network 'default' forwards no ports", Remedy.ListNetworks);
         return PublishCommands.Publish(session, network, node, rules, isDry);
     }
 
@@ -154,13 +154,13 @@ internal sealed class CreateVm
     {
         [var host, var guest] => $"{host}:{name}:{guest}",
         [_, var vm, _] when vm == name => ports,
-        _ => throw CommandFailure.Invalid($"--publish has the form HOSTPORT:GUESTPORT or HOSTPORT:GUESTPORT/udp, not '{ports}'", "kctl create vm --help"),
+        _ => throw CommandFailure.Invalid($"--publish has the form HOSTPORT:GUESTPORT or HOSTPORT:GUESTPORT/udp, not '{ports}'", Remedy.Declare("kctl create vm --help")),
     };
 
     public static Reply<VmReceipt> Send(Session session, CreateVmRequest request, bool update) => LongRequest.Run(
         session,
         $"VM '{request.Name}'",
-        ($"VM '{request.Name}' is created all the same", Next: $"kctl get vm {request.Name}"),
+        ($"VM '{request.Name}' is created all the same", Next: Remedy.ShowState(request.Name)),
         show => session.Client.CreateVm(request, update, show));
 
     private CreateVmRequest Read(Session session, ParseResult parsed)
@@ -170,7 +170,7 @@ internal sealed class CreateVm
         ImmutableArray<VmDiskRequest>? isos = IsoOptions.Read(session, parsed, _isos, _isoDigests);
         if (parsed.GetValue(_password) == "-" && parsed.GetValue(_userData) == "-")
         {
-            throw CommandFailure.Invalid("--password and --user-data cannot both read standard input", "kctl create vm --help");
+            throw CommandFailure.Invalid("--password and --user-data cannot both read standard input", Remedy.Declare("kctl create vm --help"));
         }
 
         return new CreateVmRequest
@@ -184,7 +184,7 @@ internal sealed class CreateVm
             Nics = Nics(parsed),
             Disks = parsed.GetValue(_from) is not null ? null
                 : string.IsNullOrWhiteSpace(image) ? isos is not null || parsed.GetValue(_os) is not null ? null
-                    : throw CommandFailure.Invalid("--image is required; kctl get images lists the names", $"kctl create vm {name} --image debian-12", "--iso installs a system from an ISO file")
+                    : throw CommandFailure.Invalid("--image is required; kctl get images lists the names", Remedy.Declare($"kctl create vm {name} --image debian-12"), "--iso installs a system from an ISO file")
                 : [new VmDiskRequest { Image = image, Sha256 = parsed.GetValue(_sha256) }],
             Isos = isos,
             Os = parsed.GetValue(_os),
@@ -214,7 +214,7 @@ internal sealed class CreateVm
         {
             throw CommandFailure.Invalid(
                 $"{(ips.Length > count ? "--ip" : "--mac")} is given {Math.Max(ips.Length, macs.Length)} times for {count} network{(count == 1 ? "" : "s")}",
-                "kctl create vm --help",
+                Remedy.Declare("kctl create vm --help"),
                 "the first --ip and the first --mac are for the first --network");
         }
 

@@ -55,7 +55,7 @@ internal static class DescribeCommands
         if (kept.Length == 0)
         {
             throw new CommandFailure(new Problem(
-                ErrorCode.NotFound, $"network '{network}' is not on node '{node}'", [], $"kctl describe network {network}"));
+                ErrorCode.NotFound, $"network '{network}' is not on node '{node}'", [], Remedy.ShowNetwork(network)));
         }
 
         document["nodes"] = new JsonArray(kept);

@@ -33,7 +33,7 @@ internal static class DiskCommands
             };
             if (request is { SizeBytes: null, From: null })
             {
-                throw CommandFailure.Invalid("--size is required for a new disk", $"kctl attach disk {wanted} --size 100G");
+                throw CommandFailure.Invalid("--size is required for a new disk", Remedy.Run($"kctl attach disk {wanted} --size 100G"));
             }
 
             Print(session, session.Client.AttachDisk(wanted, request), DiskText.WriteAttached);
@@ -107,5 +107,5 @@ internal static class DiskCommands
     private static Argument<string?> Disk() => new("DISK") { Arity = ArgumentArity.ZeroOrOne, Description = "the disk, as kctl get disks shows it" };
 
     private static string Required(ParseResult parsed, Argument<string?> argument, string what) =>
-        parsed.GetValue(argument)?.Trim() is { Length: > 0 } name ? name : throw CommandFailure.Invalid($"a {what} is required", what == "VM" ? "kctl get vms" : "kctl get disks");
+        parsed.GetValue(argument)?.Trim() is { Length: > 0 } name ? name : throw CommandFailure.Invalid($"a {what} is required", what == "VM" ? Remedy.ListVms : Remedy.ListDisks);
 }

@@ -106,7 +106,7 @@ internal static class EventsCommand
     {
         if (since is not null && IsSequence(since))
         {
-            throw CommandFailure.Invalid("each node counts its own events, so --all-nodes needs an age or a time", "kctl events --all-nodes --since 1d");
+            throw CommandFailure.Invalid("each node counts its own events, so --all-nodes needs an age or a time", Remedy.Run("kctl events --all-nodes --since 1d"));
         }
 
         DateTimeOffset from = Begin(session, since, count);
@@ -141,7 +141,7 @@ internal static class EventsCommand
 
     /// <summary>Returns the time of the oldest event to show.</summary>
     private static DateTimeOffset Begin(Session session, string? since, int? count) =>
-        count < 0 ? throw CommandFailure.Invalid("--tail is the number of events to show", "kctl events --tail 20")
+        count < 0 ? throw CommandFailure.Invalid("--tail is the number of events to show", Remedy.Run("kctl events --tail 20"))
         : since is null || IsSequence(since) ? DateTimeOffset.MinValue
         : since.AsSpan().ContainsAny('-', ':') && DateTimeOffset.TryParse(since, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time
         : session.Surroundings.Time.GetUtcNow() - Durations.Parse(since, TimeSpan.FromDays(3650));

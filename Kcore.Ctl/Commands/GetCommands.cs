@@ -41,7 +41,7 @@ internal static class GetCommands
 
             if (session.Format == OutputFormat.Name)
             {
-                throw CommandFailure.Invalid("names of networks and VMs can be equal: -o name does not apply", "kctl get vms -o name");
+                throw CommandFailure.Invalid("names of networks and VMs can be equal: -o name does not apply", Remedy.Run("kctl get vms -o name"));
             }
 
             JsonArray manifests = ManifestList.Networks(session.Client);
@@ -70,7 +70,7 @@ internal static class GetCommands
             Reply<ImmutableArray<NetworkSummary>> body = session.Client.ListNetworks(parsed.GetValue(all) || wanted is not null);
             if (wanted is not null)
             {
-                Reply<NetworkSummary> one = OneOf.Find(body, Replies.Json.NetworkSummary, "network", "kctl get networks", wanted, n => [n.Name]);
+                Reply<NetworkSummary> one = OneOf.Find(body, Replies.Json.NetworkSummary, "network", Remedy.ListNetworks, wanted, n => [n.Name]);
                 session.Print(one, (output, n) => NetworkText.WriteList(output, [n], session.IsWide), n => n.Name);
                 return ExitCode.Done;
             }
@@ -92,7 +92,7 @@ internal static class GetCommands
             if (parsed.GetValue(name)?.Trim() is { Length: > 0 } wanted)
             {
                 Reply<NodeSummary> body = OneOf.Find(
-                    session.Client.ListNodes(), Replies.Json.NodeSummary, "node", "kctl get nodes", wanted, n => [n.Name, n.Id]);
+                    session.Client.ListNodes(), Replies.Json.NodeSummary, "node", Remedy.ListNodes, wanted, n => [n.Name, n.Id]);
                 session.Print(body, (output, n) => NodeText.WriteList(output, [n], session.IsWide), n => n.Name);
                 return ExitCode.Done;
             }

@@ -14,7 +14,7 @@ internal static class GroupCommands
     /// <summary>The value of <c>--allow</c> for no rule at all. As an empty list, it cannot be given on a command line.</summary>
     private const string Nobody = "none";
 
-    private const string List = "kctl get groups";
+    private static readonly Remedy List = Remedy.ListGroups;
     private const string RuleHelp = "A RULE is PEER:PORTS, PEER:PORTS/udp or PEER, where PEER is a group, an address, a range of addresses or any.";
 
     public static Command BuildCreate(Func<ParseResult, Session> open)
@@ -77,7 +77,7 @@ internal static class GroupCommands
             string[] joined = parsed.GetValue(members) ?? [], left = parsed.GetValue(gone) ?? [];
             if (new[] { members, gone, allow, disallow, outgoing, noOutgoing }.All(o => parsed.GetValue(o) is not { Length: > 0 }))
             {
-                throw CommandFailure.Invalid("nothing to change was given", "kctl help set group");
+                throw CommandFailure.Invalid("nothing to change was given", Remedy.Run("kctl help set group"));
             }
 
             CreateGroupRequest wanted = now with
@@ -102,7 +102,7 @@ internal static class GroupCommands
                 JsonArray manifests = [];
                 ManifestList.AddGroups(session.Client, manifests, wanted);
                 session.PrintDocument(wanted is null ? manifests : manifests is [{ } only] ? only
-                    : throw new CommandFailure(new Problem(ErrorCode.NotFound, $"firewall group '{wanted}' does not exist", [], "kctl get groups")));
+                    : throw new CommandFailure(new Problem(ErrorCode.NotFound, $"firewall group '{wanted}' does not exist", [], Remedy.ListGroups)));
             }
             else if (wanted is not null)
             {
@@ -160,6 +160,6 @@ internal static class GroupCommands
 
     private static IEnumerable<string> Without(ImmutableArray<string> present, string[] removed, string group, string kind) =>
         Array.Find(removed, r => !present.Contains(r)) is { } unknown
-            ? throw CommandFailure.Invalid($"firewall group '{group}' has no {kind} {unknown}", $"kctl describe group {group}", [.. present])
+            ? throw CommandFailure.Invalid($"firewall group '{group}' has no {kind} {unknown}", Remedy.ShowGroup(group), [.. present])
             : present.Except(removed);
 }

@@ -32,7 +32,7 @@ internal static class ImageCommands
             string wanted = UserFiles.Image(session, parsed.Required(image))!;
             var request = new PullImageRequest { Image = wanted, Sha256 = parsed.GetValue(sha256), TargetNode = parsed.GetValue(target) };
             Reply<ImageInfo> body = LongRequest.Run(
-                session, $"image {ShownUrl.Of(wanted)}", ("the download goes on", Next: "kctl get tasks"),
+                session, $"image {ShownUrl.Of(wanted)}", ("the download goes on", Next: Remedy.ListTasks),
                 show => session.Client.PullImage(request, show));
             session.Print(body, ImageText.WritePulled, i => i.Name);
         });

@@ -47,7 +47,7 @@ internal static class InstallNode
             string? hosts = parsed.GetValue(join)?.Trim();
             if (hosts is not null && !(hosts.Length > 0 && hosts.All(c => char.IsAsciiLetterOrDigit(c) || ".:,[]-".Contains(c, StringComparison.Ordinal))))
             {
-                throw CommandFailure.Invalid($"--join {hosts} is not a list of hosts", "kctl node install --help");
+                throw CommandFailure.Invalid($"--join {hosts} is not a list of hosts", Remedy.Run("kctl node install --help"));
             }
 
             bool? isWitness = parsed.GetResult(witness) is { Implicit: false } ? parsed.GetValue(witness) : null;
@@ -56,7 +56,7 @@ internal static class InstallNode
             {
                 return parsed.GetValue(package) is not { } own
                     ? Here(session, parsed.GetValue(token), settings)
-                    : throw CommandFailure.Invalid("--package is for another host", $"apt-get install {CommandText.Quoted(Path.GetFullPath(own))}", "--ssh names the other host");
+                    : throw CommandFailure.Invalid("--package is for another host", Remedy.Run($"apt-get install {CommandText.Quoted(Path.GetFullPath(own))}"), "--ssh names the other host");
             }
 
             if (target.Length == 0 || target[0] == '-')
@@ -123,7 +123,7 @@ internal static class InstallNode
                 ErrorCode.FailedPrecondition,
                 refusal.Text,
                 ["a drain moves VMs and replicas to other nodes", "NICs have to be detached, and containers stopped"],
-                $"kctl node drain {status.Node} --move"));
+                Remedy.MigrateAway(status.Node)));
         }
 
         if (!isWitness && IsWitness(status))
@@ -132,7 +132,7 @@ internal static class InstallNode
                 ErrorCode.FailedPrecondition,
                 $"node {status.Node} is still a witness",
                 ["remove the setting node.witness from /etc/kcore/kcored.yaml or from the service, and restart kcored"],
-                "systemctl cat kcored"));
+                Remedy.Run("systemctl cat kcored")));
         }
     }
 
@@ -145,7 +145,7 @@ internal static class InstallNode
         if (joined is null && status.Phase is "left" or "removed")
         {
             throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins without a reset"], "kctl node reset"));
+                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins without a reset"], Remedy.Run("kctl node reset")));
         }
 
         if (status.Phase != "member" || (joined is not null && status.ClusterId != joined.Name))
@@ -201,7 +201,7 @@ internal static class InstallNode
                 ErrorCode.FailedPrecondition,
                 $"apt on {shell.Subject} cannot install version {version}, which the cluster runs; its output is above",
                 [.. repository.Length > 0 ? [] : (string[])["this host has no apt repository of Kcore to pass on"], "--package installs a file instead"],
-                "kctl help node install"));
+                Remedy.Run("kctl help node install")));
         }
 
         shell.Check("the installation", code);
@@ -233,7 +233,7 @@ internal static class InstallNode
             if (around.Time.GetElapsedTime(start) >= Patience || around.Interrupted.IsCancellationRequested)
             {
                 throw new CommandFailure(
-                    new Problem(ErrorCode.Unavailable, $"this host is not a member after {around.Time.GetElapsedTime(start).TotalSeconds:0} s: {obstacle}", [], "kctl doctor"),
+                    new Problem(ErrorCode.Unavailable, $"this host is not a member after {around.Time.GetElapsedTime(start).TotalSeconds:0} s: {obstacle}", [], Remedy.RunChecks),
                     around.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : ExitCode.TimedOut);
             }
 

@@ -35,7 +35,7 @@ internal static class InventoryCommand
             }
 
             session.PrintDocument(parsed.GetValue(host) is not { } name ? inventory : inventory["_meta"]!["hostvars"]![name]
-                ?? throw new CommandFailure(new Problem(ErrorCode.NotFound, $"the inventory has no host '{name}'", [], "kctl inventory")));
+                ?? throw new CommandFailure(new Problem(ErrorCode.NotFound, $"the inventory has no host '{name}'", [], Remedy.Run("kctl inventory"))));
         });
     }
 
@@ -79,6 +79,6 @@ internal static class InventoryCommand
         string host = (text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? text[Scheme.Length..] : text).TrimEnd('/');
         return host is [not '-', ..] && host.All(c => char.IsAsciiLetterOrDigit(c) || "@.:,[]-_".Contains(c, StringComparison.Ordinal))
             ? host
-            : throw CommandFailure.Invalid($"'{text}' is not a jump host", "kctl inventory --jump root@node-a");
+            : throw CommandFailure.Invalid($"'{text}' is not a jump host", Remedy.Run("kctl inventory --jump root@node-a"));
     }
 }

@@ -43,7 +43,7 @@ internal static class IsoOptions
                 Sha256 = LongRequest.Run(
                     session,
                     $"image {ShownUrl.Of(iso.Image)}",
-                    ("what was downloaded is kept", Next: $"kctl describe vm {vm}"),
+                    ("what was downloaded is kept", Next: Remedy.ShowVm(vm)),
                     show => session.Client.PullImage(new PullImageRequest { Image = iso.Image!, Sha256 = iso.Sha256, TargetNode = node }, show)).Value.Sha256,
             }),
         ];

@@ -63,16 +63,14 @@ internal sealed class ManifestCheck(Session session, bool updates)
                 ? [.. OneOf.Each(plan, Replies.Json.ChangeReceipt).Select(r => r.Json)]
                 : throw CommandFailure.BadReply("kcored's plan does not have an answer for each network");
         }
-        catch (ProblemException failure)
-            when (failure.Problem.Code == ErrorCode.NotFound && failure.Problem.Message.Contains("no such resource", StringComparison.Ordinal))
+        catch (ProblemException failure) when (failure.Problem.Reason == Reasons.NoSuchRoute)
         {
             // An older daemon does not have this route.
             return [.. requests.Select(r => session.Client.CreateNetwork(r, updates, dryRun: true).Json)];
         }
         catch (ProblemException failure)
         {
-            // The message begins with the name of the network, if there are several.
-            Manifest? meant = networks is [var only] ? only : networks.FirstOrDefault(n => failure.Problem.Message.StartsWith($"network '{n.Name}'", StringComparison.Ordinal));
+            Manifest? meant = networks is [var only] ? only : networks.FirstOrDefault(n => failure.Problem.Object == $"network/{n.Name}");
             throw meant?.Locate(failure) ?? failure;
         }
     }
@@ -102,8 +100,7 @@ internal sealed class ManifestCheck(Session session, bool updates)
                 session, $"VM '{vm.Name}'", ("nothing was changed", "kctl get vms"), show => session.Client.CreateVm(request, dryRun, show)).Json;
         }
         catch (ProblemException failure)
-            when (failure.Problem.Code == ErrorCode.NotFound
-                && planned.Any(n => failure.Problem.Message.StartsWith($"network '{n}'", StringComparison.Ordinal)))
+            when (failure.Problem.Code == ErrorCode.NotFound && planned.Any(n => failure.Problem.Object == $"network/{n}"))
         {
             // A node with an older version does not know planned networks.
             return null;

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
+using Kcore.Contracts;
 using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands;
@@ -45,7 +46,7 @@ internal static class ManifestCommands
             ImmutableArray<Manifest> manifests = Read(session, files);
             if (accepts is not null && manifests.FirstOrDefault(m => !accepts(m)) is { } other)
             {
-                throw CommandFailure.Invalid($"'{other.Name}' is of another kind", $"kctl create -f {CommandText.Quoted(files[0])}");
+                throw CommandFailure.Invalid($"'{other.Name}' is of another kind", Remedy.Declare($"kctl create -f {CommandText.Quoted(files[0])}"));
             }
 
             new ManifestRun(session).Create(manifests);
@@ -96,7 +97,7 @@ internal static class ManifestCommands
         }).FirstOrDefault(name => name is not null);
         if (other is not null)
         {
-            throw CommandFailure.Invalid($"{other} cannot be given beside -f, which takes everything from the file", $"{UsageError.Spelling(parsed.CommandResult)} -f {CommandText.Quoted(file)}");
+            throw CommandFailure.Invalid($"{other} cannot be given beside -f, which takes everything from the file", Remedy.Run($"{UsageError.Spelling(parsed.CommandResult)} -f {CommandText.Quoted(file)}"));
         }
     }
 

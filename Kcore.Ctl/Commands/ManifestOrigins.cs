@@ -28,7 +28,7 @@ internal static class ManifestOrigins
         {
             if (former is not null && !updates)
             {
-                throw CommandFailure.Invalid($"VM '{former}' exists, and only kctl apply renames it", "kctl apply --help");
+                throw CommandFailure.Invalid($"VM '{former}' exists, and only kctl apply renames it", Remedy.Run("kctl apply --help"));
             }
 
             vm = vm with { RenamedFrom = former };

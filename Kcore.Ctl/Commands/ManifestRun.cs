@@ -114,7 +114,7 @@ internal sealed class ManifestRun(Session session)
                     .. left.Select(vm => $"{vm.Place}: VM '{vm.Name}' on node {vm.Request.TargetNode}"),
                     "repeat the command when they are back, or change targetNode",
                 ],
-                "kctl get nodes"),
+                Remedy.ListNodes),
             ExitCode.Partial);
     }
 

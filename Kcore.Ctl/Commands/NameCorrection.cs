@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
@@ -30,8 +31,8 @@ internal static class NameCorrection
                     return failure;
                 }
 
-                string next = Corrected(parsed, args, given, near + given[name.Length..]);
-                return new CommandFailure(failure.Problem with { Next = next }, failure.ExitCode) { IsSuggestion = true };
+                Remedy next = Corrected(parsed, args, given, near + given[name.Length..]);
+                return new CommandFailure(failure.Problem with { Remedy = next }, failure.ExitCode) { IsSuggestion = true };
             }
         }
         catch (Exception e) when (e is ProblemException or OperationCanceledException)
@@ -46,8 +47,8 @@ internal static class NameCorrection
     public static ProblemException Replaced(ProblemException failure, ParseResult parsed, ImmutableArray<string> args)
     {
         (string word, string better) = failure.Replacement!.Value;
-        string next = Corrected(parsed, args, word, better);
-        return next == Corrected(parsed, args, word, word) ? failure : failure.With(failure.Problem with { Next = next });
+        Remedy next = Corrected(parsed, args, word, better);
+        return next == Corrected(parsed, args, word, word) ? failure : failure.With(failure.Problem with { Remedy = next });
     }
 
     /// <summary>Returns the existing objects that a command line names, by kind.</summary>

@@ -19,7 +19,7 @@ internal static class NicCommands
     }
 
     public static Reply<NicInfo> Find(Session session, string name, string? network) =>
-        OneOf.Find(session.Client.ListNics(network), Replies.Json.NicInfo, "NIC", "kctl get nics", name, n => [n.Name]);
+        OneOf.Find(session.Client.ListNics(network), Replies.Json.NicInfo, "NIC", Remedy.ListNics, name, n => [n.Name]);
 
     public static Command BuildAttach(Func<ParseResult, Session> open)
     {
@@ -50,7 +50,7 @@ internal static class NicCommands
             {
                 var added = new VmNicRequest
                 {
-                    Network = NetworkIn(parsed, name, network, "kctl attach nic --help"),
+                    Network = NetworkIn(parsed, name, network, Remedy.Run("kctl attach nic --help")),
                     Ip = parsed.GetValue(ip),
                     MacAddress = parsed.GetValue(mac),
                     AllowSpoofing = parsed.GetValue(spoofing) ? true : null,
@@ -94,10 +94,10 @@ internal static class NicCommands
             "kctl detach nic web --network private --keep") { name, vm, network, keep };
         return command.Does(open, (parsed, session) =>
         {
-            if (VmIn(parsed, vm, "kctl detach nic --help", keep) is { } owner)
+            if (VmIn(parsed, vm, Remedy.Run("kctl detach nic --help"), keep) is { } owner)
             {
                 session.Print(
-                    session.Client.DetachVmNic(owner, NetworkIn(parsed, name, network, "kctl detach nic --help")), NicText.WriteDetached, n => n.Name);
+                    session.Client.DetachVmNic(owner, NetworkIn(parsed, name, network, Remedy.Run("kctl detach nic --help"))), NicText.WriteDetached, n => n.Name);
                 return ExitCode.Done;
             }
 
@@ -112,14 +112,14 @@ internal static class NicCommands
 
     /// <summary>Returns the VM whose NIC the command changes, or null.</summary>
     /// <param name="others">Options that only other guests have.</param>
-    private static string? VmIn(ParseResult parsed, Option<string?> vm, string next, params Option[] others) =>
+    private static string? VmIn(ParseResult parsed, Option<string?> vm, Remedy next, params Option[] others) =>
         parsed.GetResult(vm) is null ? null
         : others.FirstOrDefault(o => parsed.GetResult(o) is { Implicit: false }) is { } other
             ? throw CommandFailure.Invalid($"{other.Name} is for guests that Kcore did not create, and --vm names a VM of Kcore", next)
             : parsed.Required(vm);
 
     /// <summary>Returns the network of a VM's NIC. It can be given in the place of the name, because NICs of VMs have no names of their own.</summary>
-    private static string NetworkIn(ParseResult parsed, Argument<string?> name, Option<string?> network, string next) => (parsed.GetValue(name)?.Trim(), parsed.GetValue(network)) switch
+    private static string NetworkIn(ParseResult parsed, Argument<string?> name, Option<string?> network, Remedy next) => (parsed.GetValue(name)?.Trim(), parsed.GetValue(network)) switch
     {
         ({ Length: > 0 } given, null) => given,
         ({ Length: > 0 } given, _) => throw CommandFailure.Invalid($"with --vm, the NIC has no other name, so '{given}' is not needed", next),
@@ -182,7 +182,7 @@ internal static class NicCommands
             string[] steps = [.. new[] { (prepare, "prepare"), (complete, "complete"), (abort, "abort") }.Where(s => parsed.GetValue(s.Item1)).Select(s => s.Item2)];
             if (steps.Length > 1)
             {
-                throw CommandFailure.Invalid($"--{steps[0]} and --{steps[1]} are two steps of a move", "kctl move nic --help");
+                throw CommandFailure.Invalid($"--{steps[0]} and --{steps[1]} are two steps of a move", Remedy.Run("kctl move nic --help"));
             }
 
             string on = parsed.Required(network), wanted = parsed.Required(name);

@@ -33,7 +33,7 @@ internal static class PublishCommands
         };
         return command.Does(open, (parsed, session) =>
         {
-            string[] given = parsed.GetValue(rules) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port rule is required", "kctl publish 443:web-01:443");
+            string[] given = parsed.GetValue(rules) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port rule is required", Remedy.Run("kctl publish 443:web-01:443"));
             foreach (IGrouping<string, string> guest in given.GroupBy(GuestOf))
             {
                 string? named = parsed.GetValue(network);
@@ -50,7 +50,7 @@ internal static class PublishCommands
         var command = new CommandWithExamples("unpublish", "Stop forwarding a port of the hosts to a guest.", "kctl unpublish 443", "kctl unpublish 53/udp --network private") { ports, network };
         return command.Does(open, (parsed, session) =>
         {
-            string[] given = parsed.GetValue(ports) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port is required", "kctl get networks -o yaml");
+            string[] given = parsed.GetValue(ports) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port is required", Remedy.Run("kctl get networks -o yaml"));
             foreach (string port in given)
             {
                 CreateNetworkRequest[] found =
@@ -61,10 +61,10 @@ internal static class PublishCommands
                 CreateNetworkRequest now = found switch
                 {
                     [var only] => only,
-                    [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"no network forwards port {port}", [], "kctl get networks -o yaml")),
+                    [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"no network forwards port {port}", [], Remedy.Run("kctl get networks -o yaml"))),
                     [var first, ..] => throw CommandFailure.Invalid(
                         $"{found.Length} networks forward port {port}",
-                        first.TargetNode is { } node ? $"kctl set network {first.Name} --unpublish {port} --target-node {node}" : $"kctl set network {first.Name} --unpublish {port}",
+                        first.TargetNode is { } node ? Remedy.Run($"kctl set network {first.Name} --unpublish {port} --target-node {node}") : Remedy.Run($"kctl set network {first.Name} --unpublish {port}"),
                         [.. found.Select(n => n.TargetNode is null ? n.Name : $"{n.Name} on node {n.TargetNode}")]),
                 };
                 session.PrintReceipt(SetNetwork.Send(
@@ -85,7 +85,7 @@ internal static class PublishCommands
                 ErrorCode.NotFound,
                 $"network '{network}' {(found.Length == 0 ? "does not forward ports" : $"is not on node {node}")}",
                 [],
-                "kctl get networks"));
+                Remedy.ListNetworks));
         ImmutableArray<string> present = now.Publish ?? [];
         return isDry
             ? SetNetwork.Check(session.Client, now with { Publish = [.. present, .. rules.Where(r => !present.Contains(WithProtocol(r)))] })
@@ -96,7 +96,7 @@ internal static class PublishCommands
 
     /// <summary>Returns the guest that a rule names.</summary>
     private static string GuestOf(string rule) =>
-        rule.Split(':') is [.., _, var nic, _] && nic.Trim().Length > 0 ? nic.Trim() : throw CommandFailure.Invalid($"'{rule}' is not a port rule", "kctl publish 443:web-01:443", "it has the form HOSTPORT:NIC:GUESTPORT or HOSTPORT:NIC:GUESTPORT/udp");
+        rule.Split(':') is [.., _, var nic, _] && nic.Trim().Length > 0 ? nic.Trim() : throw CommandFailure.Invalid($"'{rule}' is not a port rule", Remedy.Run("kctl publish 443:web-01:443"), "it has the form HOSTPORT:NIC:GUESTPORT or HOSTPORT:NIC:GUESTPORT/udp");
 
     private static string On(string? host, string rule) => host is null ? rule : $"{host}:{rule}";
 

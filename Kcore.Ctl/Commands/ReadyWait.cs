@@ -57,7 +57,7 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
                         ErrorCode.Unavailable,
                         $"network '{name}' was created but is not ready everywhere after {timeout.TotalSeconds:0.#} s",
                         missing,
-                        $"kctl describe network {name}"),
+                        Remedy.ShowNetwork(name)),
                     ExitCode.TimedOut);
             }
 
@@ -96,6 +96,6 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
     }
 
     private CommandFailure Interrupted() => new(
-        new Problem(ErrorCode.Unavailable, $"interrupted while waiting; network '{name}' was created and stays", [], $"kctl describe network {name}"),
+        new Problem(ErrorCode.Unavailable, $"interrupted while waiting; network '{name}' was created and stays", [], Remedy.ShowNetwork(name)),
         ExitCode.Interrupted);
 }

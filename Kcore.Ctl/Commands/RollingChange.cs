@@ -100,7 +100,7 @@ internal sealed class RollingChange : IDisposable
         catch (OperationCanceledException)
         {
             throw new CommandFailure(
-                new Problem(ErrorCode.Unavailable, "interrupted", [.. run.LeftBehind, Repeat], "kctl get nodes -o wide"), ExitCode.Interrupted);
+                new Problem(ErrorCode.Unavailable, "interrupted", [.. run.LeftBehind, Repeat], Remedy.ListVersions), ExitCode.Interrupted);
         }
     }
 

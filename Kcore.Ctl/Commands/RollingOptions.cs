@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
 
@@ -28,5 +29,5 @@ internal sealed class RollingOptions
 /// <param name="KeptFlags">The words that a suggested command repeats. Without them, the advice of a dry run would restart VMs.</param>
 internal sealed record RollingSettings(bool RestartsVms, bool IsDryRun, TimeSpan Timeout, ImmutableArray<string> KeptFlags)
 {
-    public string WithKeptFlags(string next) => string.Join(' ', KeptFlags.Prepend(next));
+    public string WithKeptFlags(Remedy next) => string.Join(' ', KeptFlags.Prepend(next));
 }

@@ -10,7 +10,7 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Commands for schedules, by which the hosts back up VMs themselves.</summary>
 internal static class ScheduleCommands
 {
-    public const string List = "kctl get schedules";
+    public static readonly Remedy List = Remedy.ListSchedules;
 
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {
@@ -95,5 +95,5 @@ internal static class ScheduleCommands
     }
 
     private static ProblemException Missing(string name) =>
-        new(new Problem(ErrorCode.NotFound, $"schedule '{name}' does not exist", [], "kctl get schedules"));
+        new(new Problem(ErrorCode.NotFound, $"schedule '{name}' does not exist", [], Remedy.ListSchedules));
 }

@@ -28,7 +28,7 @@ internal static class ScheduleRestore
     {
         if (networks is { Length: > 1 } || (request.As is not null && names is { Length: > 1 }))
         {
-            throw CommandFailure.Invalid("with --schedule, --network can be given once, and --as needs a single VM", "kctl help restore vm");
+            throw CommandFailure.Invalid("with --schedule, --network can be given once, and --as needs a single VM", Remedy.Run("kctl help restore vm"));
         }
 
         request = request with { Network = networks?.FirstOrDefault()?.Trim() };
@@ -41,6 +41,6 @@ internal static class ScheduleRestore
     private static Reply<VmProgress> Run(Session session, string schedule, RestoreBackupRequest request) => LongRequest.Run(
         session,
         $"VM '{request.Vm}'",
-        ($"the task that restores VM '{request.Vm}' goes on", Next: "kctl get tasks"),
+        ($"the task that restores VM '{request.Vm}' goes on", Next: Remedy.ListTasks),
         show => session.Client.RestoreBackup(schedule, request, show));
 }

@@ -49,7 +49,7 @@ internal static class ScheduleRun
                         ErrorCode.FailedPrecondition,
                         $"{failed.Length} of {states.Length} VMs have no new backup",
                         [.. failed.Select(vm => $"VM '{vm.Vm}': {(vm.Failure is { } failure ? $"{failure.Node}: {failure.Reason}" : vm.State)}")],
-                        $"kctl describe schedule {schedule}"),
+                        Remedy.ShowSchedule(schedule)),
                     failed.Length < states.Length ? ExitCode.Partial : ExitCodes.Of(ErrorCode.FailedPrecondition));
             }
 
@@ -57,7 +57,7 @@ internal static class ScheduleRun
         }
         catch (OperationCanceledException)
         {
-            throw ProblemException.Interrupted($"the backups of schedule '{schedule}' go on", next: "kctl get tasks");
+            throw ProblemException.Interrupted($"the backups of schedule '{schedule}' go on", next: Remedy.ListTasks);
         }
     }
 

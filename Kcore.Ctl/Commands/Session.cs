@@ -136,23 +136,23 @@ internal static class NameArgument
 
     public static string Required(this ParseResult parsed, Option<string?> option) =>
         parsed.GetValue(option)?.Trim() is { Length: > 0 } value ? value : throw CommandFailure.Invalid(
-            $"{option.Name} is required", next: option.Name switch { "--network" => "kctl get networks", "--to" when option.HelpName == "NODE" => "kctl get nodes", _ => parsed.Example() });
+            $"{option.Name} is required", next: option.Name switch { "--network" => Remedy.ListNetworks, "--to" when option.HelpName == "NODE" => Remedy.ListNodes, _ => parsed.Example() });
 
     /// <summary>Returns the command that lists the objects which the command can name.</summary>
-    public static string ListCommand(this ParseResult parsed) =>
+    public static Remedy ListCommand(this ParseResult parsed) =>
         (ForeignWords.Kind(parsed.CommandResult.Command.Name) ?? ForeignWords.Kind((parsed.CommandResult.Parent as CommandResult)?.Command.Name ?? "")) switch
         {
-            "network" => "kctl get networks",
-            "node" => "kctl get nodes",
-            "nic" => "kctl get nics",
-            "image" => "kctl get images",
-            "disk" => "kctl get disks",
-            "schedule" => "kctl get schedules",
-            "alert" => "kctl get alerts",
-            _ when parsed.CommandResult.Command.Name == "task" => "kctl get tasks",
-            _ when parsed.CommandResult.Command.Name == "user" => "kctl get users",
-            _ when parsed.CommandResult.Command.Name == "token" => "kctl get tokens",
-            _ => "kctl get vms",
+            "network" => Remedy.ListNetworks,
+            "node" => Remedy.ListNodes,
+            "nic" => Remedy.ListNics,
+            "image" => Remedy.ListImages,
+            "disk" => Remedy.ListDisks,
+            "schedule" => Remedy.ListSchedules,
+            "alert" => Remedy.ListAlerts,
+            _ when parsed.CommandResult.Command.Name == "task" => Remedy.ListTasks,
+            _ when parsed.CommandResult.Command.Name == "user" => Remedy.ListUsers,
+            _ when parsed.CommandResult.Command.Name == "token" => Remedy.ListTokens,
+            _ => Remedy.ListVms,
         };
 
     /// <summary>Returns a complete example of the command. Returns null if it has none.</summary>

@@ -48,7 +48,7 @@ internal static class SetCluster
 
             if (changes.Count == 0)
             {
-                throw CommandFailure.Invalid("--https, --address or --url is required", next: "kctl set cluster --https 8443");
+                throw CommandFailure.Invalid("--https, --address or --url is required", next: Remedy.ServeHttps);
             }
 
             ClusterReport report = session.Client.GetCluster().Value;

@@ -48,7 +48,7 @@ internal static class SetNetwork
             ImmutableArray<string> ports = now.Publish ?? [];
             if (Array.Find(removed, r => !ports.Any(p => IsPort(p, r))) is { } unknown)
             {
-                throw CommandFailure.Invalid($"network '{network}' does not forward port {unknown}", $"kctl describe network {network}", [.. ports]);
+                throw CommandFailure.Invalid($"network '{network}' does not forward port {unknown}", Remedy.ShowNetwork(network), [.. ports]);
             }
 
             ChangeNetworkRequest change = new()
@@ -67,7 +67,7 @@ internal static class SetNetwork
             };
             if (change == new ChangeNetworkRequest())
             {
-                throw CommandFailure.Invalid("nothing to change was given", "kctl help set network");
+                throw CommandFailure.Invalid("nothing to change was given", Remedy.Run("kctl help set network"));
             }
 
             session.PrintReceipt(Send(session.Client, now.AllNodes == true ? now with { TargetNode = parsed.GetValue(target) } : now, change));
@@ -92,7 +92,7 @@ internal static class SetNetwork
         catch (ProblemException failure) when (failure.Problem.Next?.Split(' ') is not ["kctl", "publish" or "set", ..])
         {
             // The daemon suggests how to create such a network.
-            throw failure.With(failure.Problem with { Next = $"kctl describe network {request.Name}" });
+            throw failure.With(failure.Problem with { Remedy = Remedy.ShowNetwork(request.Name) });
         }
     }
 
@@ -104,8 +104,8 @@ internal static class SetNetwork
         return found switch
         {
             [var only] => only,
-            [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"network '{name}' does not exist", [], "kctl get networks")),
-            _ => throw CommandFailure.Invalid($"{found.Length} nodes have a network '{name}'", $"kctl set network {name} --target-node {found[0].TargetNode}"),
+            [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"network '{name}' does not exist", [], Remedy.ListNetworks)),
+            _ => throw CommandFailure.Invalid($"{found.Length} nodes have a network '{name}'", Remedy.Run($"kctl set network {name} --target-node {found[0].TargetNode}")),
         };
     }
 

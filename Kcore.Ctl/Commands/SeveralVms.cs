@@ -27,7 +27,7 @@ internal static class SeveralVms
 
         if (names.Length == 0)
         {
-            throw CommandFailure.Invalid("name is required", "kctl get vms");
+            throw CommandFailure.Invalid("name is required", Remedy.ListVms);
         }
 
         JsonArray changed = [];
@@ -64,7 +64,7 @@ internal static class SeveralVms
                 ErrorCode.FailedPrecondition,
                 $"{failed.Count} of {names.Length} VMs failed: {string.Join(", ", failed.Select(f => f.Name))}",
                 [.. failed.Select(f => $"VM '{f.Name}': {f.Problem.Message}")],
-                failed is [_, _, ..] && failed.Select(f => f.Problem.Next).Distinct().ToArray() is [{ } next] ? next : "kctl get vms"),
+                failed is [_, _, ..] && failed.Select(f => f.Problem.Next).Distinct().ToArray() is [{ } next] ? next : Remedy.ListVms),
             ExitCode.Partial);
     }
 }

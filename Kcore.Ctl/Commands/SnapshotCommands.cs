@@ -23,7 +23,7 @@ internal static class SnapshotCommands
             Reply<SnapshotInfo> body = LongRequest.Run(
                 session,
                 $"snapshot of VM '{vm}'",
-                ("the snapshot goes on", Next: "kctl get tasks"),
+                ("the snapshot goes on", Next: Remedy.ListTasks),
                 show => session.Client.CreateSnapshot(vm, new SnapshotRequest { Name = parsed.GetValue(snapshot) }, show));
             session.Print(body, SnapshotText.WriteCreated, SnapshotText.NameOf);
         });
@@ -56,7 +56,7 @@ internal static class SnapshotCommands
             VmReceipts.Print(session, LongRequest.Run(
                 session,
                 $"VM '{vm}'",
-                ("the roll back goes on", Next: "kctl get tasks"),
+                ("the roll back goes on", Next: Remedy.ListTasks),
                 show => session.Client.RollBackVm(vm, snapshot, new RollbackRequest { Force = parsed.GetValue(force) ? true : null }, show)));
         });
     }
@@ -76,5 +76,5 @@ internal static class SnapshotCommands
 
     private static (string Vm, string Snapshot) Split(string name) => name.Split('/', 2) is [{ Length: > 0 } vm, { Length: > 0 } snapshot]
         ? (vm, snapshot)
-        : throw CommandFailure.Invalid(name.Length == 0 ? "a snapshot is required, as VM/SNAPSHOT" : $"'{name}' is no snapshot, which is written as VM/SNAPSHOT", $"kctl get snapshots {name.Split('/')[0]}".TrimEnd());
+        : throw CommandFailure.Invalid(name.Length == 0 ? "a snapshot is required, as VM/SNAPSHOT" : $"'{name}' is no snapshot, which is written as VM/SNAPSHOT", Remedy.ListSnapshots(name.Split('/')[0]).TrimEnd());
 }

@@ -21,7 +21,7 @@ internal static class TopCommand
         {
             null or "" or "guest" or "guests" or "vm" or "vms" => Run(open(parsed), UsageText.WriteGuests),
             "node" or "nodes" or "no" or "host" or "hosts" => Run(open(parsed), UsageText.WriteNodes),
-            var other => throw CommandFailure.Invalid($"kctl top shows guests or nodes, not '{other}'", "kctl top nodes"),
+            var other => throw CommandFailure.Invalid($"kctl top shows guests or nodes, not '{other}'", Remedy.ShowNodeUsage),
         });
         return command;
     }

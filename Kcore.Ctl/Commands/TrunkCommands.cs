@@ -24,11 +24,11 @@ internal static class TrunkCommands
         ILookup<string, string> lists = (parsed.GetValue(option) ?? []).Select(value => value.Split('=', 2, StringSplitOptions.TrimEntries)).ToLookup(
             parts => (parts, networks) switch
             {
-                (_, []) => throw CommandFailure.Invalid($"{Name} needs --network: a bridge network on all nodes", "kctl get networks"),
+                (_, []) => throw CommandFailure.Invalid($"{Name} needs --network: a bridge network on all nodes", Remedy.ListNetworks),
                 ([_], [var only]) => only,
                 ([var named, _], _) when networks.Contains(named, StringComparer.Ordinal) => named,
                 _ => throw CommandFailure.Invalid(
-                    $"{Name} must name one of the networks of the VM", "kctl create vm --help", $"for example: {Name} {networks[^1]}={parts[^1]}"),
+                    $"{Name} must name one of the networks of the VM", Remedy.Declare("kctl create vm --help"), $"for example: {Name} {networks[^1]}={parts[^1]}"),
             },
             parts => parts[^1],
             StringComparer.Ordinal);
@@ -50,7 +50,7 @@ internal static class TrunkCommands
             string nic = parsed.Required(name);
             var request = new SetNicRequest
             {
-                Vlans = Read(parsed, vlans) ?? throw CommandFailure.Invalid($"nothing to change was given: {Name}", "kctl set nic --help"),
+                Vlans = Read(parsed, vlans) ?? throw CommandFailure.Invalid($"nothing to change was given: {Name}", Remedy.Run("kctl set nic --help")),
             };
             string on = parsed.GetValue(network) ?? NicCommands.Find(session, nic, null).Value.Network;
             session.Print(session.Client.SetNic(on, nic, request), NicText.WriteDetail, n => n.Name);

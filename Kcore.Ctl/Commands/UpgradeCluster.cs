@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Ctl.Output;
 using Kcore.Ctl.Upgrades;
 using Kcore.Transfers.Formats;
@@ -31,9 +32,9 @@ internal static class UpgradeCluster
             RollingSettings settings = flags.Read(parsed);
             ImmutableArray<string> files = [.. (parsed.GetValue(package) ?? []).Select(file => UserFiles.Expand(session, file))];
             string? version = GivenText.Of(parsed.GetValue(to))?.TrimStart('v');
-            return !files.IsEmpty && version is not null ? throw CommandFailure.Invalid("--package and --to exclude each other", "kctl help cluster upgrade")
+            return !files.IsEmpty && version is not null ? throw CommandFailure.Invalid("--package and --to exclude each other", Remedy.Run("kctl help cluster upgrade"))
                 : settings.RestartsVms && !parsed.GetValue(reboot)
-                    ? throw CommandFailure.Invalid("--restart-vms needs --reboot", "kctl help cluster upgrade", "an upgrade alone interrupts no VM")
+                    ? throw CommandFailure.Invalid("--restart-vms needs --reboot", Remedy.Run("kctl help cluster upgrade"), "an upgrade alone interrupts no VM")
                     : Run(session, settings, files, version, parsed.GetValue(reboot));
         });
     }
@@ -45,7 +46,7 @@ internal static class UpgradeCluster
         {
             Repair(session, settings, facts, !files.IsEmpty ? Read(session, files)
                 : facts["hasRepository"] is not null ? [repository.Download(HostShell.Local(session.Surroundings), facts["architecture"] ?? "", version)]
-                : throw CommandFailure.Invalid("--package is required, because this host has no daemon and no repository", "kctl help cluster upgrade"));
+                : throw CommandFailure.Invalid("--package is required, because this host has no daemon and no repository", Remedy.Run("kctl help cluster upgrade")));
             if (settings.IsDryRun)
             {
                 return ExitCode.Done;
@@ -55,7 +56,7 @@ internal static class UpgradeCluster
         using var change = new RollingChange(session, settings);
         if (version is not null && !DebianVersion.IsValid(version))
         {
-            throw CommandFailure.Invalid($"--to {version} is not a version", "kctl get nodes -o wide");
+            throw CommandFailure.Invalid($"--to {version} is not a version", Remedy.ListVersions);
         }
 
         ImmutableArray<DebianPackage> given = Read(session, files);
@@ -63,10 +64,10 @@ internal static class UpgradeCluster
         ImmutableArray<DebianPackage> packages = given.IsEmpty ? repository.Download(change.Hosts, hosts, version) : given;
         var plan = UpgradePlan.OfUpgrade(hosts, packages, change.ServingNode, reboots);
         string paths = string.Join(" --package ", files.Select(ShellWord.Of));
-        string next = files.IsEmpty
-            ? $"kctl cluster upgrade --to {plan.Version} --reboot --restart-vms"
-            : $"kctl cluster upgrade --package {paths} --reboot --restart-vms";
-        return change.Perform(plan, hosts, obstacles => obstacles with { Next = settings.WithKeptFlags(next) });
+        Remedy next = files.IsEmpty
+            ? Remedy.Run($"kctl cluster upgrade --to {plan.Version} --reboot --restart-vms")
+            : Remedy.Run($"kctl cluster upgrade --package {paths} --reboot --restart-vms");
+        return change.Perform(plan, hosts, obstacles => obstacles with { Remedy = settings.WithKeptFlags(next) });
     }
 
     private static ImmutableArray<DebianPackage> Read(Session session, ImmutableArray<string> files) =>

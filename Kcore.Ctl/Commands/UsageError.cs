@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Kcore.Client;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
 
@@ -24,7 +25,7 @@ internal static class UsageError
                 : $"'{word}' is one word too many for {spelling}";
             return Correction.Find(parsed.RootCommandResult.Command, args) is { } next ? CommandFailure.Suggest(message, next)
                 : isGroup ? Choice(message, command)
-                : CommandFailure.Invalid(message, $"{spelling} --help");
+                : CommandFailure.Invalid(message, Remedy.Run($"{spelling} --help"));
         }
 
         ParseError error = parsed.Errors[0];
@@ -35,10 +36,10 @@ internal static class UsageError
                 option.Tokens.Count == 0 ? $"{option.Option.Name} needs a value"
                 : option.Option.ValueType == typeof(int) || option.Option.ValueType == typeof(int?) || option.Option.ValueType == typeof(long?) ? $"{option.Option.Name} must be a whole number, not '{value}'"
                 : error.Message,
-                $"{spelling} --help");
+                Remedy.Run($"{spelling} --help"));
         }
 
-        return !isGroup ? CommandFailure.Invalid(error.Message, $"{spelling} --help") : WithKind(parsed, args) ?? MissingWord(parsed);
+        return !isGroup ? CommandFailure.Invalid(error.Message, Remedy.Run($"{spelling} --help")) : WithKind(parsed, args) ?? MissingWord(parsed);
     }
 
     /// <summary>Creates the error for an object without a verb, such as <c>kctl network</c>. Null if the group is no kind of object.</summary>
@@ -61,7 +62,7 @@ internal static class UsageError
         int width = choices.Max(c => c.Name.Length);
 
         // An example can name an object that exists.
-        string next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name) ? $"kctl help {command.Name}" : CommandWithExamples.Of(command)[0];
+        Remedy next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name) ? Remedy.Run($"kctl help {command.Name}") : CommandWithExamples.Of(command)[0];
         return CommandFailure.Invalid(message, next, [.. choices.Select(c => $"{c.Name.PadRight(width)}  {Overview.FirstSentence(c.Description ?? "")}")]);
     }
 

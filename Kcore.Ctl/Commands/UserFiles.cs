@@ -24,7 +24,7 @@ internal static class UserFiles
         }
 
         string path = Expand(session, value.Trim());
-        return Separate($"--ssh-key {value}", Read(session, "--ssh-key", path, "ls ~/.ssh"), value.Trim());
+        return Separate($"--ssh-key {value}", Read(session, "--ssh-key", path, Remedy.Run("ls ~/.ssh")), value.Trim());
 
         // A manifest only gets a warning of the daemon, because the descriptions of existing VMs and of their backups must stay valid.
         static string[] Separate(string source, string text, string? file = null)
@@ -40,7 +40,7 @@ internal static class UserFiles
     /// Returns the text of <c>--user-data</c>. Line endings of Windows and old Macs are converted, because a guest could not run a script that contains them.
     /// </summary>
     public static string? UserData(Session session, string? path) =>
-        path is null ? null : Read(session, "--user-data", Expand(session, path), "kctl create vm --help").Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n');
+        path is null ? null : Read(session, "--user-data", Expand(session, path), Remedy.Declare("kctl create vm --help")).Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n');
 
     /// <summary>
     /// Makes a relative path of an image absolute, because the daemon has another working directory. Also expands <c>~/</c>, because shells do not expand it in
@@ -55,6 +55,6 @@ internal static class UserFiles
     public static string Expand(Session session, string path) =>
         path.StartsWith("~/", StringComparison.Ordinal) && session.Surroundings.Variable("HOME") is { Length: > 0 } home ? Path.Join(home, path[2..]) : path;
 
-    private static string Read(Session session, string flag, string path, string next) =>
+    private static string Read(Session session, string flag, string path, Remedy next) =>
         TextFile.Read($"{flag}: {path}", path, session.Surroundings.Input, MaxBytes, next);
 }

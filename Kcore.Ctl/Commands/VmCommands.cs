@@ -103,14 +103,14 @@ internal static class VmCommands
             ImmutableArray<VmDiskRequest>? inserted = IsoOptions.Read(session, parsed, isos, isoDigests);
             if (inserted is not null && parsed.GetValue(eject))
             {
-                throw CommandFailure.Invalid("--iso and --eject exclude each other: --iso also ejects what was in the drives", $"kctl set vm {vm} --eject");
+                throw CommandFailure.Invalid("--iso and --eject exclude each other: --iso also ejects what was in the drives", Remedy.Eject(vm));
             }
 
             ImmutableSortedDictionary<string, string>? added = NoteOptions.Read(parsed, labels);
             if (added?.FirstOrDefault(l => l is { Key: [_, .., '-'], Value: "" }) is { Key: { } dashed })
             {
                 // kubectl removes a label in this way.
-                throw CommandFailure.Invalid($"the key of a label cannot end with '-': {dashed}", $"kctl set vm {vm} --remove-label {dashed[..^1]}");
+                throw CommandFailure.Invalid($"the key of a label cannot end with '-': {dashed}", Remedy.Run($"kctl set vm {vm} --remove-label {dashed[..^1]}"));
             }
 
             SetVmRequest request = hardware.Read(parsed) with
@@ -143,7 +143,7 @@ internal static class VmCommands
                     "nothing to change was given: --cpus, --memory, --disk, --description, --label, --remove-label, --ssh-key, --password, --restart, "
                         + "--after, --cpu-type, --machine, --iso, --eject, --boot, --protect, --copy-on, --allow-spoofing, --vlans, --link, "
                         + "--controller, --boot-disk, --nic-model or --tpm",
-                    $"kctl set vm {vm} --memory 4G");
+                    Remedy.Run($"kctl set vm {vm} --memory 4G"));
             }
 
             VmReceipts.Print(session, session.Client.SetVm(vm, request));
@@ -198,7 +198,7 @@ internal static class VmCommands
             // Released daemons ignore an unknown parameter, and would move the VM.
             if (session.Client.Nodes().FirstOrDefault(n => n is { Status: "alive", FeatureLevel: < DryMoveLevel }) is { } older)
             {
-                throw CommandFailure.Invalid($"node {older.Name} runs version {older.Version}, which has no dry run of a move", "kctl get nodes -o wide");
+                throw CommandFailure.Invalid($"node {older.Name} runs version {older.Version}, which has no dry run of a move", Remedy.ListVersions);
             }
 
             session.Print(
@@ -230,7 +230,7 @@ internal static class VmCommands
 
     /// <summary>Moves a VM and shows the progress.</summary>
     public static Reply<VmReceipt> Move(Session session, string vm, MoveVmRequest request) => LongRequest.Run(
-        session, $"VM '{vm}'", ($"the move of VM '{vm}' may go on", Next: $"kctl get vm {vm}"), show => session.Client.MoveVm(vm, request, show));
+        session, $"VM '{vm}'", ($"the move of VM '{vm}' may go on", Next: Remedy.ShowState(vm)), show => session.Client.MoveVm(vm, request, show));
 
     private static Command Stop(
         Func<ParseResult, Session> open, Func<KcoreClient, string, StopVmRequest, Reply<VmReceipt>> send, string description, params string[] examples)

@@ -1,4 +1,5 @@
 using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Transfers.Programs;
 
 namespace Kcore.Ctl.Containers;
@@ -20,5 +21,5 @@ internal static class StandardPlugins
     public static string Find(string name, string path, string purpose) =>
         ProgramPath.Find(name, path)
         ?? throw CommandFailure.Invalid(
-            $"{purpose} the CNI plugin '{name}', which is not installed", "apt-get install containernetworking-plugins");
+            $"{purpose} the CNI plugin '{name}', which is not installed", Remedy.Run("apt-get install containernetworking-plugins"));
 }

@@ -246,9 +246,9 @@ internal sealed class DockerPlugin(
     }
 
     /// <summary>Returns the command that creates a network of Docker for a network of Kcore.</summary>
-    private string CreateCommand() => Networks().FirstOrDefault() is { } network
-        ? $"docker network create -d kcore --ipam-driver kcore --subnet {network.NetworkCidr} {network.Name}"
-        : "kctl create network private --type vxlan --gateway-ip 10.250.0.1";
+    private Remedy CreateCommand() => Networks().FirstOrDefault() is { } network
+        ? Remedy.Run($"docker network create -d kcore --ipam-driver kcore --subnet {network.NetworkCidr} {network.Name}")
+        : Remedy.Declare("kctl create network private --type vxlan --gateway-ip 10.250.0.1");
 
     /// <summary>Returns the networks that containers can use.</summary>
     private IEnumerable<NetworkDetail> Networks() => client.ListNetworks().Value

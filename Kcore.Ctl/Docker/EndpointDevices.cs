@@ -91,7 +91,7 @@ internal sealed class EndpointDevices(ContainerNics nics, Func<ProgramCall, int>
                     ErrorCode.FailedPrecondition,
                     $"the interface of the container could not be added to the bridge {network.Bridge}",
                     [$"kctl describe network {network.Name} shows whether the network is ready"],
-                    "journalctl -u kcore-docker"));
+                    Remedy.Run("journalctl -u kcore-docker")));
             }
 
             pause(Pause);

@@ -15,7 +15,7 @@ internal sealed class AptRepository(Surroundings around) : IDisposable
     public ImmutableArray<DebianPackage> Download(ClusterHosts cluster, ImmutableArray<UpgradeHost> hosts, string? version)
     {
         UpgradeHost source = hosts.FirstOrDefault(h => h.HasRepository) ?? throw CommandFailure.Invalid(
-            "--package is required, because no host has the apt source /etc/apt/sources.list.d/kcore.sources", "kctl help cluster upgrade");
+            "--package is required, because no host has the apt source /etc/apt/sources.list.d/kcore.sources", Remedy.Run("kctl help cluster upgrade"));
         List<DebianPackage> packages = [];
         foreach (string architecture in hosts.Select(h => h.Architecture).Distinct(StringComparer.Ordinal))
         {
@@ -28,7 +28,7 @@ internal sealed class AptRepository(Surroundings around) : IDisposable
                 ErrorCode.FailedPrecondition,
                 $"the newest version of the repository is {found}, which is older than version {newer.Node.Version} of node {newer.Name}",
                 ["a downgrade needs --to"],
-                $"kctl cluster upgrade --to {found} --dry-run"))
+                Remedy.Run($"kctl cluster upgrade --to {found} --dry-run")))
             : [.. packages];
     }
 

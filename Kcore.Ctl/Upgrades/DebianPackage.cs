@@ -50,7 +50,7 @@ internal sealed record DebianPackage(string Path, string Version, string Archite
                         : $"the package has feature level {FeatureLevel}, so it cannot read all that level {level} has stored",
                     "nothing was changed",
                 ],
-                "kctl get nodes -o wide"));
+                Remedy.ListVersions));
         }
     }
 }

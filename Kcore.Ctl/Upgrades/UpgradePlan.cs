@@ -60,7 +60,7 @@ internal sealed record UpgradePlan(string Version, ImmutableArray<DebianPackage>
                 ErrorCode.FailedPrecondition,
                 broken.HasDaemon ? $"node {broken.Name} is {broken.Node.Status}" : $"kcored does not run on node {broken.Name}",
                 ["no host was rebooted"],
-                $"ssh root@{broken.Node.Address} journalctl -u kcored"));
+                Remedy.Run($"ssh root@{broken.Node.Address} journalctl -u kcored")));
         }
 
         bool continues = hosts.Any(h => h.IsRebootDue || h.NeedsRefill);

@@ -16,7 +16,7 @@ internal sealed record UpgradeWait(Surroundings Around, TimeSpan Limit)
     {
         if (Try(look) is { } obstacle)
         {
-            throw new CommandFailure(new Problem(ErrorCode.Unavailable, obstacle, ["--timeout sets this limit"], "kctl status"), ExitCode.TimedOut);
+            throw new CommandFailure(new Problem(ErrorCode.Unavailable, obstacle, ["--timeout sets this limit"], Remedy.ShowStatus), ExitCode.TimedOut);
         }
     }
 

@@ -1,7 +1,7 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
-using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
@@ -41,7 +41,7 @@ internal static partial class ApiServer
         app.Use(access.IdentifyAsync);
         app.Use(new RequestJournal(logger).ServeAsync);
         app.Use((context, next) => EndAsync(context, next, app.Lifetime.ApplicationStopping));
-        app.Use(ProblemActions.ServeAsync);
+        app.Use(ProblemVersions.ServeAsync);
         app.Use((context, next) => AnswerAsync(context, next, logger));
         app.Use(SocketConnections.AnswerAsync);
         app.Use(access.AuthoriseAsync);
@@ -73,7 +73,7 @@ internal static partial class ApiServer
         }
         catch (NoClusterException e)
         {
-            await WriteAsync(context, new Problem(ErrorCode.Unavailable, e.Message, [], "kctl status"));
+            await WriteAsync(context, new Problem(ErrorCode.Unavailable, e.Message, [], Remedy.ShowStatus));
         }
         catch (LateAnswerException e)
         {
@@ -82,7 +82,7 @@ internal static partial class ApiServer
         catch (StorageException e)
         {
             Log.NotStored(logger, context.Request.Method, context.Request.Path.ToUriComponent(), e.Message);
-            await WriteAsync(context, new Problem(ErrorCode.Internal, "the change could not be stored and may be gone after a restart", [e.Message, "the command can be repeated when the disk has space"], "df"));
+            await WriteAsync(context, new Problem(ErrorCode.Internal, "the change could not be stored and may be gone after a restart", [e.Message, "the command can be repeated when the disk has space"], Remedy.Run("df")));
         }
         catch (Exception e) when (e is JsonException or BadHttpRequestException)
         {
@@ -91,7 +91,7 @@ internal static partial class ApiServer
         catch (Exception e) when (e is not OperationCanceledException)
         {
             Log.Failed(logger, context.Request.Method, context.Request.Path.ToUriComponent(), e);
-            await WriteAsync(context, new Problem(ErrorCode.Internal, "an internal error in kcored", [e.Message], "journalctl -u kcored"));
+            await WriteAsync(context, new Problem(ErrorCode.Internal, "an internal error in kcored", [e.Message], Remedy.Run("journalctl -u kcored")));
         }
     }
 
@@ -126,7 +126,9 @@ internal static partial class ApiServer
         }
 
         context.Response.StatusCode = Problem.StatusOf(problem.Code);
-        await context.Response.WriteAsJsonAsync(problem, ApiJson.Default.Problem, Problem.MediaType);
+        context.Response.ContentType = Problem.MediaType;
+        JsonNode body = JsonSerializer.SerializeToNode(problem, ApiJson.Default.Problem)!;
+        await context.Response.WriteAsync(ProblemVersions.Translated(body, isProblem: true, context).ToJsonString());
     }
 
     private static partial class Log

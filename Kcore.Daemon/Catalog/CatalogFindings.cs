@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
@@ -35,7 +36,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
                     new("host", "vxlan-still-enabled"),
                     Severity.Warning,
                     "VXLAN is disabled in the configuration, but stays enabled until no NIC of this node uses a vxlan network and kcored was restarted",
-                    "kctl get nics"),
+                    Remedy.ListNics),
             ]
             : Array.Empty<Finding>(),
         .. _ofFacts.Of(catalog.Current.Current),
@@ -72,7 +73,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         bool isMixed = OlderNodes.Below(FeatureLevel.Current, now) is not null;
         foreach (string missing in (isMixed ? now.View.AllNetworks : []).SelectMany(n => OlderNodes.Ignoring(n.Spec, n.Home, now)).Distinct(StringComparer.Ordinal))
         {
-            yield return new Finding(FindingKey.OfSubject("networks", "older-node", missing), Severity.Warning, missing, "kctl get nodes -o wide");
+            yield return new Finding(FindingKey.OfSubject("networks", "older-node", missing), Severity.Warning, missing, Remedy.ListVersions);
         }
 
         foreach ((NodeId node, NodeFact fact) in now.View.Nodes.Where(n => n.Value.DivergedAt != 0).OrderBy(n => n.Key))
@@ -95,7 +96,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
                 new("vms", "drained-with-vms"),
                 Severity.Warning,
                 $"node {name} is in maintenance mode, but VMs still run on it: {vms}",
-                $"kctl node drain {name} --move")
+                Remedy.MigrateAway(name))
             {
                 Vms = [.. running.Select(v => v.Fact.Name)],
             };

@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
@@ -29,7 +30,7 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                     Severity.Failure,
                     $"network {network.Name}: '{twice.Holder}' uses {twice.Address} as a floating address, but NIC '{twice.AssignedTo}' has got it; "
                     + "give one of them another address",
-                    $"kctl get ips --network {network.Name}");
+                    Remedy.ListAddresses(network.Name));
             }
 
             if (addresses.Where(f => f.AssignedTo is null && IsAssignable(f.Address, network, now.View)).ToArray() is [var first, .. var more])
@@ -41,12 +42,12 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                         new(Check, "floating-unreserved", $"network/{network.Name}"),
                         Severity.Warning,
                         $"{text}; choose one outside of {range.First} - {range.Last}",
-                        $"kctl describe network {network.Name}")
+                        Remedy.ShowNetwork(network.Name))
                     : new Finding(
                         new(Check, "floating-unreserved", $"network/{network.Name}"),
                         Severity.Warning,
                         $"{text}; reserve it, or choose another one if it was assigned before",
-                        $"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}");
+                        Remedy.Run($"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}"));
             }
 
             NodeFact? older =
@@ -57,7 +58,7 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                     new(Check, "floating-not-routed", $"network/{network.Name}"),
                     Severity.Warning,
                     $"network {network.Name}: node {older.Name} runs version {older.Version}, which does not route floating addresses; upgrade kcored there",
-                    "kctl get nodes");
+                    Remedy.ListNodes);
             }
         }
     }

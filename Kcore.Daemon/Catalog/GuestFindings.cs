@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.View;
@@ -43,7 +44,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
                     new("names", "same-but-case", $"nic/{network.Name}/{names[0]}"),
                     Severity.Warning,
                     $"the names of the guests {string.Join(" and ", names)} of network '{network.Name}' differ only in case: clients that use the name reach any of them",
-                    $"kctl describe nic {names[^1]} --network {network.Name}");
+                    Remedy.ShowNic(names[^1], network.Name));
             }
         }
 
@@ -57,7 +58,7 @@ internal sealed class GuestFindings(CatalogHub catalog) : IFindingSource
                 new("names", "same-mac", $"mac/{same.Key}"),
                 Severity.Warning,
                 $"{string.Join(" and ", same.Select(n => $"NIC '{n.Fact.Name}' on node {(view.Nodes.TryGetValue(n.Node, out NodeFact? node) ? node.Name : n.Node.Short)}"))} have the same MAC {same.Key} in bridge networks: in one LAN, they disturb each other",
-                $"kctl describe nic {last.Fact.Name} --network {view.NetworksByUid[last.Fact.Network].Name}");
+                Remedy.ShowNic(last.Fact.Name, view.NetworksByUid[last.Fact.Network].Name));
         }
     }
 }

@@ -44,7 +44,7 @@ internal static class NodeNames
                 ErrorCode.InvalidArgument,
                 $"{found.Length} nodes are called '{nameOrId}'",
                 [.. found.Order().Select(id => TextOf(id, gossip)), "every command accepts the id instead of the name", "the member node.name in /etc/kcore/kcored.yaml gives a node another name"],
-                "kctl get nodes"),
+                Remedy.ListNodes),
         };
 
         NodeId[] Found(Predicate<(NodeId Id, string Name)> isMeant) => [.. Array.FindAll(known, isMeant).Select(n => n.Id)];

@@ -8,10 +8,14 @@ namespace Kcore.Daemon.Catalog;
 /// The request was refused. The exception has an error category, the evidence and a remedy. A refused request must not have changed anything.
 /// The remedy is one complete command with real names. Explanations and alternatives belong into the details.
 /// </summary>
-internal class RefusedException(ErrorCode code, string message, ImmutableArray<string> details = default, string? next = null)
-    : ObstacleException(ShownUrl.Of(message))
+internal class RefusedException(Problem problem) : ObstacleException(ShownUrl.Of(problem.Message))
 {
-    public Problem Problem { get; } = new Problem(code, message, details, next).Shown();
+    public RefusedException(ErrorCode code, string message, ImmutableArray<string> details = default, Remedy? next = null)
+        : this(new Problem(code, message, details, next))
+    {
+    }
+
+    public Problem Problem { get; } = problem.Shown();
 
     /// <summary>A request that needs a quorum has waited for it until its time was up.</summary>
     public override bool NeedsPause => Problem.Code != ErrorCode.Unavailable;

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Founding;
 using Kcore.Daemon.Cluster.Members;
@@ -34,7 +35,7 @@ internal sealed class ClusterFindings(ClusterLoop cluster, GossipReports gossip,
 
     /// <summary>The finding for a member that does not answer. Its command changes nothing, because the host may only be rebooting.</summary>
     public static Finding Of(Member member) => new(
-        KeyOf(member), Severity.Failure, TextOf(member.Name, member.Status), $"kctl describe node {member.Name}")
+        KeyOf(member), Severity.Failure, TextOf(member.Name, member.Status), Remedy.ShowNode(member.Name))
     {
         Nature = member.Status == MemberStatus.Dead ? FindingNature.Problem : FindingNature.Note,
         TextInCheck = $"{member.Name} ({member.Endpoint.Address}) is {member.Status.ToString().ToLowerInvariant()}",

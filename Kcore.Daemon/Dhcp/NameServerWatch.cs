@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Hosts;
 using Kcore.Daemon.Reconciliation;
 
@@ -51,6 +52,6 @@ internal sealed class NameServerWatch(ImmutableArray<string> answered)
             new("networks", "name-servers-silent"),
             servers.Any(Answered.Contains) ? Severity.Failure : Severity.Warning,
             $"guests resolve no names outside of the cluster: no name server in {path} answers ({string.Join(", ", servers)})",
-            $"cat {path}");
+            Remedy.Run($"cat {path}"));
     }
 }

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Members;
@@ -53,7 +54,7 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
         new("log", "recovered"),
         Severity.Failure,
         "the cluster was recovered, and addresses are blocked: when all remaining nodes have joined, kctl cluster recover-finalize releases them",
-        now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? "kctl cluster recover-finalize" : "kctl get nodes")
+        now.Members.All(m => m.Status is MemberStatus.Alive or MemberStatus.Left) ? Remedy.FinalizeRecovery : Remedy.ListNodes)
     {
         IsClusterWide = true,
     };
@@ -65,7 +66,7 @@ internal sealed class LogFindings(ClusterLedger ledger, QuorumMonitor quorum, Ca
         string missing = view.Voters.All(v => v.IsSeen) ? "none" : string.Join(", ", view.Voters.Where(v => !v.IsSeen).Select(v => v.Name));
         string wayOut = recovery is null ? "" : $"; start the missing voters, or {recovery.Text}";
         string text = $"no quorum (voters: {voters}; missing: {missing}): no new addresses; what exists keeps working{wayOut}";
-        string? next = recovery is null || (recovery.HasSuspects && !isIsolated) ? null : recovery.Next;
+        Remedy? next = recovery is null || (recovery.HasSuspects && !isIsolated) ? null : recovery.Next;
         return new Finding(new("quorum", "lost"), Severity.Failure, text, next)
         {
             TextInCheck = $"no quorum; missing: {missing}{wayOut}",

@@ -34,20 +34,20 @@ internal static class MoveCheck
         ];
         return found switch
         {
-            [] => throw new RefusedException(ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: "kctl get nics"),
+            [] => throw new RefusedException(ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: Remedy.ListNics),
             [var only] => only,
             [var here, ..] when here.Node == self => here,
             _ => throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"several nodes have a NIC '{name}' on their network '{network}'",
                 [.. found.Select(n => $"node {now.NameOf(n.Node)}"), "the command has to be run on the node of the NIC that is meant"],
-                $"kctl get nics --network {network}"),
+                Remedy.ListNicsOn(network)),
         };
     }
 
     public static NodeId FindNode(string? nameOrId, CatalogSnapshot now) =>
-        string.IsNullOrWhiteSpace(nameOrId) ? throw new RefusedException(ErrorCode.InvalidArgument, "to is required: the node the NIC goes to", ["--to names it"], "kctl get nodes")
-        : now.FindNode(nameOrId.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId.Trim()}' does not exist", next: "kctl get nodes");
+        string.IsNullOrWhiteSpace(nameOrId) ? throw new RefusedException(ErrorCode.InvalidArgument, "to is required: the node the NIC goes to", ["--to names it"], Remedy.ListNodes)
+        : now.FindNode(nameOrId.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId.Trim()}' does not exist", next: Remedy.ListNodes);
 
     /// <param name="nic">The NIC on its present node.</param>
     /// <param name="to">The target node, which is not the present one.</param>
@@ -77,7 +77,7 @@ internal static class MoveCheck
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
                 $"NIC '{nic.Fact.Name}' leads into {nic.Fact.Netns}; name the namespace on node {now.NameOf(to)}",
-                next: $"kctl move nic {nic.Fact.Name} --network {here.Name} --to {now.NameOf(to)} --netns {KctlCommand.Quoted(nic.Fact.Netns)}");
+                next: Remedy.Run($"kctl move nic {nic.Fact.Name} --network {here.Name} --to {now.NameOf(to)} --netns {ShellWord.Of(nic.Fact.Netns)}"));
         }
 
         return here.IsOverlay ? Leased(nic, to, here, now) : here.Spec.AllNodes ? InLan(nic, to, here, force, now) : Bridged(nic, to, here, now);
@@ -96,7 +96,7 @@ internal static class MoveCheck
                     $"node {name}: {StatusOf(now.Gossip.Members.Find(nic.Node))}",
                     $"if {name} is off, --force moves the NIC",
                 ],
-                $"kctl describe node {name}");
+                Remedy.ShowNode(name));
         }
     }
 
@@ -107,7 +107,7 @@ internal static class MoveCheck
         if (member is not { Status: MemberStatus.Alive } || !now.View.Nodes.ContainsKey(to))
         {
             throw new RefusedException(
-                ErrorCode.Unavailable, $"node {now.NameOf(to)} is not heard: it cannot take the NIC", [$"node {now.NameOf(to)}: {StatusOf(member)}", "--to can name another node"], "kctl get nodes");
+                ErrorCode.Unavailable, $"node {now.NameOf(to)} is not heard: it cannot take the NIC", [$"node {now.NameOf(to)}: {StatusOf(member)}", "--to can name another node"], Remedy.ListNodes);
         }
     }
 
@@ -118,7 +118,7 @@ internal static class MoveCheck
         if (nics > 1 && OlderNodes.Below(LevelForSeveral, now) is { } older)
         {
             throw Precondition(
-                $"node {older.Name} runs version {older.Version}, which does not know moves of running VMs with several NICs", "kctl get nodes -o wide", $"the VM can move after an upgrade of kcored on {older.Name}");
+                $"node {older.Name} runs version {older.Version}, which does not know moves of running VMs with several NICs", Remedy.ListVersions, $"the VM can move after an upgrade of kcored on {older.Name}");
         }
     }
 
@@ -130,7 +130,7 @@ internal static class MoveCheck
         if (node.Drained && !now.View.NeedsNicsOf(nic, to))
         {
             throw Precondition(
-                $"node {node.Name} is in maintenance mode and takes no NICs", $"kctl node drain {node.Name} --undo", "--to can name another node");
+                $"node {node.Name} is in maintenance mode and takes no NICs", Remedy.EndMaintenance(node.Name), "--to can name another node");
         }
 
         CheckNetwork(network, to, node.Name, node.VxlanDisabled);
@@ -146,7 +146,7 @@ internal static class MoveCheck
 
         if (network.IsOverlay && vxlanDisabled)
         {
-            throw Precondition($"VXLAN is disabled on node {name} ({node}); network '{network.Name}' is not there", "kctl get nodes -o wide", "other nodes have the network");
+            throw Precondition($"VXLAN is disabled on node {name} ({node}); network '{network.Name}' is not there", Remedy.ListVersions, "other nodes have the network");
         }
     }
 
@@ -157,7 +157,7 @@ internal static class MoveCheck
             throw Precondition(
                 $"the address of NIC '{nic.Fact.Name}' is not a lease of the Raft log: "
                     + $"{(nic.Fact.Address is null ? "it has none yet" : "it is from the emergency reserve of its node, or older than a recovery")}",
-                $"kctl describe nic {nic.Fact.Name} --network {network.Name}",
+                Remedy.ShowNic(nic.Fact.Name, network.Name),
                 "it can move as soon as the Raft log has its address");
         }
 
@@ -207,10 +207,10 @@ internal static class MoveCheck
         return rival is null ? new Movable(nic, to, there, null) : throw new RefusedException(
             ErrorCode.AlreadyExists,
             $"node {target} has NIC '{rival.Fact.Name}' with MAC {DerivedNames.MacText(rival.Fact.Mac)} on network '{here.Name}'",
-            next: rival.Fact.Name == nic.Fact.Name ? $"kctl get nics --network {here.Name}" : $"kctl detach nic {rival.Fact.Name} --network {here.Name}");
+            next: rival.Fact.Name == nic.Fact.Name ? Remedy.ListNicsOn(here.Name) : Remedy.DetachNic(rival.Fact.Name, here.Name));
     }
 
     private static string StatusOf(Member? member) => member is null ? "unknown" : member.Status.ToString();
 
-    public static RefusedException Precondition(string message, string? next, params ImmutableArray<string> details) => new(ErrorCode.FailedPrecondition, message, details, next);
+    public static RefusedException Precondition(string message, Remedy? next, params ImmutableArray<string> details) => new(ErrorCode.FailedPrecondition, message, details, next);
 }

@@ -46,7 +46,7 @@ internal sealed class MoveService(
                     ? await AbortAsync(unwanted, token)
                     : throw NotMoving(name, network);
             default:
-                throw new RefusedException(ErrorCode.InvalidArgument, $"'{request.Step}' is no step of a move", ["the steps are prepare, complete and abort"], "kctl move nic --help");
+                throw new RefusedException(ErrorCode.InvalidArgument, $"'{request.Step}' is no step of a move", ["the steps are prepare, complete and abort"], Remedy.Run("kctl move nic --help"));
         }
     }
 
@@ -185,14 +185,14 @@ internal sealed class MoveService(
         {
             { Fact.State: ObjectState.Prepared } => arriving,
             { Fact.State: ObjectState.Failed } => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {target} cannot make the device of NIC '{movable.Nic.Fact.Name}'", [arriving.Fact.Reason ?? "no reason given", "the NIC stays where it is"], $"kctl describe node {target}"),
+                ErrorCode.FailedPrecondition, $"node {target} cannot make the device of NIC '{movable.Nic.Fact.Name}'", [arriving.Fact.Reason ?? "no reason given", "the NIC stays where it is"], Remedy.ShowNode(target)),
             _ when wasSeen && now.View.Moves.All(m => m.Move != move) => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"the move of NIC '{movable.Nic.Fact.Name}' was aborted meanwhile, or the NIC was detached", next: "kctl get nics"),
+                ErrorCode.FailedPrecondition, $"the move of NIC '{movable.Nic.Fact.Name}' was aborted meanwhile, or the NIC was detached", next: Remedy.ListNics),
             _ => throw new RefusedException(
                 ErrorCode.Unavailable,
                 $"node {target} has not made the device of NIC '{movable.Nic.Fact.Name}' within {DevicePatience.TotalSeconds:0} s",
                 [$"state there: {arriving?.Fact.State.ToString() ?? "not stated"}", "the NIC stays where it is"],
-                $"kctl describe node {target}"),
+                Remedy.ShowNode(target)),
         };
     }
 
@@ -215,7 +215,7 @@ internal sealed class MoveService(
         {
             throw MoveCheck.Precondition(
                 $"NIC '{move.Nic.Name}' is not prepared on node {to}",
-                $"kctl move nic {move.Nic.Name} --network {network} --abort",
+                Remedy.Run($"kctl move nic {move.Nic.Name} --network {network} --abort"),
                 $"state there: {arriving?.Fact.State.ToString() ?? "not stated"}{(arriving?.Fact.Reason is { } reason ? $": {reason}" : "")}");
         }
 
@@ -225,7 +225,7 @@ internal sealed class MoveService(
         CatalogSnapshot then = await WaitAsync(s => IsDone(move, s), DevicePatience, token);
         HostedNic? nic = Stated(move, move.Nic.To, then);
         return nic is not null ? Report("moved", nic, move.Nic.From, move.Nic.To, then) : throw new RefusedException(
-            ErrorCode.Unavailable, $"NIC '{move.Nic.Name}' was handed over to node {then.NameOf(move.Nic.To)}, which has not reported it yet", ["the move completes by itself"], $"kctl wait nic {move.Nic.Name}");
+            ErrorCode.Unavailable, $"NIC '{move.Nic.Name}' was handed over to node {then.NameOf(move.Nic.To)}, which has not reported it yet", ["the move completes by itself"], Remedy.Run($"kctl wait nic {move.Nic.Name}"));
     }
 
     private async Task<MovedNic> AbortAsync(MoveFact move, CancellationToken token)
@@ -239,7 +239,7 @@ internal sealed class MoveService(
             DevicePatience,
             token);
         return SourceOf(move, now) is { } kept ? Report("aborted", kept, move.Nic.From, move.Nic.To, now) : throw new RefusedException(
-            ErrorCode.NotFound, $"the move of NIC '{move.Nic.Name}' was aborted, and the NIC was detached", next: "kctl get nics");
+            ErrorCode.NotFound, $"the move of NIC '{move.Nic.Name}' was aborted, and the NIC was detached", next: Remedy.ListNics);
     }
 
     /// <summary>Aborts a move that nobody will continue, if the log answers.</summary>
@@ -275,7 +275,7 @@ internal sealed class MoveService(
                 ErrorCode.FailedPrecondition,
                 $"several NICs '{name}' of network '{network}' are being moved",
                 [.. found.Select(m => $"from node {now.NameOf(m.Nic.From)} to node {now.NameOf(m.Nic.To)}"), "--to selects one"],
-                $"kctl get nics --network {network}"),
+                Remedy.ListNicsOn(network)),
         };
     }
 
@@ -289,7 +289,7 @@ internal sealed class MoveService(
     }
 
     private static RefusedException NotMoving(string name, string network) => new(
-        ErrorCode.FailedPrecondition, $"NIC '{name}' of network '{network}' is not being moved", ["--prepare begins a move"], $"kctl describe nic {name} --network {network}");
+        ErrorCode.FailedPrecondition, $"NIC '{name}' of network '{network}' is not being moved", ["--prepare begins a move"], Remedy.ShowNic(name, network));
 
     private MoveFact Found(MoveId move, string name, string network) =>
         catalog.Current.Current.View.Moves.FirstOrDefault(m => m.Move == move) ?? throw NotMoving(name, network);
@@ -315,7 +315,7 @@ internal sealed class MoveService(
     {
         if (await DecideAsync(command, nic, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(refused.Code, refused.Text, [$"NIC: {nic}"], "kctl get nics");
+            throw new RefusedException(refused.Code, refused.Text, [$"NIC: {nic}"], Remedy.ListNics);
         }
     }
 

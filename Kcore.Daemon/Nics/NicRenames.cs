@@ -24,12 +24,12 @@ internal sealed class NicRenames(LocalNode self, AttachmentTable table, IProposa
         if (!nic.Local
             && await proposals.ProposeAsync(new LedgerCommand.RenameLease(nic.Id, self.Id, newName), Timeout, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: "kctl cluster status");
+            throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: Remedy.ShowVoters);
         }
 
         table.Change(now => now.Records.GetValueOrDefault(nic.Id) is not { } present ? null
             : now.Find(nic.Network, newName) is null && now.FreeSeed(newName) is { } seed ? present with { Name = newName, Device = DerivedNames.Tap(seed) }
             : throw new RefusedException(
-                ErrorCode.AlreadyExists, $"network '{network}' has a NIC '{newName}' already", next: $"kctl detach nic {newName} --network {network}"));
+                ErrorCode.AlreadyExists, $"network '{network}' has a NIC '{newName}' already", next: Remedy.DetachNic(newName, network)));
     }
 }

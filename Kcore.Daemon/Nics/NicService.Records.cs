@@ -39,24 +39,24 @@ internal sealed partial class NicService
                 throw identity.Departure != Departure.None
                     ? MoveCheck.Precondition($"node {self.Name} is out of its cluster", "kctl node reset")
                     : MoveCheck.Precondition(
-                        $"node {self.Name} is in maintenance mode and takes no new NICs", $"kctl node drain {self.Name} --undo", "other nodes take new NICs");
+                        $"node {self.Name} is in maintenance mode and takes no new NICs", Remedy.EndMaintenance(self.Name), "other nodes take new NICs");
             }
 
             HostedNic[] named = [.. now.View.Named(network.Uid, request.Name)];
             if (named.FirstOrDefault(n => n.Fact.Name == request.Name && n.Node != self.Id) is { } elsewhere)
             {
-                throw new RefusedException(ErrorCode.AlreadyExists, $"NIC '{request.Name}' exists on network '{network.Name}', on node {now.NameOf(elsewhere.Node)}", next: $"kctl describe nic {request.Name} --network {network.Name}");
+                throw new RefusedException(ErrorCode.AlreadyExists, $"NIC '{request.Name}' exists on network '{network.Name}', on node {now.NameOf(elsewhere.Node)}", next: Remedy.ShowNic(request.Name, network.Name));
             }
 
             if (named.Select(n => n.Fact.Name).Concat(set.Named(request.Name).Where(r => !r.Releasing && r.Network == network.Uid).Select(r => r.Name))
                 .FirstOrDefault(name => GuestName.IsSimilar(name, request.Name)) is { } similar)
             {
-                throw GuestName.Taken(request.Name, similar, $"on network '{network.Name}'", $"kctl describe nic {similar} --network {network.Name}");
+                throw GuestName.Taken(request.Name, similar, $"on network '{network.Name}'", Remedy.ShowNic(similar, network.Name));
             }
 
             if (set.Records.Count >= MaxNicsPerNode)
             {
-                throw new RefusedException(ErrorCode.ResourceExhausted, $"node {self.Name} has {MaxNicsPerNode:N0} NICs, the most one node can have", ["--target-node can name another node"], "kctl get nodes");
+                throw new RefusedException(ErrorCode.ResourceExhausted, $"node {self.Name} has {MaxNicsPerNode:N0} NICs, the most one node can have", ["--target-node can name another node"], Remedy.ListNodes);
             }
 
             // The tunnel or the card of the host is a port as well.
@@ -67,7 +67,7 @@ internal sealed partial class NicService
                     ErrorCode.ResourceExhausted,
                     $"network '{network.Name}' has {most:N0} NICs on node {self.Name}, the most a bridge of Linux can have",
                     ["other nodes and other networks can have more"],
-                    "kctl get nodes");
+                    Remedy.ListNodes);
             }
 
             if (request.Device is not null && Continued(request, guestIdentity!, network.Uid, set, kernel.Status.Current) is { } continued)
@@ -153,7 +153,7 @@ internal sealed partial class NicService
                 ErrorCode.AlreadyExists,
                 $"NIC '{request.Name}' of network '{network.Name}' is reserved with {reserved.Address} and MAC {DerivedNames.MacText(reserved.Mac)}",
                 ["without --ip and --mac it gets these"],
-                $"kctl unreserve nic {request.Name} --network {network.Name}");
+                Remedy.Run($"kctl unreserve nic {request.Name} --network {network.Name}"));
         }
     }
 
@@ -178,7 +178,7 @@ internal sealed partial class NicService
                     ErrorCode.AlreadyExists,
                     $"address {wanted} of network '{network.Name}' belongs to NIC '{holder}'",
                     ["without --ip it gets a free address"],
-                    $"kctl get nics --network {network.Name}")
+                    Remedy.ListNicsOn(network.Name))
                 : wanted;
         }
 
@@ -196,19 +196,19 @@ internal sealed partial class NicService
             ErrorCode.ResourceExhausted,
             $"network '{network.Name}' has no address left: all {range.Size} are in use",
             [$"range: {range.First} to {range.Last}", "detaching a NIC releases its address"],
-            $"kctl get nics --network {network.Name}");
+            Remedy.ListNicsOn(network.Name));
     }
 
     private RefusedException Arriving(AttachmentRecord nic) => MoveCheck.Precondition(
         $"NIC '{nic.Name}' of network '{nic.NetworkName}' is being moved to node {self.Name}, and the move is not complete",
-        $"kctl move nic {nic.Name} --network {nic.NetworkName} --complete",
+        Remedy.Run($"kctl move nic {nic.Name} --network {nic.NetworkName} --complete"),
         "--abort instead of --complete keeps it where it is");
 
     private static RefusedException MacTaken(PhysicalAddress mac, string nic, string network) => new(
         ErrorCode.AlreadyExists,
         $"MAC {DerivedNames.MacText(mac)} belongs to NIC '{nic}' on network '{network}'",
         ["--mac can give another one"],
-        $"kctl get nics --network {network}");
+        Remedy.ListNicsOn(network));
 
     /// <summary>
     /// Reassigns the NIC of a guest that has ended to its successor, with the same address and MAC. Returns null if the old namespace still exists, or if the
@@ -242,5 +242,5 @@ internal sealed partial class NicService
                     $"allow-spoofing: {(existing.AllowSpoofing ? "yes" : "no")}",
                     .. existing.Vlans == request.Vlans ? [] : (string[])[$"vlans: {existing.Vlans}, which kctl set nic changes"],
                 ],
-                $"kctl detach nic {existing.Name} --network {existing.NetworkName}");
+                Remedy.DetachNic(existing.Name, existing.NetworkName));
 }

@@ -26,7 +26,7 @@ internal sealed partial class NicService
         {
             throw MoveCheck.Precondition(
                 $"the VLANs of NIC '{name}' cannot change while it is being moved",
-                $"kctl move nic {name} --network {network} --complete",
+                Remedy.Run($"kctl move nic {name} --network {network} --complete"),
                 "--abort instead of --complete keeps it where it is");
         }
 

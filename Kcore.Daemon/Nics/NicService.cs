@@ -138,7 +138,7 @@ internal sealed partial class NicService(
                 $"NIC '{nic.Name}' is the device {nic.Device}, which another program has added to {DerivedNames.Bridge(nic.NetworkName)}",
                 $"kctl describe nic {nic.Name} --network {nic.NetworkName}",
                 "shut the guest down first",
-                $"ip link set {KctlCommand.Quoted(nic.Device)} nomaster on node {self.Name} removes only the device");
+                $"ip link set {ShellWord.Of(nic.Device)} nomaster on node {self.Name} removes only the device");
         }
 
         return nic with { Releasing = true, Keep = (keep || nic.Keep) && !nic.Local };
@@ -217,7 +217,7 @@ internal sealed partial class NicService(
                 ErrorCode.InvalidArgument,
                 $"ip {address} cannot be assigned, because the subnet of network '{network.Name}' is unknown",
                 ["its guests get their addresses from the LAN", "gatewayIp in its manifest sets the subnet"],
-                $"kctl get networks {network.Name} -o yaml");
+                Remedy.Run($"kctl get networks {network.Name} -o yaml"));
         }
 
         if (address is { } wanted && (!network.Spec.Subnet.Contains(wanted) || wanted.Equals(network.Spec.Gateway)))
@@ -226,7 +226,7 @@ internal sealed partial class NicService(
                 ErrorCode.InvalidArgument,
                 $"ip {wanted} is not an address guests of network '{network.Name}' can have",
                 [$"subnet: {network.Spec.Subnet}", $"gateway: {network.Spec.Gateway}"],
-                $"kctl describe network {network.Name}");
+                Remedy.ShowNetwork(network.Name));
         }
 
         if (address is not null)
@@ -237,7 +237,7 @@ internal sealed partial class NicService(
         if (network.Spec.IsTranslated && address is { } inRange && GuestRange.Of(network.Spec) is var range && !range.Contains(inRange))
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"ip {inRange} is outside the range of network '{network.Name}'", [$"range: {range.First} to {range.Last}"], $"kctl describe network {network.Name}");
+                ErrorCode.InvalidArgument, $"ip {inRange} is outside the range of network '{network.Name}'", [$"range: {range.First} to {range.Last}"], Remedy.ShowNetwork(network.Name));
         }
     }
 
@@ -246,7 +246,7 @@ internal sealed partial class NicService(
     {
         if (!File.Exists(path))
         {
-            throw new RefusedException(ErrorCode.NotFound, $"network namespace {path} does not exist", next: "ip netns list");
+            throw new RefusedException(ErrorCode.NotFound, $"network namespace {path} does not exist", next: Remedy.Run("ip netns list"));
         }
 
         try
@@ -255,7 +255,7 @@ internal sealed partial class NicService(
         }
         catch (NetlinkException e)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"{path} is not a network namespace", [e.Message], "ip netns list");
+            throw new RefusedException(ErrorCode.InvalidArgument, $"{path} is not a network namespace", [e.Message], Remedy.Run("ip netns list"));
         }
     }
 
@@ -286,7 +286,7 @@ internal sealed partial class NicService(
                     refusal.Code,
                     refusal.Text,
                     refusal.Code == ErrorCode.ResourceExhausted ? [$"network: {record.NetworkName}", "addresses that were released can be made available again"] : [$"network: {record.NetworkName}"],
-                    refusal.Code == ErrorCode.ResourceExhausted ? $"kctl network reclaim {record.NetworkName}" : $"kctl get ips --network {record.NetworkName}");
+                    refusal.Code == ErrorCode.ResourceExhausted ? Remedy.Reclaim(record.NetworkName) : Remedy.ListAddresses(record.NetworkName));
             }
 
             TimeSpan waited = time.GetElapsedTime(began);
@@ -309,7 +309,7 @@ internal sealed partial class NicService(
                 ErrorCode.Unavailable,
                 $"NIC '{record.Name}' got its address, but node {self.Name} cannot store it: {fault}",
                 ["the NIC completes by itself as soon as the disk has space"],
-                $"kctl detach nic {record.Name} --network {record.NetworkName}");
+                Remedy.DetachNic(record.Name, record.NetworkName));
         }
 
         int reserve = catalog.Current.Current.View.NetworksByUid.TryGetValue(record.Network, out Network? network) ? network.Spec.EmergencyReserve : 0;
@@ -417,10 +417,10 @@ internal sealed partial class NicService(
         HostedNic? elsewhere = now.View.Nics.FirstOrDefault(n =>
             n.Node != self.Id && n.Fact.Name == name && now.View.NetworksByUid.TryGetValue(n.Fact.Network, out Network? of) && of.Name == network);
         return elsewhere is null
-            ? new RefusedException(ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: "kctl get nics")
+            ? new RefusedException(ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: Remedy.ListNics)
             : MoveCheck.Precondition(
                 $"NIC '{name}' of network '{network}' is on node {now.NameOf(elsewhere.Node)}, not on {self.Name}",
-                $"kctl describe nic {name} --network {network}",
+                Remedy.ShowNic(name, network),
                 "the command has to be run there");
     }
 }

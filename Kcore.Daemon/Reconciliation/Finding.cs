@@ -8,7 +8,7 @@ namespace Kcore.Daemon.Reconciliation;
 /// <param name="Severity">A failure makes <c>kctl status</c> report the node as degraded. A warning does not.</param>
 /// <param name="Text">The cause, with the names and numbers that it involves.</param>
 /// <param name="Next">One complete command that repairs the problem or shows more about it. Null selects the command of the check.</param>
-internal sealed record Finding(FindingKey Key, Severity Severity, string Text, string? Next = null)
+internal sealed record Finding(FindingKey Key, Severity Severity, string Text, Remedy? Next = null)
 {
     public string Text { get; init; } = ShownUrl.Of(Text);
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 
 namespace Kcore.Daemon.Storage;
@@ -13,7 +14,7 @@ internal sealed class DataDisk(string directory) : IFindingSource
     /// <summary>Space for a snapshot and a few segments of the log, in bytes.</summary>
     private const long Needed = 16 * Mebibyte;
 
-    public IEnumerable<Finding> Findings => Problem() is { } problem ? [new Finding(new("log", "disk-full"), Severity.Failure, problem, "df")] : [];
+    public IEnumerable<Finding> Findings => Problem() is { } problem ? [new Finding(new("log", "disk-full"), Severity.Failure, problem, Remedy.Run("df"))] : [];
 
     private string? Problem()
     {

@@ -39,7 +39,7 @@ internal sealed class DaemonTask(TaskInfo begun, Func<CancellationToken, Task> c
             State = IsCancelled ? "cancelled" : "failed",
             EndedAt = end.EndedAt,
             Problem = (end.Failure as RefusedException)?.Problem
-                ?? new Problem(ErrorCode.Internal, end.Failure.Message, [], "journalctl -u kcored").Shown(),
+                ?? new Problem(ErrorCode.Internal, end.Failure.Message, [], Remedy.Run("journalctl -u kcored")).Shown(),
         },
     };
 

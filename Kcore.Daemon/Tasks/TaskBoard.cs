@@ -51,7 +51,7 @@ internal sealed partial class TaskBoard(
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public DaemonTask Find(string id) => _tasks.Find(t => string.Equals(t.Id, id, StringComparison.OrdinalIgnoreCase))
-        ?? throw new RefusedException(ErrorCode.NotFound, $"task '{id}' does not exist", next: "kctl get tasks");
+        ?? throw new RefusedException(ErrorCode.NotFound, $"task '{id}' does not exist", next: Remedy.ListTasks);
 
     /// <summary>Begins a task on behalf of <see cref="EventActors.Current"/>.</summary>
     /// <exception cref="RefusedException">ResourceExhausted.</exception>
@@ -67,7 +67,7 @@ internal sealed partial class TaskBoard(
 
             if (running.Count >= RunningMax)
             {
-                throw new RefusedException(ErrorCode.ResourceExhausted, $"node {node} runs {RunningMax} tasks already", next: "kctl get tasks");
+                throw new RefusedException(ErrorCode.ResourceExhausted, $"node {node} runs {RunningMax} tasks already", next: Remedy.ListTasks);
             }
 
             var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -117,7 +117,7 @@ internal sealed partial class TaskBoard(
         {
             failure = stopping.IsCancellationRequested
                 ? RefusedException.Stopped()
-                : new RefusedException(ErrorCode.FailedPrecondition, $"the task '{plan.Text}' was cancelled", next: "kctl get tasks");
+                : new RefusedException(ErrorCode.FailedPrecondition, $"the task '{plan.Text}' was cancelled", next: Remedy.ListTasks);
         }
         catch (Exception e)
         {

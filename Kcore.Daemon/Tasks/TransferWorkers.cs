@@ -61,7 +61,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
         try
         {
             WorkerLine result = await FollowAsync(worker, order with { Socket = options.Socket, Credential = credential }, task, token);
-            return result.Problem is { } problem ? throw new RefusedException(problem.Code, problem.Message, problem.Details, problem.Next) : result;
+            return result.Problem is { } problem ? throw new RefusedException(problem) : result;
         }
         finally
         {
@@ -95,7 +95,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
         }
         catch (Win32Exception e)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"the process for the transfer cannot be started: {e.Message}", next: "journalctl -u kcored");
+            throw new RefusedException(ErrorCode.Unavailable, $"the process for the transfer cannot be started: {e.Message}", next: Remedy.Run("journalctl -u kcored"));
         }
     }
 
@@ -135,7 +135,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
             // The process was killed.
         }
 
-        throw new RefusedException(ErrorCode.Unavailable, "the process for the transfer has ended without a result", next: "journalctl -u kcored");
+        throw new RefusedException(ErrorCode.Unavailable, "the process for the transfer has ended without a result", next: Remedy.Run("journalctl -u kcored"));
     }
 
     /// <summary>Does not wait after the kill, because a process on a dead share may never end.</summary>

@@ -24,7 +24,7 @@ internal sealed class DeviceService(LocalNode self, ICatalog catalog, VmTable ta
             FindingKey.OfVm("device-missing", vm.Name),
             Severity.Warning,
             $"VM {vm.Name} runs without the device {string.Join("; and without ", lacks)}",
-            $"kctl describe vm {vm.Name}");
+            Remedy.ShowVm(vm.Name));
 
     public ImmutableArray<DeviceInfo> List()
     {
@@ -127,7 +127,7 @@ internal sealed class DeviceService(LocalNode self, ICatalog catalog, VmTable ta
                 ErrorCode.FailedPrecondition,
                 $"VM '{after.Name}' cannot get a device, because node {older.Name} runs version {older.Version}, which does not know devices",
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide")
+                Remedy.ListVersions)
             : after;
 
     private DeviceChoice ChoiceFor(VmRecord vm, ImmutableArray<HostDevice> present) =>

@@ -34,18 +34,18 @@ internal sealed class DiskService(
         VmRecord vm = locals.FindReady(name);
         DiskFile? kept = string.IsNullOrWhiteSpace(request.From) ? null : _files.Kept.Find(request.From);
         long length = kept is null ? 0 : Host.Files.LengthOf(kept.Path);
-        long? asked = VmRequest.CheckDisk(request.SizeBytes, next: $"kctl attach disk {name} --size 100G");
+        long? asked = VmRequest.CheckDisk(request.SizeBytes, next: Remedy.Run($"kctl attach disk {name} --size 100G"));
         long bytes = VmDisk.SizeFor(asked, length) ?? length;
         string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
         if (bytes == 0)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "a new disk needs a size", [], $"kctl attach disk {name} --size 100G");
+            throw new RefusedException(ErrorCode.InvalidArgument, "a new disk needs a size", [], Remedy.Run($"kctl attach disk {name} --size 100G"));
         }
 
         if (kept is not null && storage != kept.Storage)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"disk '{kept.Name}' is in {(kept.Storage is null ? "the usual directory" : $"storage '{kept.Storage}'")} and stays there", [], $"kctl attach disk {name} --from {kept.Name}");
+                ErrorCode.InvalidArgument, $"disk '{kept.Name}' is in {(kept.Storage is null ? "the usual directory" : $"storage '{kept.Storage}'")} and stays there", [], Remedy.Run($"kctl attach disk {name} --from {kept.Name}"));
         }
 
         disks.CheckMounted(table.Current.Current);
@@ -94,7 +94,7 @@ internal sealed class DiskService(
                 ErrorCode.FailedPrecondition,
                 $"the file of disk '{disk}' is missing, and the other node would delete the replica of the disk, because VM '{name}' is protected",
                 ["the file system of the disk is probably not mounted"],
-                $"kctl describe vm {name}");
+                Remedy.ShowVm(name));
         }
 
         await ChangeAsync(vm, v => v with { Disks = [.. v.Disks.Select(d => d.Name == disk ? d with { KeptAs = d.KeptAs ?? kept } : d)] }, token);
@@ -108,11 +108,11 @@ internal sealed class DiskService(
     {
         VmRecord vm = locals.FindReady(name);
         VmDisk found = Find(vm, disk);
-        long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: $"kctl get disks {name}"), found.Bytes)
-            ?? throw new RefusedException(ErrorCode.InvalidArgument, "the new size is missing", next: $"kctl set disk {name} {disk} --size 200G");
+        long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: Remedy.ListDisksOf(name)), found.Bytes)
+            ?? throw new RefusedException(ErrorCode.InvalidArgument, "the new size is missing", next: Remedy.Run($"kctl set disk {name} {disk} --size 200G"));
         if (found.IsReadOnly)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"disk '{disk}' of VM '{name}' is read-only", next: $"kctl get disks {name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"disk '{disk}' of VM '{name}' is read-only", next: Remedy.ListDisksOf(name));
         }
 
         using RunningJob job = await jobs.BeginAsync(name, Job.Resize, token);
@@ -196,8 +196,8 @@ internal sealed class DiskService(
         vm.Disks.FirstOrDefault(d => d.Name == disk)
         ?? throw (disk == VmDisk.Boot
             ? new RefusedException(
-                ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk resizes it"], $"kctl describe vm {vm.Name}")
-            : new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no disk '{disk}'", next: $"kctl get disks {vm.Name}"));
+                ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk resizes it"], Remedy.ShowVm(vm.Name))
+            : new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no disk '{disk}'", next: Remedy.ListDisksOf(vm.Name)));
 
     /// <param name="tell">Tells the guest about the change. Null if <see cref="GuestDisks"/> does this.</param>
     private Task ChangeAsync(VmRecord vm, Func<VmRecord, VmRecord> change, CancellationToken token, Func<Task>? tell = null)
@@ -219,7 +219,7 @@ internal sealed class DiskService(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"the disk cannot be changed: {e.Message}", next: "kctl get disks");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"the disk cannot be changed: {e.Message}", next: Remedy.ListDisks);
         }
     }
 

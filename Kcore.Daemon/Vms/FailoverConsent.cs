@@ -34,9 +34,9 @@ internal sealed record FailoverConsent(bool Force, bool OwnerIsOff = false)
             [.. details.OfType<string>()],
             (mayRunAlone, answering) switch
             {
-                (false, _) => $"kctl failover vm {vm} --force",
-                (_, null) => $"kctl failover vm {vm} --force --owner-is-off",
-                _ => $"ssh root@{answering} systemctl start kcored",
+                (false, _) => Remedy.Run($"kctl failover vm {vm} --force"),
+                (_, null) => Remedy.Run($"kctl failover vm {vm} --force --owner-is-off"),
+                _ => Remedy.Run($"ssh root@{answering} systemctl start kcored"),
             });
     }
 }

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Files;
@@ -45,10 +46,10 @@ internal sealed class LostVms(VmTable table, VmDirectories directories) : IFindi
             FindingKey.OfVm("unknown", vm),
             Severity.Failure,
             $"a VM '{vm}' runs without its networks, because this node does not know it; after it was stopped, creating it again with its old image continues with the disk",
-            $"systemctl stop {VmUnits.NameOf(vm)}")
+            Remedy.Run($"systemctl stop {VmUnits.NameOf(vm)}"))
         : new Finding(
             FindingKey.OfVm("unknown", vm),
             Severity.Warning,
             $"this node has the disk of a VM '{vm}', but does not know the VM; creating it again with its old image continues with the disk",
-            $"ls -l {files.Directory}");
+            Remedy.Run($"ls -l {files.Directory}"));
 }

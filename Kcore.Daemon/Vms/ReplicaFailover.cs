@@ -95,7 +95,7 @@ internal sealed class ReplicaFailover(
 
         now = await catalog.Current.WhenAsync(s => s.View.Protections.GetValueOrDefault(vm.Id) is not { IsClaimed: true }, token);
         return now.View.Protections.GetValueOrDefault(vm.Id)?.Owner == self.Id ? warnings : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"node {owner} answers again, and keeps VM '{vm.Name}'", next: $"kctl describe vm {vm.Name}");
+            ErrorCode.FailedPrecondition, $"node {owner} answers again, and keeps VM '{vm.Name}'", next: Remedy.ShowVm(vm.Name));
     }
 
     /// <summary>Returns when the catalog shows the claim. The automatic failover may have been faster.</summary>
@@ -128,7 +128,7 @@ internal sealed class ReplicaFailover(
     {
         try
         {
-            string next = $"kctl failover vm {vm.Name}";
+            Remedy next = Remedy.FailOver(vm.Name);
             if (row.IsComplete && store.IsSound(vm))
             {
                 string when = vm.IsWanted ? $"starts on node {self.Name} after {StoppingNodes.Grace.TotalMinutes:0} minutes, or"
@@ -141,7 +141,7 @@ internal sealed class ReplicaFailover(
             if (!row.IsComplete && AnsweringAddress(row.Owner) is { } address)
             {
                 string text = $"VM {vm.Name} is not protected: the host {owner} answers, but its kcored does not";
-                return new Finding(FindingKey.OfVm("unprotected", vm.Name), Severity.Warning, text, $"ssh root@{address} systemctl start kcored");
+                return new Finding(FindingKey.OfVm("unprotected", vm.Name), Severity.Warning, text, Remedy.Run($"ssh root@{address} systemctl start kcored"));
             }
 
             // A daemon that stops in order leaves its guests running.

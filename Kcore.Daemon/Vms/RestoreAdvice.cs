@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
@@ -10,11 +11,11 @@ internal static class RestoreAdvice
 {
     /// <summary>Returns the command that restores the latest scheduled backup of a VM. Null if no schedule has made one.</summary>
     /// <remarks>The command lacks <c>--owner-is-off</c>, so that its refusal explains the risk first.</remarks>
-    public static string? CommandFor(VmFact vm, CatalogView view) =>
-        ScheduleOf(vm, view)?.Spec.To is { } directory ? $"kctl restore vm {vm.Name} --from {KctlCommand.Quoted(directory)}" : null;
+    public static Remedy? CommandFor(VmFact vm, CatalogView view) =>
+        ScheduleOf(vm, view)?.Spec.To is { } directory ? Remedy.Run($"kctl restore vm {vm.Name} --from {ShellWord.Of(directory)}") : null;
 
     /// <summary>As <see cref="CommandFor"/>, but the cluster does the work, so the command also works for operators and on other computers.</summary>
-    public static string? ScheduleCommandFor(VmFact vm, CatalogView view) =>
+    public static Remedy? ScheduleCommandFor(VmFact vm, CatalogView view) =>
         ScheduleOf(vm, view) is { } schedule ? $"kctl restore vm {vm.Name} --schedule {schedule.Name}" : null;
 
     private static BackupSchedule? ScheduleOf(VmFact vm, CatalogView view) => (

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Runtime.InteropServices;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Naming;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Hosting;
@@ -86,14 +87,14 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         UntilThereAsync(
             () => DeviceFiles.OfHost.HasNetwork(network) ? null : DerivedNames.Bridge(network),
             $"network '{network}'",
-            $"kctl describe network {network}",
+            Remedy.ShowNetwork(network),
             token);
 
     /// <summary>Waits until the daemon has created the devices of a VM's NICs and attached them to their bridges, and then for its gate.</summary>
     public async Task EnsureNicsAsync(string vm, CancellationToken token)
     {
         IReadOnlyCollection<string> devices = VmStart.Read(directories.Of(vm).Start).Devices;
-        await UntilThereAsync(() => devices.FirstOrDefault(d => !DeviceFiles.OfHost.IsReady(d)), $"VM '{vm}'", "kctl get nics", token);
+        await UntilThereAsync(() => devices.FirstOrDefault(d => !DeviceFiles.OfHost.IsReady(d)), $"VM '{vm}'", Remedy.ListNics, token);
         await PassGateAsync(token);
     }
 
@@ -190,7 +191,7 @@ internal sealed class UnitPrograms(VmDirectories directories, TimeProvider time,
         }
     }
 
-    private async Task UntilThereAsync(Func<string?> firstMissing, string what, string next, CancellationToken token)
+    private async Task UntilThereAsync(Func<string?> firstMissing, string what, Remedy next, CancellationToken token)
     {
         long begun = time.GetTimestamp();
         while (firstMissing() is { } missing)

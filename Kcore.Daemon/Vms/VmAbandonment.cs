@@ -57,7 +57,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm}' cannot be abandoned, because node {older.Name} runs version {older.Version}",
                 [$"it is possible after an upgrade of kcored on {older.Name}", "the VM can also be restored after its dead node was removed"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 
@@ -70,7 +70,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             VmHolding? there = node == self.Id ? ownership.HoldingOf(vm.Fact.Id) : await ownership.AskAsync(node, vm.Fact.Id, token);
             if (now.View.Protections[vm.Fact.Id].Owner == node && there is not { Phase: null })
             {
-                throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{name}' has failed over to node {now.NameOf(node)}", next: "kctl get vms");
+                throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{name}' has failed over to node {now.NameOf(node)}", next: Remedy.ListVms);
             }
 
             if (there is not { FlushedAt: null })
@@ -79,7 +79,7 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
                     ErrorCode.FailedPrecondition,
                     $"VM '{name}' has a replica on node {now.NameOf(node)}",
                     ["if a backup is newer than the replica, it can be restored with --replace after the failover"],
-                    $"kctl failover vm {name}");
+                    Remedy.FailOver(name));
             }
         }
     }

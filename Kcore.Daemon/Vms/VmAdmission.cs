@@ -33,7 +33,7 @@ internal sealed class VmAdmission(
                 ErrorCode.FailedPrecondition,
                 $"node {self.Name} is in maintenance mode and takes no new VMs",
                 ["--target-node can name another node"],
-                $"kctl node drain {self.Name} --undo");
+                Remedy.EndMaintenance(self.Name));
         }
 
         CheckName(request.Name);
@@ -60,7 +60,7 @@ internal sealed class VmAdmission(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm}' cannot use other addresses, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         string? added = wanted.Any(nic => nic.Number > 0 && present.All(n => n.Key != nic.Key)) ? "several NICs on one network"
@@ -96,7 +96,7 @@ internal sealed class VmAdmission(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm}' cannot get {added}, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 
@@ -122,7 +122,7 @@ internal sealed class VmAdmission(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot be renamed, because node {older.Name} runs version {older.Version}",
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         CheckName(name, vm.Id);
@@ -154,7 +154,7 @@ internal sealed class VmAdmission(
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot be protected, because it runs with Cloud Hypervisor",
-                ["a VM that was created with --hypervisor qemu can be protected"], $"kctl describe vm {vm.Name}");
+                ["a VM that was created with --hypervisor qemu can be protected"], Remedy.ShowVm(vm.Name));
         }
     }
 
@@ -177,7 +177,7 @@ internal sealed class VmAdmission(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' is protected, and node {now.NameOf(peer)} with its replica has no network '{network}'",
                 ["kctl set vm --copy-on chooses another node"],
-                $"kctl describe network {network}");
+                Remedy.ShowNetwork(network));
         }
     }
 
@@ -198,7 +198,7 @@ internal sealed class VmAdmission(
 
         if (now.View.Vms.FirstOrDefault(v => v.Fact.Id != renamed && GuestName.IsSimilar(v.Fact.Name, name)) is { } similar)
         {
-            throw GuestName.Taken(name, similar.Fact.Name, $"on node {now.NameOf(similar.Node)}", $"kctl describe vm {similar.Fact.Name}");
+            throw GuestName.Taken(name, similar.Fact.Name, $"on node {now.NameOf(similar.Node)}", Remedy.ShowVm(similar.Fact.Name));
         }
     }
 
@@ -222,7 +222,7 @@ internal sealed class VmAdmission(
                 ErrorCode.AlreadyExists,
                 $"network '{network.Name}' has a NIC '{name}' already, on node {now.NameOf(taken.Node)}",
                 ["another name for the VM is possible"],
-                $"kctl detach nic {name} --network {network.Name}");
+                Remedy.DetachNic(name, network.Name));
         }
 
         if (network.IsOverlay && network.Spec.EmergencyReserve == 0 && !quorum.Current.HasQuorum)
@@ -249,12 +249,12 @@ internal sealed class VmAdmission(
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"NIC '{nic}' on network '{network}' belongs to VM '{owner}'",
-                next: vlans is not null ? $"kctl set vm {owner} --vlans {vlans} --network {label}"
-                    : verb == "detach" ? $"kctl detach nic --vm {owner} --network {label}"
-                    : other is not null ? $"kctl move vm {owner} --to {other}" : $"kctl describe vm {owner}");
+                next: vlans is not null ? Remedy.Run($"kctl set vm {owner} --vlans {vlans} --network {label}")
+                    : verb == "detach" ? Remedy.Run($"kctl detach nic --vm {owner} --network {label}")
+                    : other is not null ? Remedy.Migrate(owner, other) : Remedy.ShowVm(owner));
         }
     }
 
     public static RefusedException Exists(string name, string node) => new(
-        ErrorCode.AlreadyExists, $"VM '{name}' exists on node {node}", ["another name is possible"], $"kctl describe vm {name}");
+        ErrorCode.AlreadyExists, $"VM '{name}' exists on node {node}", ["another name is possible"], Remedy.ShowVm(name));
 }

@@ -58,7 +58,7 @@ internal sealed class VmChanges(
                 ErrorCode.InvalidArgument,
                 $"VM '{vm.Name}' exists with other values of fields that cannot change: {string.Join(", ", difference.Immutable)}",
                 ["another name creates another VM"],
-                $"kctl get vm {vm.Name} -o yaml");
+                Remedy.Run($"kctl get vm {vm.Name} -o yaml"));
         }
 
         admission.CheckPermissions(vm.Name, request.Nics, vm.Nics);
@@ -81,8 +81,8 @@ internal sealed class VmChanges(
         }
 
         int? cpus = VmRequest.CheckCpus(request.Cpu);
-        long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: $"kctl set vm {name} --memory 2G");
-        long? disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: $"kctl describe vm {name}");
+        long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: Remedy.Run($"kctl set vm {name} --memory 2G"));
+        long? disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: Remedy.ShowVm(name));
         VmRestart? restart = VmRequest.CheckRestart(request.Restart);
         string? machine = request.Machine is null ? null
             : HardwareChoice.CheckMachine(name, request.Machine, (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware));
@@ -131,7 +131,7 @@ internal sealed class VmChanges(
         if (vm.Hardware?.Tpm is null && wanted.Hardware?.Tpm is not null && (await hypervisors.CapabilitiesAsync(token)).Tpm is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get a TPM, because swtpm is not installed", next: "apt-get install swtpm");
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get a TPM, because swtpm is not installed", next: Remedy.Run("apt-get install swtpm"));
         }
 
         CheckStopped(vm, difference);
@@ -144,7 +144,7 @@ internal sealed class VmChanges(
             && (vm.IsWanted || locals.Of(vm).Status.Current.Process is not null))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to change its hardware", next: $"kctl stop vm {vm.Name}");
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to change its hardware", next: Remedy.Stop(vm.Name));
         }
     }
 
@@ -259,7 +259,7 @@ internal sealed class VmChanges(
     /// <exception cref="RefusedException">A file cannot be used, or the VM cannot have CD drives.</exception>
     private async Task<ImmutableArray<VmImage>> FetchAsync(VmRecord vm, ImmutableArray<VmImage> isos, CancellationToken token)
     {
-        GuestHardware.CheckDevices(locals.CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: $"kctl describe vm {vm.Name}");
+        GuestHardware.CheckDevices(locals.CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: Remedy.ShowVm(vm.Name));
         var fetched = ImmutableArray.CreateBuilder<VmImage>(isos.Length);
         foreach (VmImage iso in isos)
         {

@@ -35,7 +35,7 @@ internal sealed class VmFailover(
         (string name, NodeId node) = rows is [var only] && reports.PlaceOf(only.Name, only.Owner) is null ? (only.Name, only.Owner) : reports.Locate(text);
         return !IsSilent(node) ? (name, node) : rows.FirstOrDefault(r => r.Owner == node) is { } row ? (name, row.Copy) : throw WithoutCopy(name, Restore());
 
-        string? Restore() =>
+        Remedy? Restore() =>
             now.View.Vms.FirstOrDefault(v => v.Node == node && v.Fact.Name == name) is { } vm ? RestoreAdvice.CommandFor(vm.Fact, now.View) : null;
     }
 
@@ -47,19 +47,19 @@ internal sealed class VmFailover(
     /// <param name="reason">Why the node has not, if that is known.</param>
     public static RefusedException Late(VmRecord vm, string node, string? reason = null) => new(
         ErrorCode.Unavailable, $"VM '{vm.Name}' has not failed over to node {node} within {Timeout.TotalSeconds:0} s", [reason ?? "its replica stays"],
-        $"kctl describe vm {vm.Name}");
+        Remedy.ShowVm(vm.Name));
 
     public static RefusedException Unknown(VmRecord vm, string node) =>
-        new(ErrorCode.FailedPrecondition, $"the Raft log knows no replica of VM '{vm.Name}' on node {node}", next: $"kctl describe vm {vm.Name}");
+        new(ErrorCode.FailedPrecondition, $"the Raft log knows no replica of VM '{vm.Name}' on node {node}", next: Remedy.ShowVm(vm.Name));
 
     public static RefusedException NeverComplete(VmRecord vm, string node) => new(
         ErrorCode.FailedPrecondition,
         $"node {node} has no intact replica of all disks of VM '{vm.Name}' that was ever complete",
         ["a backup can replace its disks"],
-        "kctl restore vm --help");
+        Remedy.Run("kctl restore vm --help"));
 
-    private static RefusedException WithoutCopy(string vm, string? next = null) =>
-        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no replica on another node", ["a backup can replace its disks"], next ?? "kctl restore vm --help");
+    private static RefusedException WithoutCopy(string vm, Remedy? next = null) =>
+        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no replica on another node", ["a backup can replace its disks"], next ?? Remedy.Run("kctl restore vm --help"));
 
     private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
     {
@@ -67,7 +67,7 @@ internal sealed class VmFailover(
         {
             // The user may repeat a failover that has succeeded, which would switch the guest off again.
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is on node {self.Name}, which is not off", next: $"kctl describe vm {vm.Name}");
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is on node {self.Name}, which is not off", next: Remedy.ShowVm(vm.Name));
         }
 
         if (vm.Protection?.Peer is not { } peer)
@@ -123,7 +123,7 @@ internal sealed class VmFailover(
         if (locals.Edit(vm, v => v.Protection is { } p ? v with { Protection = p with { IsAlone = false } } : v).Protection is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"another command has switched off the high availability of VM '{vm.Name}'", next: $"kctl get vm {vm.Name}");
+                ErrorCode.FailedPrecondition, $"another command has switched off the high availability of VM '{vm.Name}'", next: Remedy.ShowState(vm.Name));
         }
 
         LocalVm local = locals.Of(vm);
@@ -142,7 +142,7 @@ internal sealed class VmFailover(
             refusal.Problem.Code,
             refusal.Message,
             [$"the VM stays on node {self.Name}, which has its disks"],
-            $"kctl describe vm {vm.Name}");
+            Remedy.ShowVm(vm.Name));
 
     private async Task<bool> TryReportAsync(VmRecord vm, NodeId peer, CopyNews news, CancellationToken token)
     {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
@@ -32,7 +33,7 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
                    let space = Space(storage, vms)
                    where space is not null
                    select new Finding(new("disk", "nearly-full", storage is null ? "" : $"storage/{storage}"), Severity.Warning, space),
-                .. Memory() is { } memory ? [new Finding(new("memory", "overcommitted"), Severity.Warning, memory, "kctl top")] : Array.Empty<Finding>(),
+                .. Memory() is { } memory ? [new Finding(new("memory", "overcommitted"), Severity.Warning, memory, Remedy.ShowUsage)] : Array.Empty<Finding>(),
             ];
         }
     }
@@ -74,12 +75,12 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
                     FindingKey.OfVm("start-not-prepared", vm.Name),
                     Severity.Warning,
                     $"the next start of VM {vm.Name} cannot be prepared{(vm.IsWanted ? ", so a reboot may start it as it was" : "")}: {problem}",
-                    $"kctl describe vm {vm.Name}")
+                    Remedy.ShowVm(vm.Name))
                 : null;
         }
 
         string text = $"{vm.Name} is {status.State}: {status.Reason ?? "it should run"}";
-        return new Finding(FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", $"kctl describe vm {vm.Name}") { TextInCheck = text };
+        return new Finding(FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", Remedy.ShowVm(vm.Name)) { TextInCheck = text };
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

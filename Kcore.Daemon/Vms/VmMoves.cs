@@ -101,7 +101,7 @@ internal sealed class VmMoves(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' is being moved to node {now.NameOf(begun.Peer)}",
                 [$"--to {self.Name} cancels that move"],
-                $"kctl move vm {vm.Name} --to {self.Name}");
+                Remedy.Migrate(vm.Name, self.Name));
         }
     }
 
@@ -111,7 +111,7 @@ internal sealed class VmMoves(
         bool isLive = request.Offline != true && status.Process is not null;
         if (vm.Phase != VmPhase.Ready || !(vm.IsWanted ? status.State is VmState.Running or VmState.Paused or VmState.Failed : status.State == VmState.Stopped))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {status.State}", ["the command can be repeated when it runs or is off"], $"kctl describe vm {vm.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {status.State}", ["the command can be repeated when it runs or is off"], Remedy.ShowVm(vm.Name));
         }
 
         if (isLive)
@@ -133,7 +133,7 @@ internal sealed class VmMoves(
     {
         VmRecord leaving = locals.BeginPhase(vm, v => v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
         return leaving.Move == move ? move.Attempt : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"another command has changed VM '{vm.Name}' before its move began", next: $"kctl get vm {vm.Name}");
+            ErrorCode.FailedPrecondition, $"another command has changed VM '{vm.Name}' before its move began", next: Remedy.ShowState(vm.Name));
     }
 
     /// <summary>Refuses what only stopped VMs can do.</summary>
@@ -149,7 +149,7 @@ internal sealed class VmMoves(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot be live-migrated: {obstacle}",
                 ["--offline stops the VM first and starts it there"],
-                $"kctl move vm {vm.Name} --to {now.NameOf(to)} --offline");
+                Remedy.MigrateOffline(vm.Name, now.NameOf(to)));
         }
 
         MoveCheck.CheckLevel(vm.Nics.Length, now);
@@ -167,7 +167,7 @@ internal sealed class VmMoves(
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' is already failing over to node {catalog.Current.Current.NameOf(begun.Peer)}",
-                next: $"kctl get vm {vm.Name}");
+                next: Remedy.ShowState(vm.Name));
         }
 
         await local.Status.WhenAsync(s => s.MoveEnd?.Attempt == begun.Attempt, token);

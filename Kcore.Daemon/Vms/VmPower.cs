@@ -78,7 +78,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
         catch (IOException e)
         {
             string name = local.First.Name;
-            throw new RefusedException(ErrorCode.Unavailable, $"the hypervisor of VM '{name}' does not answer", [e.Message], $"kctl describe vm {name}");
+            throw new RefusedException(ErrorCode.Unavailable, $"the hypervisor of VM '{name}' does not answer", [e.Message], Remedy.ShowVm(name));
         }
 
         await local.WithinAsync(t => local.Status.WhenAsync(s => s.State != VmState.Paused, t), Grace, token);
@@ -97,7 +97,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
             VmState.Starting => reports.Receipt(verb, locals.Find(vm.Name), []) with { Warnings = [$"VM '{vm.Name}' does not run yet: {status.Reason}"] },
             VmState.Failed => throw Failed(vm, status),
             VmState.Stopped => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was stopped again, by another command or by its guest", next: $"kctl start vm {vm.Name}"),
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was stopped again, by another command or by its guest", next: Remedy.Start(vm.Name)),
             _ => reports.Receipt(verb, locals.Find(vm.Name), []),
         };
 
@@ -114,5 +114,5 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
 
     private static RefusedException Failed(VmRecord vm, VmStatus status) => new(
         ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not start: {status.Reason}", [$"kctl logs {vm.Name} shows what the guest has written"],
-        $"kctl describe vm {vm.Name}");
+        Remedy.ShowVm(vm.Name));
 }

@@ -102,13 +102,13 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
             throw new RefusedException(
                 ErrorCode.AlreadyExists,
                 $"address {nic.Address} of network '{network.Name}' is reserved for NIC '{kept.NicName}'",
-                next: $"kctl get ips --network {network.Name}");
+                next: Remedy.ListAddresses(network.Name));
         }
 
         if (nic.Address is null && view.ReservationOf(network.Uid, name) is null && IsFull(network, view))
         {
             throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"network '{network.Name}' has no address left", next: $"kctl get ips --network {network.Name}");
+                ErrorCode.ResourceExhausted, $"network '{network.Name}' has no address left", next: Remedy.ListAddresses(network.Name));
         }
 
         if (view.NicsOf(network.Uid).Select(n => n.Fact)
@@ -117,7 +117,7 @@ internal sealed class VmPrechecks(LocalNode self, ICatalog catalog, VmTable tabl
             throw new RefusedException(
                 ErrorCode.AlreadyExists,
                 $"{(holder.Mac.Equals(nic.Mac) ? $"MAC {DerivedNames.MacText(holder.Mac)}" : $"address {nic.Address}")} of network '{network.Name}' belongs to NIC '{holder.Name}'",
-                next: $"kctl get nics --network {network.Name}");
+                next: Remedy.ListNicsOn(network.Name));
         }
     }
 }

@@ -77,7 +77,7 @@ internal sealed class VmRename(
         admission.CheckRename(vm, newName);
         if (vm.IsWanted || status.State != VmState.Stopped)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to be renamed", next: $"kctl stop vm {vm.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to be renamed", next: Remedy.Stop(vm.Name));
         }
 
         if (vm.Protection is not null)
@@ -86,7 +86,7 @@ internal sealed class VmRename(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot be renamed while another node keeps a replica under this name",
                 [$"kctl set vm {newName} --protect makes a new replica afterwards"],
-                $"kctl set vm {vm.Name} --protect=false");
+                Remedy.Unprotect(vm.Name));
         }
 
         _folders.CheckRename(vm, newName);

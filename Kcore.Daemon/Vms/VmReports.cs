@@ -232,7 +232,7 @@ internal sealed class VmReports(
     {
         CatalogSnapshot now = catalog.Current.Current;
         (string name, string? node) = text.Split('@', 2) is [var before, var after] ? (before, after) : (text, null);
-        NodeId? wanted = node is null ? null : now.FindNode(node) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{node}' does not exist", next: "kctl get nodes");
+        NodeId? wanted = node is null ? null : now.FindNode(node) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{node}' does not exist", next: Remedy.ListNodes);
         (NodeId Node, UInt128 Id)[] places = [.. Places(name).Where(p => wanted is null || p.Node == wanted)];
         NodeId[] meant = [.. places.Select(p => p.Node)];
         if (places.DistinctBy(p => p.Id).Count() == 1 && OwnerOf(name, meant, now.View) is { } owner)
@@ -243,12 +243,12 @@ internal sealed class VmReports(
         return meant switch
         {
             [var one] => (name, one),
-            [] => throw new RefusedException(ErrorCode.NotFound, $"VM '{text}' does not exist", next: "kctl get vms"),
+            [] => throw new RefusedException(ErrorCode.NotFound, $"VM '{text}' does not exist", next: Remedy.ListVms),
             _ => throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{name}' exists on {meant.Length} nodes, because it was created on both sides of a network split",
                 [.. meant.Select(now.NameOf), "every command accepts the name with the node"],
-                $"kctl describe vm {name}@{now.NameOf(meant[0])}"),
+                Remedy.ShowVm($"{name}@{now.NameOf(meant[0])}")),
         };
     }
 

@@ -114,7 +114,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         VmFiles files = directories.Of(ObjectName.Check(name, "VM"));
         if (Host.Files.Exists(files.Disk) || DiskLabel.Read(files.Label) is not { IsRestored: false } label || label.Vm != id)
         {
-            throw new RefusedException(ErrorCode.NotFound, $"this node has received no disk for VM '{name}' with this id", next: $"kctl get vm {name}");
+            throw new RefusedException(ErrorCode.NotFound, $"this node has received no disk for VM '{name}' with this id", next: Remedy.ShowState(name));
         }
 
         Unpack(state, files.Tpm);
@@ -157,7 +157,7 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         ErrorCode.FailedPrecondition,
         $"the restore for VM '{vm}' has ended early, because the VM was moved or deleted, or its node cannot store the disks",
         ["the disks of the VM are unchanged"],
-        $"kctl describe vm {vm}");
+        Remedy.ShowVm(vm));
 
     private Transfer Find(string name, string id) => _transfers.GetValueOrDefault((locals.Find(name).Id, id)) ?? throw Ended(name);
 

@@ -35,7 +35,7 @@ internal sealed class VmSnapshots(
     /// <exception cref="RefusedException">NotFound.</exception>
     public SnapshotFiles Find(VmRecord vm, string name) =>
         SnapshotFiles.Of(directories.Of(vm.Name)).FirstOrDefault(s => s.Name == name)
-        ?? throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no snapshot '{name}'", next: $"kctl get snapshots {vm.Name}");
+        ?? throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no snapshot '{name}'", next: Remedy.ListSnapshots(vm.Name));
 
     /// <summary>Makes a snapshot. The guest goes on. If this fails or is cancelled, nothing is left.</summary>
     public async Task<SnapshotInfo> CreateAsync(string name, SnapshotRequest request, Action<TransferProgress> report, CancellationToken token)
@@ -46,7 +46,7 @@ internal sealed class VmSnapshots(
         SnapshotFiles snapshot = string.IsNullOrWhiteSpace(request.Name) ? SnapshotFiles.New(files, "", now) : new SnapshotFiles(files, ObjectName.CheckNew(request.Name, "snapshot"));
         if (Host.Files.Exists(snapshot.Disk))
         {
-            throw new RefusedException(ErrorCode.AlreadyExists, $"VM '{name}' has a snapshot '{snapshot.Name}' already", ["another name is possible (--name)"], $"kctl get snapshots {name}");
+            throw new RefusedException(ErrorCode.AlreadyExists, $"VM '{name}' has a snapshot '{snapshot.Name}' already", ["another name is possible (--name)"], Remedy.ListSnapshots(name));
         }
 
         return await AloneAsync(vm, async (local, ended) =>
@@ -92,7 +92,7 @@ internal sealed class VmSnapshots(
         if (!force && locals.Of(vm).Status.Current.State is not (VmState.Stopped or VmState.Failed))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force stops it first and starts it again afterwards"], $"kctl rollback vm {name}/{snapshot} --force");
+                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force stops it first and starts it again afterwards"], Remedy.Run($"kctl rollback vm {name}/{snapshot} --force"));
         }
 
         if (!Host.Files.Exists(files.Disk))
@@ -102,7 +102,7 @@ internal sealed class VmSnapshots(
                 ErrorCode.FailedPrecondition,
                 $"the disk of VM '{name}' is missing: {files.Disk}",
                 ["another VM can have the disks of the snapshot"],
-                $"kctl create vm {name}-2 --from {name}/{snapshot}");
+                Remedy.Declare($"kctl create vm {name}-2 --from {name}/{snapshot}"));
         }
 
         (string before, ImmutableArray<string> warnings) = await AloneAsync(vm, async (local, ended) =>
@@ -134,7 +134,7 @@ internal sealed class VmSnapshots(
             locals.BeginPhase(vm, v => v.Disks == present.Disks && v.FreePorts.SequenceEqual(present.FreePorts)
                 ? v with { Phase = VmPhase.RollingBack, RollbackSnapshot = kept.Name }
                 : throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile", ["the command can be repeated"], $"kctl describe vm {name}"));
+                    ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile", ["the command can be repeated"], Remedy.ShowVm(name)));
             return (kept.Name, boot.AddRange(disks.Warnings));
         }, cancelled);
         VmReceipt receipt = await vms.RolledBackAsync(vm, token);
@@ -159,7 +159,7 @@ internal sealed class VmSnapshots(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"the snapshots of VM '{vm.Name}' were not changed: {e.Message}", next: $"kctl describe vm {vm.Name}");
+            throw new RefusedException(ErrorCode.Unavailable, $"the snapshots of VM '{vm.Name}' were not changed: {e.Message}", next: Remedy.ShowVm(vm.Name));
         }
         finally
         {
@@ -176,7 +176,7 @@ internal sealed class VmSnapshots(
             null or VmPhase.Standby => $"is no longer on node {self.Name}",
             _ => "was changed by another command",
         };
-        return new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' {cause}", next: $"kctl get vm {vm.Name}");
+        return new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' {cause}", next: Remedy.ShowState(vm.Name));
     }
 
     /// <summary>Changes the names of files, unless the VM is moved, rolled back or deleted. Such a step needs to know all snapshots.</summary>

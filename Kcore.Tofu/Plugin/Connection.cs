@@ -38,7 +38,7 @@ internal static class Connection
         return HttpsEndpoint.IsAddress(host)
             ? new HttpsEndpoint(host, token ?? variable("KCORE_TOKEN"), Given(config["pin"].AsText) ?? variable("KCORE_PIN"))
             : throw ProblemException.Invalid(
-                $"the provider needs a host like https://node-a:8443, not '{host}'", "kctl set cluster --https 8443", "it does not use ssh");
+                $"the provider needs a host like https://node-a:8443, not '{host}'", Remedy.ServeHttps, "it does not use ssh");
     }
 
     private static Field Setting(string name, string description) => new Field(name, new Shape.Text(), description).Kept();

@@ -43,9 +43,6 @@ internal static class Diagnostics
     public static AttributePath PathOf(string attribute) => new() { Steps = { new AttributePath.Types.Step { AttributeName = attribute } } };
 
     /// <summary>Leaves out the advice to create the object with kctl, and the corrected line of a manifest. Neither would change the configuration.</summary>
-    private static string DetailOf(Problem problem) => string.Join('\n', problem.Next?.Split(' ') switch
-    {
-        null or ["kctl", "create", ..] or [[.., ':'], ..] => problem.Details.OrEmpty(),
-        _ => problem.Details.OrEmpty().Add($"Next: {problem.Next}"),
-    });
+    private static string DetailOf(Problem problem) =>
+        string.Join('\n', problem.Remedy is { Declares: not true } next ? problem.Details.Add($"Next: {next}") : problem.Details);
 }

@@ -19,7 +19,7 @@ internal sealed class Cluster(ApiEndpoint endpoint, TimeProvider time, Cancellat
 
     /// <summary>
     /// Sends a request that the daemon forwards to another node. A node that creates many VMs at once can be too busy to accept it. The request is
-    /// then repeated for at most a minute, because the daemon states that it was not delivered.
+    /// then repeated for at most a minute, because the daemon states that a retry is safe.
     /// </summary>
     public T Forwarded<T>(Func<KcoreClient, Reply<T>> send)
     {
@@ -30,7 +30,7 @@ internal sealed class Cluster(ApiEndpoint endpoint, TimeProvider time, Cancellat
             {
                 return send(Client).Value;
             }
-            catch (ProblemException failure) when (IsUndelivered(failure.Problem) && time.GetElapsedTime(begun) < Limit)
+            catch (ProblemException failure) when (failure.Problem.Retry == Retries.Safe && time.GetElapsedTime(begun) < Limit)
             {
                 Pause();
             }
@@ -50,8 +50,4 @@ internal sealed class Cluster(ApiEndpoint endpoint, TimeProvider time, Cancellat
 
         return result;
     }
-
-    /// <summary>The API has no code for this. The daemon ends the message with these words.</summary>
-    private static bool IsUndelivered(Problem problem) =>
-        problem.Code == ErrorCode.Unavailable && problem.Message.EndsWith("; nothing was changed", StringComparison.Ordinal);
 }

@@ -62,7 +62,7 @@ internal sealed class VmBackup(TransferContext context, BackupJob job, string vm
                 ErrorCode.Unavailable,
                 $"VM '{vm}' was not backed up: {e.Message}",
                 [Earlier(chain), .. advice],
-                IsFull(e) ? $"df -h {directory}" : $"kctl backup vm {vm} --to {directory}"));
+                IsFull(e) ? Remedy.Run($"df -h {directory}") : Remedy.Run($"kctl backup vm {vm} --to {directory}")));
         }
         finally
         {

@@ -40,14 +40,14 @@ internal sealed class DiskUpload(TransferContext context, CreateVmRequest reques
         }
         catch (OperationCanceledException)
         {
-            throw ProblemException.Interrupted($"VM '{wanted.Name}' is created all the same", next: $"kctl get vm {wanted.Name}");
+            throw ProblemException.Interrupted($"VM '{wanted.Name}' is created all the same", next: Remedy.ShowState(wanted.Name));
         }
     }
 
     /// <summary>Runs the steps that send the disks and create the VM.</summary>
     /// <param name="next">The command that helps if a disk cannot be copied.</param>
     /// <exception cref="ProblemException">The VM was not created. Nothing of it is left.</exception>
-    public Reply<VmReceipt> OrUndo(string next, Func<Reply<VmReceipt>> create)
+    public Reply<VmReceipt> OrUndo(Remedy next, Func<Reply<VmReceipt>> create)
     {
         try
         {

@@ -33,7 +33,7 @@ public static class RemoteDisk
                 });
                 return;
             }
-            catch (ProblemException failure) when (!hasBegun && failure.Problem.Details.Contains(Problem.Temporary))
+            catch (ProblemException failure) when (!hasBegun && failure.Problem.Reason == Reasons.Busy)
             {
                 if (context.Client.GetVm(vm).Value.Summary.State is "Running" or "Paused" or "Stopped" or "Failed")
                 {

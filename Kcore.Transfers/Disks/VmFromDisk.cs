@@ -17,7 +17,7 @@ internal sealed record VmFromDisk(Action<Action<string, IDiskContent>> Open, byt
     public long? Limit { get; init; }
 
     /// <summary>The command that helps if a disk cannot be copied.</summary>
-    public string Next { get; init; } = "kctl get vms";
+    public Remedy Next { get; init; } = Remedy.ListVms;
 
     /// <summary>Removes a VM that has the name and the addresses now. It is called when the disks have arrived.</summary>
     public Action? MakeWay { get; init; }

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Kcore.Client;
+using Kcore.Contracts;
 
 namespace Kcore.Transfers.Formats;
 
@@ -21,7 +22,7 @@ public static class SshPublicKey
         {
             string message = $"{source} is a private key; it was not sent anywhere";
             throw file is null || file.EndsWith(".pub", StringComparison.Ordinal)
-                ? ProblemException.Invalid(message, "ls ~/.ssh", Advice)
+                ? ProblemException.Invalid(message, Remedy.Run("ls ~/.ssh"), Advice)
                 : ProblemException.Instead(message, file, $"{file}.pub", Advice);
         }
 
@@ -29,7 +30,7 @@ public static class SshPublicKey
         {
             throw ProblemException.Invalid(
                 $"{source} has the format of another SSH program",
-                file is null ? null : $"ssh-keygen -i -f {ShellWord.Of(file)}",
+                file is null ? null : Remedy.Run($"ssh-keygen -i -f {ShellWord.Of(file)}"),
                 "ssh-keygen -i converts it");
         }
 
@@ -42,7 +43,7 @@ public static class SshPublicKey
             ? keys
             : throw ProblemException.Invalid(
                 $"{source} is not an SSH public key",
-                "ls ~/.ssh",
+                Remedy.Run("ls ~/.ssh"),
                 "a public key is one line that begins with its type, such as ssh-ed25519",
                 "ssh-keygen -t ed25519 makes a pair");
     }

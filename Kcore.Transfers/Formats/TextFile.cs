@@ -10,7 +10,7 @@ public static class TextFile
     /// <param name="path">A single <c>-</c> stands for standard input.</param>
     /// <param name="next">A command that helps if the file cannot be used.</param>
     /// <exception cref="ProblemException">The file cannot be read, is too large, or is not text.</exception>
-    public static string Read(string name, string path, Func<Stream> standardInput, int maxBytes, string? next = null)
+    public static string Read(string name, string path, Func<Stream> standardInput, int maxBytes, Remedy? next = null)
     {
         try
         {

@@ -70,7 +70,7 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
         {
             return context.Client.CreateVm(request, dryRun with { PlannedAddresses = true });
         }
-        catch (ProblemException failure) when (IsUnknown(failure, "plannedAddresses"))
+        catch (ProblemException failure) when (ReleasedTexts.RefusesField(failure.Problem, "plannedAddresses"))
         {
             return context.Client.CreateVm(request, dryRun);
         }
@@ -83,15 +83,11 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
         {
             VmFromDisk.Check(context, VmFromDisk.StandIn(request) with { Hardware = request.Hardware! with { TpmStateVersion = version } });
         }
-        catch (ProblemException failure) when (IsUnknown(failure, "tpmStateVersion"))
+        catch (ProblemException failure) when (ReleasedTexts.RefusesField(failure.Problem, "tpmStateVersion"))
         {
             context.Report.Warn("the node has an older version of Kcore, which cannot tell whether its swtpm reads the state of this TPM");
         }
     }
-
-    /// <summary>Whether an older node has refused a parameter or a field that it does not know.</summary>
-    private static bool IsUnknown(ProblemException failure, string name) =>
-        failure.Problem.Code == ErrorCode.InvalidArgument && failure.Message.Contains(name, StringComparison.Ordinal);
 
     private static int? Inspect(IImportSource source)
     {
@@ -122,7 +118,7 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
         {
             throw ProblemException.Invalid(
                 $"{unmapped.Key} was on '{unmapped.Nic.Network}', and the cluster has no network of this name",
-                "kctl get networks",
+                Remedy.ListNetworks,
                 $"--network {ShellWord.Of($"{unmapped.Nic.Network}=NETWORK")} chooses one");
         }
     }
@@ -148,7 +144,7 @@ public sealed record ImportJob(string Path, ImportChoices Choices)
     private Reply<VmReceipt> Create(TransferContext context, IImportSource source, CreateVmRequest request)
     {
         var upload = new DiskUpload(context, request);
-        return upload.OrUndo(next: "kctl get vms", () =>
+        return upload.OrUndo(next: Remedy.ListVms, () =>
         {
             FirmwareState firmware = source.CopyTo(upload, context.PaceOf(Limit), version => CheckTpm(context, request, version));
             upload.Complete(FirmwareState.Packed(firmware.Variables), FirmwareState.Packed(firmware.Tpm), new UploadOrigin());

@@ -1,4 +1,5 @@
 using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Imports;
@@ -25,7 +26,7 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
         string name = path == "-" ? "standard input" : path;
         if (path == "-" ? input is null : Directory.Exists(path))
         {
-            throw ProblemException.Invalid($"{name} is {(path == "-" ? "a terminal" : "a directory")}, and not a file", "kctl help import vm");
+            throw ProblemException.Invalid($"{name} is {(path == "-" ? "a terminal" : "a directory")}, and not a file", Remedy.Run("kctl help import vm"));
         }
 
         try
@@ -76,7 +77,7 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
         {
             throw ProblemException.Invalid(
                 $"{name} is neither a backup of Proxmox, an OVA, nor the description of a VM",
-                "kctl help import vm",
+                Remedy.Run("kctl help import vm"),
                 e.Message,
                 "kctl create vm --image takes a single disk");
         }

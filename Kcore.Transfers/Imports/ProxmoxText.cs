@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Kcore.Client;
+using Kcore.Contracts;
 
 namespace Kcore.Transfers.Imports;
 
@@ -34,7 +35,7 @@ internal static partial class ProxmoxText
             {
                 Match match = Line().Match(line);
                 values[match.Groups["key"].Value.ToLowerInvariant()] = match.Success ? match.Groups["value"].Value : throw ProblemException.Invalid(
-                    $"line {number} is not 'key: value', so the text is no configuration of Proxmox", "kctl help import vm");
+                    $"line {number} is not 'key: value', so the text is no configuration of Proxmox", Remedy.Run("kctl help import vm"));
             }
 
             if (values.Count > KeysMax)

@@ -1,4 +1,5 @@
 using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Transfers.Imports;
@@ -47,7 +48,7 @@ internal sealed class SourceFiles(string description, Appliance? appliance, Impo
             [var path] => new FilePart(path, path),
             var both => throw ProblemException.Invalid(
                 $"{file.Key} could be {string.Join(" or ", both)}",
-                "kctl help import vm",
+                Remedy.Run("kctl help import vm"),
                 [.. both.Select(candidate => $"--file {ShellWord.Of($"{file.Key}={candidate}")} chooses this file")]),
         };
     }
@@ -55,5 +56,5 @@ internal sealed class SourceFiles(string description, Appliance? appliance, Impo
     private string Beside(string location) => Path.Join(Path.GetDirectoryName(description), Path.GetFileName(location));
 
     private static ProblemException Missing(ForeignFile file, string cause) => ProblemException.Invalid(
-        $"{file.Key} {cause}", "kctl help import vm", $"--file {file.Key}=PATH names a copy of it", $"--file {file.Key}=none imports the VM without it");
+        $"{file.Key} {cause}", Remedy.Run("kctl help import vm"), $"--file {file.Key}=PATH names a copy of it", $"--file {file.Key}=none imports the VM without it");
 }

@@ -72,7 +72,7 @@ internal sealed class UnpackedFiles(TransferContext context) : IDisposable
                 ErrorCode.ResourceExhausted,
                 $"{parent} has too little free space to unpack {name}",
                 ["the variable TMPDIR names another directory"],
-                $"df -h {parent}"));
+                Remedy.Run($"df -h {parent}")));
         }
     }
 }

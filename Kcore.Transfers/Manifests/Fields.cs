@@ -73,14 +73,14 @@ internal sealed class Fields
         }
 
         ByteSize.Reading size = ByteSize.Read(text, bareUnit: 1);
-        return size.Bytes ?? throw WrongAt(name, size.Problem, $"{name}: \"{size.Better}\"");
+        return size.Bytes ?? throw WrongAt(name, size.Problem, Remedy.Declare($"{name}: \"{size.Better}\""));
     }
 
     public bool? Flag(string name) => Take(name) switch
     {
         null => null,
         YamlScalarNode { Value: { } text } when BooleanText.Parse(text) is { } value => value,
-        { } other => throw Failure(other, $"{At(name)} must be true or false{(other is YamlScalarNode { Value: { } text } ? $", not '{text}'" : "")}", $"{name}: true"),
+        { } other => throw Failure(other, $"{At(name)} must be true or false{(other is YamlScalarNode { Value: { } text } ? $", not '{text}'" : "")}", Remedy.Declare($"{name}: true")),
     };
 
     public ImmutableArray<string>? Texts(string name) => List(name, ListOfWords, node =>
@@ -121,14 +121,14 @@ internal sealed class Fields
             throw Failure(
                 value,
                 $"there is no field {At(name)}",
-                near is null ? null : text is null ? $"{near}:" : $"{near}: {text}",
+                near is null ? null : text is null ? Remedy.Declare($"{near}:") : Remedy.Declare($"{near}: {text}"),
                 near is null ? [$"known here: {string.Join(", ", _known.Keys)}"] : []);
         }
     }
 
     /// <summary>Rejects a field that exists in other systems, and explains why. Error messages do not list it among the known fields.</summary>
     /// <param name="problem">The reason, worded as the end of a sentence that begins with the name of the field.</param>
-    public void Refuse(string name, string problem, string next, params ImmutableArray<string> details)
+    public void Refuse(string name, string problem, Remedy next, params ImmutableArray<string> details)
     {
         if (_given.ContainsKey(name))
         {
@@ -143,21 +143,21 @@ internal sealed class Fields
     {
         if (_given.GetValueOrDefault(name) is { } value && Word(value) is { } word && form(word) is { } better)
         {
-            throw Failure(value, $"there is no field {At(name)}", $"{field}: {better}");
+            throw Failure(value, $"there is no field {At(name)}", Remedy.Declare($"{field}: {better}"));
         }
     }
 
-    public ProblemException Wrong(string message, string? next = null) => Failure(_node, message, next);
+    public ProblemException Wrong(string message, Remedy? next = null) => Failure(_node, message, next);
 
     /// <param name="problem">The problem, worded as the end of a sentence that begins with the name of the field.</param>
     /// <param name="next">The corrected line of the manifest, or a command that helps.</param>
-    public ProblemException WrongAt(string name, string problem, string? next = null, params ImmutableArray<string> details) =>
+    public ProblemException WrongAt(string name, string problem, Remedy? next = null, params ImmutableArray<string> details) =>
         Failure(Find(name), $"{At(name)} {problem}", next, details);
 
     /// <summary>Returns file, line and name of a field, for error messages that are created elsewhere.</summary>
     public string Place(string name) => $"{_source}:{Find(name).Start.Line}: {At(name)}";
 
-    private ProblemException Failure(YamlNode at, string message, string? next = null, params ImmutableArray<string> details) =>
+    private ProblemException Failure(YamlNode at, string message, Remedy? next = null, params ImmutableArray<string> details) =>
         ProblemException.Invalid($"{_source}:{at.Start.Line}: {message}", next, details);
 
     private T Whole<T>(string path, YamlNode node, Func<Fields, T> read)

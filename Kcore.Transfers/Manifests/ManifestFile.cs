@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Client;
+using Kcore.Contracts;
 using Kcore.Transfers.Formats;
 using YamlDotNet.RepresentationModel;
 
@@ -55,12 +56,12 @@ public static class ManifestFile
 
     private static Manifest Read(Fields manifest, string place)
     {
-        string kind = manifest.Text("kind")?.Trim() ?? throw manifest.Wrong("kind is required", "kind: Network");
+        string kind = manifest.Text("kind")?.Trim() ?? throw manifest.Wrong("kind is required", Remedy.Declare("kind: Network"));
         if (!_kinds.Contains(kind) && !kind.Equals(Schedule, StringComparison.OrdinalIgnoreCase))
         {
             // VirtualMachine is the kind of other systems.
             string? near = WordDistance.Nearest([.. _kinds, "VirtualMachine"], kind) is { } word ? (word == "VirtualMachine" ? "VM" : word) : null;
-            throw manifest.WrongAt("kind", $"is unknown: '{kind}'", near is null ? null : $"kind: {near}", $"the kinds are {string.Join(", ", _kinds)}");
+            throw manifest.WrongAt("kind", $"is unknown: '{kind}'", near is null ? null : Remedy.Declare($"kind: {near}"), $"the kinds are {string.Join(", ", _kinds)}");
         }
 
         Fields metadata = manifest.Under("metadata"), spec = manifest.Under("spec");

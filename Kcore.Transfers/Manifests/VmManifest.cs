@@ -49,9 +49,9 @@ internal static class VmManifest
             TargetNode = spec.Text("targetNode"),
             AnyNode = spec.Flag("anyNode"),
         };
-        spec.Refuse("dc", "has no meaning: Kcore has nodes, but no data centres", "kctl get nodes", "targetNode chooses the node");
-        spec.Refuse("password", "would be readable for everybody who has the file", "passwordHash:", "openssl passwd -6 prints the hash of a password");
-        spec.Refuse("labels", "belongs into metadata", "metadata:", "for example: metadata: {name: web-01, labels: {env: prod}}");
+        spec.Refuse("dc", "has no meaning: Kcore has nodes, but no data centres", Remedy.ListNodes, "targetNode chooses the node");
+        spec.Refuse("password", "would be readable for everybody who has the file", Remedy.Declare("passwordHash:"), "openssl passwd -6 prints the hash of a password");
+        spec.Refuse("labels", "belongs into metadata", Remedy.Declare("metadata:"), "for example: metadata: {name: web-01, labels: {env: prod}}");
         spec.Instead("memory", "memoryBytes", size => WithUnit(size, 'M'));
         spec.Instead("disk", "storageSizeBytes", size => ByteSize.Read(size, ByteSize.GiB).Bytes is null ? null : WithUnit(size, 'G'));
         spec.Instead("disk", "disks", image => $"[{{image: {image}}}]");
@@ -69,14 +69,14 @@ internal static class VmManifest
     /// <summary>Reads the labels, which are the only field of a VM in <c>metadata</c> besides its name.</summary>
     public static ImmutableSortedDictionary<string, string>? Labels(Fields metadata)
     {
-        metadata.Refuse("description", "belongs into spec", "spec:", "for example: spec: {description: Web shop}");
+        metadata.Refuse("description", "belongs into spec", Remedy.Declare("spec:"), "for example: spec: {description: Web shop}");
         return metadata.Labels("labels");
     }
 
     /// <summary>A number without a unit means bytes in a manifest. People who write it for another field mean the unit of the flag.</summary>
     private static string WithUnit(string size, char unit) => size.All(char.IsAsciiDigit) ? $"{size}{unit}" : size;
 
-    private static VmDeviceRequest Device(Fields device) => new(device.Text("id") ?? throw device.Wrong("a device needs an id", "kctl get devices"));
+    private static VmDeviceRequest Device(Fields device) => new(device.Text("id") ?? throw device.Wrong("a device needs an id", Remedy.Run("kctl get devices")));
 
     private static VmNicRequest Nic(Fields nic) => new()
     {
@@ -104,7 +104,7 @@ internal static class VmManifest
 
         if (disks is not [var disk, .. var further])
         {
-            throw spec.WrongAt(sha256 is null ? "imageFormat" : "imageSha256", "needs one disk that it is about", "disks: [{image: debian-12}]");
+            throw spec.WrongAt(sha256 is null ? "imageFormat" : "imageSha256", "needs one disk that it is about", Remedy.Declare("disks: [{image: debian-12}]"));
         }
 
         return (sha256 is null || disk.Sha256 is null) && (format is null || disk.Format is null)
@@ -121,8 +121,8 @@ internal static class VmManifest
             Name = disk.Text("name"),
             SizeBytes = size,
             StorageName = disk.Text("storageName"),
-            Image = image is null ? (size is not null ? null : throw disk.Wrong("a disk needs an image", "image: debian-12"))
-                : IsPlaceholder(image) ? throw disk.WrongAt("image", $"is a placeholder: '{image}'", "image: debian-12", "the https address of a disk image needs its sha256, too")
+            Image = image is null ? (size is not null ? null : throw disk.Wrong("a disk needs an image", Remedy.Declare("image: debian-12")))
+                : IsPlaceholder(image) ? throw disk.WrongAt("image", $"is a placeholder: '{image}'", Remedy.Declare("image: debian-12"), "the https address of a disk image needs its sha256, too")
                 : image,
             Sha256 = Sha256(disk, "sha256"),
             Format = disk.Text("format"),

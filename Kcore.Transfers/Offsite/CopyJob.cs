@@ -46,13 +46,13 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
             string? latest = BackupFolder.All(Directory, name).Values.LastOrDefault();
             if (latest is null || BackupRecord.Of(latest) is var record && !vm.IsSameAs(new VmIdentity(vm.Name, record.Instance)))
             {
-                throw ProblemException.Invalid($"{Directory} has no backup of VM '{vm.Name}'", $"kctl backup list --from {Directory}");
+                throw ProblemException.Invalid($"{Directory} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {Directory}"));
             }
 
             // A restore takes the latest copy, so a damaged one would hide an intact one.
             if (new BackupDamage(heedsNotes: true).OfBackup(latest) is { } damage)
             {
-                throw ProblemException.Invalid($"the latest backup of VM '{vm.Name}' is damaged: {damage}", $"kctl backup vm {vm.Name} --to {Directory}");
+                throw ProblemException.Invalid($"the latest backup of VM '{vm.Name}' is damaged: {damage}", Remedy.Run($"kctl backup vm {vm.Name} --to {Directory}"));
             }
 
             long bytes = new DirectoryInfo(folder).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
@@ -69,7 +69,7 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             string message = $"the backups of VM '{vm.Name}' cannot be read: {e.Message}";
-            return new CopiedVm(vm.Name, null, 0, new Problem(ErrorCode.Unavailable, message, [], $"ls -l {Directory}"));
+            return new CopiedVm(vm.Name, null, 0, new Problem(ErrorCode.Unavailable, message, [], Remedy.Run($"ls -l {Directory}")));
         }
     }
 }

@@ -68,7 +68,7 @@ internal sealed class RepositoryMirror : IDisposable
                 ErrorCode.ResourceExhausted,
                 $"the backups of VM '{folder}' have {ByteSize.Text(bytes)}, and {parent} has only {ByteSize.Text(free)} free for their download",
                 ["the variable TMPDIR names another directory"],
-                $"df -h {parent}"));
+                Remedy.Run($"df -h {parent}")));
         }
 
         Download(folder, only: null, bytes);

@@ -50,7 +50,7 @@ internal sealed class BackupPlace : IDisposable
                 ErrorCode.NotFound,
                 File.Exists(Path) ? $"{Path} is no backup, because it has no description (.yaml)" : $"{Path} does not exist",
                 [],
-                $"ls {folder}"));
+                Remedy.Run($"ls {folder}")));
         _file = System.IO.Path.Combine(_folder, disk);
     }
 
@@ -76,7 +76,7 @@ internal sealed class BackupPlace : IDisposable
     /// <exception cref="ProblemException">There are none.</exception>
     public string[] Folders() => _folder is not null ? [OnlyName()]
         : Readable(() => BackupDirectory.Folders(Path)) is { Length: > 0 } found ? found
-        : throw ProblemException.Invalid($"{Name} has no backups", IsRemote ? null : $"ls {Path}");
+        : throw ProblemException.Invalid($"{Name} has no backups", IsRemote ? null : Remedy.Run($"ls {Path}"));
 
     /// <summary>Finds the folder of a VM by its identity, or else by its name.</summary>
     /// <param name="vm">Its name may differ in letter case, unless that is ambiguous.</param>
@@ -92,13 +92,13 @@ internal sealed class BackupPlace : IDisposable
             return ((string?[])[only, own.Name]).Contains(vm.Name, StringComparer.OrdinalIgnoreCase)
                 || (vm.Instance is not null && vm.Instance == own.Instance)
                 ? only
-                : throw ProblemException.Invalid($"{Name} is a backup of VM '{only}'", $"kctl restore vm {only} --from {From} --as {clone ?? vm.Name}");
+                : throw ProblemException.Invalid($"{Name} is a backup of VM '{only}'", Remedy.Run($"kctl restore vm {only} --from {From} --as {clone ?? vm.Name}"));
         }
 
         string[] similar = [.. Folders().Where(name => name.Equals(vm.Name, StringComparison.OrdinalIgnoreCase))];
         return Readable(() => BackupDirectory.FolderOf(Path, vm))
             ?? (similar is [var one] ? one : Array.Find(similar, name => name == vm.Name))
-            ?? throw ProblemException.Invalid($"{Name} has no backup of VM '{vm.Name}'", $"kctl backup list --from {From}");
+            ?? throw ProblemException.Invalid($"{Name} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {From}"));
     }
 
     /// <summary>Returns the boot disks of the backups in a folder, the latest one at the end.</summary>
@@ -114,7 +114,7 @@ internal sealed class BackupPlace : IDisposable
             ErrorCode.NotFound,
             $"{Name} has no backup {name} of VM '{folder}'",
             [],
-            _schedule is null ? $"kctl backup list {folder} --from {From}" : $"kctl backup list {folder} --schedule {_schedule}"));
+            _schedule is null ? Remedy.Run($"kctl backup list {folder} --from {From}") : Remedy.Run($"kctl backup list {folder} --schedule {_schedule}")));
 
     public string DirectoryOf(string folder) => _folder ?? System.IO.Path.Combine(Path, folder);
 
@@ -146,7 +146,7 @@ internal sealed class BackupPlace : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw ProblemException.Invalid($"the backups cannot be read: {e.Message}", $"ls -ld {Path}");
+            throw ProblemException.Invalid($"the backups cannot be read: {e.Message}", Remedy.Run($"ls -ld {Path}"));
         }
     }
 

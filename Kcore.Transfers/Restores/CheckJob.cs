@@ -22,19 +22,19 @@ public sealed record CheckJob(BackupOrigin Origin, ImmutableArray<VmIdentity> Vm
         return new CheckOutcome(all, problem);
     }
 
-    private static string RemedyOf(BackupPlace place, ImmutableArray<SingleBackup> all)
+    private static Remedy RemedyOf(BackupPlace place, ImmutableArray<SingleBackup> all)
     {
         if (all.FirstOrDefault(b => b.Damage is not null) is { } damaged)
         {
             return place.IsRemote
-                ? "kctl get schedules"
-                : $"kctl backup vm {damaged.Vm} --to {Path.GetDirectoryName(Path.GetDirectoryName(damaged.File))}";
+                ? Remedy.ListSchedules
+                : Remedy.Run($"kctl backup vm {damaged.Vm} --to {Path.GetDirectoryName(Path.GetDirectoryName(damaged.File))}");
         }
 
         SingleBackup? dead = all.GroupBy(b => b.Vm, StringComparer.Ordinal).Select(vm => vm.Last()).FirstOrDefault(b => b.SignOfLife is null);
         return dead is null
-            ? $"kctl backup list --from {place.From}"
-            : $"kctl restore vm {dead.Vm} --from {place.FromOf(dead.File)} --as {dead.Vm}-test --stopped";
+            ? Remedy.Run($"kctl backup list --from {place.From}")
+            : Remedy.Run($"kctl restore vm {dead.Vm} --from {place.FromOf(dead.File)} --as {dead.Vm}-test --stopped");
     }
 
     /// <summary>Keeps new backups away too, because they heed the notes that the check writes.</summary>

@@ -12,7 +12,7 @@ namespace Kcore.Transfers.Restores;
 /// of the replica.
 /// </summary>
 /// <param name="again">Returns the command that repeats the restore with other options.</param>
-internal sealed class DiskReplacement(TransferContext context, RestoreJob job, Func<RestoreJob, string> again)
+internal sealed class DiskReplacement(TransferContext context, RestoreJob job, Func<RestoreJob, Remedy> again)
 {
     /// <summary>A guest has 90 s to shut down.</summary>
     private static readonly TimeSpan StopTime = TimeSpan.FromMinutes(3);
@@ -25,7 +25,7 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
         if (job.TargetNode is not null || !job.Networks.IsEmpty)
         {
             throw ProblemException.Invalid(
-                $"VM '{vm.Name}' exists, and --replace changes only its disks", $"kctl describe vm {vm.Name}", "leave out --target-node and --network");
+                $"VM '{vm.Name}' exists, and --replace changes only its disks", Remedy.ShowVm(vm.Name), "leave out --target-node and --network");
         }
 
         // With --as, the user has named both machines.
@@ -49,7 +49,7 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' has disk '{disk}' from a backup",
                 ["the guest could boot from it by mistake, because its file systems have the UUIDs of the original"],
-                $"kctl detach disk {vm.Name} {disk}"));
+                Remedy.DetachDisk(vm.Name, disk)));
         }
 
         if (!job.Forces && !isOff)
@@ -110,7 +110,7 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
         catch (Exception e) when (e is ProblemException or OperationCanceledException)
         {
             ProblemException failure = e as ProblemException
-                ?? ProblemException.Interrupted($"VM '{vm}' may be restored all the same", next: $"kctl get snapshots {vm}");
+                ?? ProblemException.Interrupted($"VM '{vm}' may be restored all the same", next: Remedy.ListSnapshots(vm));
             throw failure.With(failure.Problem with { Details = [.. failure.Problem.Details.OrEmpty(), $"the backup is the snapshot {vm}/{snapshot}"] });
         }
     }

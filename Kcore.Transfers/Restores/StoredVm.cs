@@ -23,7 +23,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     public VmIdentity Identity => new(Request.Name, Record.Instance);
 
     /// <summary>The command that names the backups which are intact.</summary>
-    public string CheckCommand { get; init; } = $"kctl backup check --from {Path.GetDirectoryName(Backup)}";
+    public Remedy CheckCommand { get; init; } = Remedy.Run($"kctl backup check --from {Path.GetDirectoryName(Backup)}");
 
     /// <summary>The networks of the VM's NICs.</summary>
     public IEnumerable<CreateNetworkRequest> OwnNetworks =>
@@ -34,10 +34,10 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     /// <param name="folder">Must be held (<see cref="BackupPlace.Hold"/>).</param>
     /// <param name="instead">Returns the command that uses another backup, for the suggestion in an error. It gets <see cref="BackupPlace.SourceOf"/>.</param>
     /// <exception cref="ProblemException">A file of the backup is truncated, missing or cannot be read.</exception>
-    public static StoredVm Open(BackupPlace place, string folder, string backup, Func<string, string> instead)
+    public static StoredVm Open(BackupPlace place, string folder, string backup, Func<string, Remedy> instead)
     {
         RefuseDamaged(place, folder, backup, instead);
-        StoredVm stored = place.IsRemote ? Read(backup) with { CheckCommand = $"kctl backup check {folder} --from {place.From}" } : Read(backup);
+        StoredVm stored = place.IsRemote ? Read(backup) with { CheckCommand = Remedy.Run($"kctl backup check {folder} --from {place.From}") } : Read(backup);
         return stored.Disks.FirstOrDefault(d => !File.Exists(BackupFolder.DiskOf(backup, d))) is not { } missing ? stored : throw ProblemException.Invalid(
             $"the backup lacks disk '{missing}' of VM '{folder}': {BackupFolder.DiskOf(backup, missing)} does not exist", stored.CheckCommand);
     }
@@ -86,7 +86,7 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
         Next = CheckCommand,
     };
 
-    private static void RefuseDamaged(BackupPlace place, string folder, string backup, Func<string, string> instead)
+    private static void RefuseDamaged(BackupPlace place, string folder, string backup, Func<string, Remedy> instead)
     {
         string own = Path.GetDirectoryName(backup)!;
         try
@@ -99,13 +99,13 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
                     ErrorCode.FailedPrecondition,
                     $"the backup of VM '{folder}' is damaged: {found}",
                     [whole is null ? "the directory has no intact backup" : $"the latest intact backup is {Path.GetFileName(whole)}"],
-                    whole is not null ? instead(place.SourceOf(whole)) : place.IsRemote ? null : $"ls -lR {own}"));
+                    whole is not null ? instead(place.SourceOf(whole)) : place.IsRemote ? null : Remedy.Run($"ls -lR {own}")));
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             string message = $"the backup of VM '{folder}' cannot be read: {e.Message}";
-            throw new ProblemException(new Problem(ErrorCode.FailedPrecondition, message, [], $"ls -lR {own}"));
+            throw new ProblemException(new Problem(ErrorCode.FailedPrecondition, message, [], Remedy.Run($"ls -lR {own}")));
         }
     }
 

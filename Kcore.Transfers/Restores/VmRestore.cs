@@ -27,7 +27,7 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         string? instance = place.Readable(() => BackupRecord.Of(chosen)).Instance;
         string name = plan?.Vm.Name ?? (instance is not null && instance == named?.InstanceId ? named.Name : place.NameOf(chosen) ?? typed);
         var machine = new VmIdentity(name, instance);
-        string Again(RestoreJob other) => $"kctl restore vm {typed} {(job.Backup is null ? place.Source : place.SourceOf(chosen))}{other.Options()}";
+        Remedy Again(RestoreJob other) => Remedy.Run($"kctl restore vm {typed} {(job.Backup is null ? place.Source : place.SourceOf(chosen))}{other.Options()}");
         VmSummary? present = job.As is { } clone ? Named(vms, clone) : Occupant(vms, machine);
         var replacement = new DiskReplacement(context, job, Again);
         bool replaces = job.Replaces && present is not null && !IsLost(present) && (plan is not null || job.As is not null || present == named);
@@ -45,7 +45,7 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         }
 
         using IDisposable? held = place.Hold(folder);
-        var stored = StoredVm.Open(place, folder, place.Choose(folder, job.Backup), from => $"kctl restore vm {typed} {from}{job.Options()}");
+        var stored = StoredVm.Open(place, folder, place.Choose(folder, job.Backup), from => Remedy.Run($"kctl restore vm {typed} {from}{job.Options()}"));
         stored = (plan?.Newest is { } newest ? stored.In(newest) : stored) with { Request = stored.Request with { Name = machine.Name } };
         return replaces
             ? notes.AddTo(replacement.Run(stored, present!.Name), verb: "restored")
@@ -55,7 +55,7 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
     private static VmSummary? Named(ImmutableArray<VmSummary> vms, string name) =>
         vms.Where(vm => vm.Name.Equals(name, StringComparison.OrdinalIgnoreCase)).MaxBy(vm => vm.Name == name);
 
-    private Reply<VmReceipt> Unchanged(VmSummary present, VmIdentity machine, Func<RestoreJob, string> again)
+    private Reply<VmReceipt> Unchanged(VmSummary present, VmIdentity machine, Func<RestoreJob, Remedy> again)
     {
         if (IsLost(present))
         {
@@ -70,7 +70,7 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         return notes.AddTo(Reply.From(new VmReceipt("unchanged", present, [], []), Replies.Json.VmReceipt));
     }
 
-    private ProblemException Occupied(VmSummary present, VmIdentity machine, Func<RestoreJob, string> again)
+    private ProblemException Occupied(VmSummary present, VmIdentity machine, Func<RestoreJob, Remedy> again)
     {
         bool isRenamed = job.As is null && !present.Name.Equals(machine.Name, StringComparison.OrdinalIgnoreCase);
         string subject = isRenamed ? $"VM '{machine.Name}' is called '{present.Name}' now, and" : $"VM '{present.Name}'";

@@ -26,7 +26,7 @@ public static class BackupDirectory
         if (!Directory.Exists(directory))
         {
             throw ProblemException.Invalid(
-                $"{directory} does not exist. If it is on a share, check that the share is mounted", $"mkdir -p {ShellWord.Of(directory)}");
+                $"{directory} does not exist. If it is on a share, check that the share is mounted", Remedy.Run($"mkdir -p {ShellWord.Of(directory)}"));
         }
 
         if (!File.Exists(mark))
@@ -36,7 +36,7 @@ public static class BackupDirectory
                 case (var reason, true, var unmounted):
                     throw ProblemException.Invalid(
                         $"{directory} {reason}, and has no backups yet",
-                        unmounted is null ? $"findmnt --target {ShellWord.Of(directory)}" : $"mount {ShellWord.Of(unmounted)}",
+                        unmounted is null ? Remedy.Run($"findmnt --target {ShellWord.Of(directory)}") : Remedy.Run($"mount {ShellWord.Of(unmounted)}"),
                         "if a share belongs there, it is not mounted",
                         "--new makes the first backup there nevertheless");
                 case (var reason, false, _):
@@ -65,7 +65,7 @@ public static class BackupDirectory
 
     internal static ProblemException Unwritable(string directory, Exception cause) => ProblemException.Invalid(
         $"{directory} cannot be written: {cause.Message}",
-        $"ls -ld {ShellWord.Of(directory)}",
+        Remedy.Run($"ls -ld {ShellWord.Of(directory)}"),
         "an NFS server may treat root as the user nobody (root_squash)");
 
     /// <summary>Returns the names of all folders that have a complete backup.</summary>
@@ -141,7 +141,7 @@ public static class BackupDirectory
                 ErrorCode.FailedPrecondition,
                 $"{Path.Combine(directory, vm)} has the backups of another VM '{vm}', of cluster {other.Cluster}",
                 ["give each cluster a directory of its own", "if that cluster no longer exists, rename the directory of its VM"],
-                $"mkdir {directory}/cluster-{series.Cluster}"));
+                Remedy.Run($"mkdir {directory}/cluster-{series.Cluster}")));
         }
     }
 

@@ -87,7 +87,7 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
                 ErrorCode.AlreadyExists,
                 $"{Word(KindOf(present))} '{present.Name}' exists already, as {RightsOf(present)}",
                 ["to change it, delete it and create it again", "a user gets another link if the command has no options"],
-                KindOf(present) == AccountKind.User ? $"kctl delete user {present.Name}" : $"kctl delete token {present.Name}");
+                KindOf(present) == AccountKind.User ? Remedy.Run($"kctl delete user {present.Name}") : Remedy.Run($"kctl delete token {present.Name}"));
 
     private static IEnumerable<string> Listed(string text, IEnumerable<Account> tokens, string end = "") =>
         string.Join(", ", tokens.Select(t => t.Name)) is { Length: > 0 } names ? [$"{text}: {names}{end}"] : [];
@@ -143,7 +143,7 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version}, which does not know roles",
                 [$"upgrade kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 
@@ -154,11 +154,11 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
             && now.Gossip.Members.Find(self.Id) is { } member
                 ? $"{HttpsSetting.UrlOf(now, member.Endpoint.Address, port)}/login"
                 : throw new RefusedException(
-                    ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: "kctl set cluster --https 8443");
+                    ErrorCode.FailedPrecondition, "a user cannot log in, because HTTPS is off", next: Remedy.ServeHttps);
     }
 
     private Account Find(AccountKind kind, string name) => Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw new RefusedException(
-        ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist", next: kind == AccountKind.User ? "kctl get users" : "kctl get tokens");
+        ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist", next: kind == AccountKind.User ? Remedy.ListUsers : Remedy.ListTokens);
 
     private async Task<ChangeReceipt> RemoveUserAsync(string name, bool withTokens)
     {

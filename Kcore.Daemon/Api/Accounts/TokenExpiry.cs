@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Reconciliation;
@@ -39,7 +40,7 @@ internal sealed class TokenExpiry(ICatalog catalog, TimeProvider time) : IFindin
             new("tokens", isOver ? "expired" : "expires", $"token/{token.Name}"),
             Severity.Warning,
             string.Create(CultureInfo.InvariantCulture, $"token '{token.Name}' {(isOver ? "has expired" : "expires")} at {token.ExpiresAt?.UtcDateTime:u}"),
-            $"kctl set token {token.Name} --expires 90d")
+            Remedy.RenewToken(token.Name))
         {
             Nature = FindingNature.Event,
         };

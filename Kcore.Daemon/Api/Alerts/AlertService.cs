@@ -43,12 +43,12 @@ internal sealed class AlertService(
 
         if (present is not null && present.Spec != alert.Spec)
         {
-            throw new RefusedException(ErrorCode.AlreadyExists, $"alert '{name}' exists already, with other settings", next: $"kctl delete alert {name}");
+            throw new RefusedException(ErrorCode.AlreadyExists, $"alert '{name}' exists already, with other settings", next: Remedy.Run($"kctl delete alert {name}"));
         }
 
         if (present is null && store.Current.Alerts.Length >= AlertsMax)
         {
-            throw new RefusedException(ErrorCode.ResourceExhausted, $"a cluster can have at most {AlertsMax} alerts", next: "kctl get alerts");
+            throw new RefusedException(ErrorCode.ResourceExhausted, $"a cluster can have at most {AlertsMax} alerts", next: Remedy.ListAlerts);
         }
 
         if (alert.Spec.Format is { } format && OlderNodes.Below(AlertFormat.Level, catalog.Current.Current) is { } older)
@@ -57,7 +57,7 @@ internal sealed class AlertService(
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version}, which cannot send the format {format}",
                 [$"upgrade kcored on {older.Name}, or use --format json"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         string note = await SendTestAsync(alert, token);
@@ -94,7 +94,7 @@ internal sealed class AlertService(
                 $"node {self.Name} cannot send the test message to {ShownUrl.OfReceiver(alert.Spec.To)}: {failure.ForAdmin}",
                 failure.IsAboutContent ? [$"the format was {AlertFormat.Of(alert.Spec).Name}; --format selects another one", "nothing was changed"]
                     : ["nothing was changed"],
-                failure.Reason == Sendmail.Missing ? "apt-get install msmtp-mta" : null);
+                failure.Reason == Sendmail.Missing ? Remedy.Run("apt-get install msmtp-mta") : null);
         }
 
         string to = ShownUrl.OfReceiver(alert.Spec.To);
@@ -112,7 +112,7 @@ internal sealed class AlertService(
     }
 
     private Alert Existing(string name) =>
-        Find(name.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{name.Trim()}' does not exist", next: "kctl get alerts");
+        Find(name.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{name.Trim()}' does not exist", next: Remedy.ListAlerts);
 
     private Alert? Find(string name) => store.Current.Alerts.FirstOrDefault(a => a.Spec.Name == name);
 }

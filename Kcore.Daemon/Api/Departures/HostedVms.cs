@@ -26,12 +26,12 @@ internal static class HostedVms
     }
 
     /// <summary>Returns the next command that is needed to take a VM from its node: stop it, and then move it if its networks exist elsewhere, or delete it.</summary>
-    private static string Removal(NodeId node, string name, CatalogSnapshot now)
+    private static Remedy Removal(NodeId node, string name, CatalogSnapshot now)
     {
         VmFact vm = now.View.Origins[node].Vms.First(v => v.Fact.Name == name).Fact;
         bool isLocal = now.View.Nics.Any(n => vm.Attachments.Contains(n.Fact.AttachmentId) && now.View.NetworksByUid.GetValueOrDefault(n.Fact.Network)?.Spec.Type == NetworkType.Nat);
-        return vm.State is not (VmState.Stopped or VmState.Failed) ? $"kctl stop vm {name}"
-            : !isLocal && now.OtherNode(node) is { } other ? $"kctl move vm {name} --to {other}"
-            : $"kctl delete vm {name}";
+        return vm.State is not (VmState.Stopped or VmState.Failed) ? Remedy.Stop(name)
+            : !isLocal && now.OtherNode(node) is { } other ? Remedy.Migrate(name, other)
+            : Remedy.Run($"kctl delete vm {name}");
     }
 }

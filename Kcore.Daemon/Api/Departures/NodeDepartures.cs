@@ -80,13 +80,13 @@ internal sealed class NodeDepartures(
 
         if (cluster.State.Current.Phase != ClusterPhase.Member)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is in no cluster yet", next: "kctl status");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is in no cluster yet", next: Remedy.ShowStatus);
         }
 
         if (!catalog.Current.Current.View.Admissions.Any(a => a.Node != self.Id))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to", ["kctl node reset begins a new one; what the cluster knows is lost"], "kctl node reset");
+                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to", ["kctl node reset begins a new one; what the cluster knows is lost"], Remedy.Run("kctl node reset"));
         }
 
         Duty before = identity.Duty;
@@ -114,7 +114,7 @@ internal sealed class NodeDepartures(
             if (!await KernelIsEmptyAsync(token) && !request.Force)
             {
                 throw new RefusedException(
-                    ErrorCode.Unavailable, $"the devices of node {self.Name} could not all be taken away", [kernel.Status.Current.Error ?? "see kctl plan"], "kctl plan");
+                    ErrorCode.Unavailable, $"the devices of node {self.Name} could not all be taken away", [kernel.Status.Current.Error ?? "see kctl plan"], Remedy.Run("kctl plan"));
             }
 
             identity.AskForReset(request.ForgetKey ? ResetScope.WithKey : ResetScope.KeepKey);
@@ -173,13 +173,13 @@ internal sealed class NodeDepartures(
                     ErrorCode.Unavailable,
                     $"the addresses of node {self.Name} could not be given back yet",
                     [.. attachments.Current.Current.Records.Values.Select(r => $"NIC {r.Name} on {r.NetworkName}"), "the command can be repeated when the cluster has a quorum"],
-                    "kctl cluster status");
+                    Remedy.ShowVoters);
             }
 
             if (!await TryAsync(t => catalog.Current.WhenAsync(s => !s.View.Leases.Values.Any(l => l.Node == self.Id && SubnetRules.IsSubnet(l)), t), ReleasePatience, token) && !force)
             {
                 throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"containers on node {self.Name} use its subnet of a routed network", ["stop them first, or repeat the command with --force, which cuts them off"], "kctl get networks");
+                    ErrorCode.FailedPrecondition, $"containers on node {self.Name} use its subnet of a routed network", ["stop them first, or repeat the command with --force, which cuts them off"], Remedy.ListNetworks);
             }
 
             // If some of the reserve cannot be returned in time, continue: the cluster assigns the rest to nobody, as it does for a node that is gone.
@@ -190,7 +190,7 @@ internal sealed class NodeDepartures(
                     ErrorCode.Unavailable,
                     $"node {self.Name} votes, and no other node can take its place",
                     ["the command can be repeated when another node is alive and has the Raft log"],
-                    "kctl cluster status");
+                    Remedy.ShowVoters);
             }
         }
         catch
@@ -230,14 +230,14 @@ internal sealed class NodeDepartures(
                 ErrorCode.FailedPrecondition,
                 $"node {self.Name} is a member of a cluster with {others.Length} other node{(others.Length == 1 ? "" : "s")}",
                 [.. others, $"after kctl node reset --force, the others still need kctl node remove {self.Name}"],
-                "kctl node leave");
+                Remedy.Run("kctl node leave"));
         }
 
         ImmutableArray<string> networks = [.. now.View.Networks.Keys.Select(n => $"network {n}")];
         if (!networks.IsEmpty)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster: its networks would be lost", [.. networks, "--force deletes them"], $"kctl delete network {now.View.Networks.Keys.First()}");
+                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster: its networks would be lost", [.. networks, "--force deletes them"], Remedy.Run($"kctl delete network {now.View.Networks.Keys.First()}"));
         }
     }
 
@@ -269,7 +269,7 @@ internal sealed class NodeDepartures(
                 ErrorCode.FailedPrecondition,
                 $"node {self.Name} has {present.Length} NIC{(present.Length == 1 ? "" : "s")}",
                 [.. present.Select(r => $"NIC {r.Name} on network {r.NetworkName}"), "--force detaches them, which cuts their guests off"],
-                $"kctl detach nic {present[0].Name} --network {present[0].NetworkName}");
+                Remedy.DetachNic(present[0].Name, present[0].NetworkName));
         }
     }
 
@@ -277,7 +277,7 @@ internal sealed class NodeDepartures(
     {
         if (identity.Departure != Departure.None)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is out of its cluster", next: "kctl node reset");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is out of its cluster", next: Remedy.Run("kctl node reset"));
         }
     }
 

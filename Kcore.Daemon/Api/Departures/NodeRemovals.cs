@@ -24,7 +24,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         {
             return now.View.Removals.Values.FirstOrDefault(r => IsMeant(nameOrId.Trim(), r.Node, r.Name)) is { } gone
                 ? new ChangeReceipt("unchanged", "Node", gone.Name, self.Name)
-                : throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId}' is not known", next: "kctl get nodes");
+                : throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId}' is not known", next: Remedy.ListNodes);
         }
 
         string name = now.NameOf(node);
@@ -33,7 +33,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
         {
             var advice = RemovalAdvice.ForRefusal(node, catalog.Current.Current);
             throw force
-                ? new RefusedException(refused.Code, refused.Text, next: "kctl get nodes")
+                ? new RefusedException(refused.Code, refused.Text, next: Remedy.ListNodes)
                 : new RefusedException(refused.Code, refused.Text, [advice.Text], advice.Next);
         }
 
@@ -46,7 +46,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
     {
         if (node == self.Id)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node '{name}' is the one that serves this call; it does not remove itself", next: "kctl node leave");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"node '{name}' is the one that serves this call; it does not remove itself", next: Remedy.Run("kctl node leave"));
         }
 
         bool isAlive = now.Gossip.Members.Find(node) is { IsActive: true };
@@ -56,7 +56,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
                 ErrorCode.FailedPrecondition,
                 $"node '{name}' is alive",
                 ["--force removes it nevertheless, which cuts its guests off from the others"],
-                $"kctl node leave {name}");
+                Remedy.Run($"kctl node leave {name}"));
         }
 
         ImmutableArray<string> nics = NicsOf(node, now);
@@ -83,7 +83,7 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
                     .. voters.Select(v => $"voter {now.NameOf(v)}: {now.StatusOf(v)}"),
                     isAlive ? "a node that leaves passes its vote on first" : "another voter has to come back first",
                 ],
-                isAlive ? $"kctl node leave {name}" : "kctl cluster status");
+                isAlive ? Remedy.Run($"kctl node leave {name}") : Remedy.ShowVoters);
         }
     }
 

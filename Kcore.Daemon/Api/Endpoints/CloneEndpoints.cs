@@ -82,7 +82,7 @@ internal sealed class CloneEndpoints(
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version}, which clones VMs only with kctl",
                 [$"upgrade kcored on {older.Name}, or run the command there"],
-                $"kctl create vm {name} --from {source}");
+                Remedy.Declare($"kctl create vm {name} --from {source}"));
         }
     }
 }

@@ -44,12 +44,12 @@ internal sealed class ConsoleEndpoints(
     {
         if (context.Features.Get<IHttpUpgradeFeature>() is not { IsUpgradableRequest: true } upgrade || context.Request.Headers.Upgrade != Routes.ConsoleProtocol)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"the console needs a connection that changes to '{Routes.ConsoleProtocol}'", next: $"kctl console vm {vm}");
+            throw new RefusedException(ErrorCode.InvalidArgument, $"the console needs a connection that changes to '{Routes.ConsoleProtocol}'", next: Remedy.OpenConsole(vm));
         }
 
         ConsoleConnection line = consoles.Find(vm)
             ?? throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' does not run, so it has no console", [$"what it wrote before: kctl console vm {vm} --log"], $"kctl start vm {vm}");
+                ErrorCode.FailedPrecondition, $"VM '{vm}' does not run, so it has no console", [$"what it wrote before: kctl console vm {vm} --log"], Remedy.Start(vm));
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
         context.Response.Headers.Upgrade = Routes.ConsoleProtocol;
         await using Stream user = await upgrade.UpgradeAsync();
@@ -66,12 +66,12 @@ internal sealed class ConsoleEndpoints(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' has no VNC console, because it was created from the image of a disk",
                 ["it gets one with its first ISO file: kctl set vm --iso"],
-                $"kctl console vm {vm.Name}");
+                Remedy.OpenConsole(vm.Name));
         }
 
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
         await using Stream screen = await OpenScreenAsync(vm, ended.Token);
-        await using Stream user = await ApiMessage.UpgradeAsync(context, Routes.ScreenProtocol, $"kctl console vm {vm.Name} --graphical");
+        await using Stream user = await ApiMessage.UpgradeAsync(context, Routes.ScreenProtocol, Remedy.OpenVnc(vm.Name));
         await Splice.RunAsync(user, screen, ended.Token);
     }
 
@@ -126,9 +126,9 @@ internal sealed class ConsoleEndpoints(
         {
             throw consoles.Find(vm.Name) is null
                 ? new RefusedException(
-                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not run, so its VNC console is off", next: $"kctl start vm {vm.Name}")
+                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not run, so its VNC console is off", next: Remedy.Start(vm.Name))
                 : new RefusedException(
-                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' gets its VNC console when it starts the next time", next: $"kctl restart vm {vm.Name}");
+                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' gets its VNC console when it starts the next time", next: Remedy.Restart(vm.Name));
         }
     }
 

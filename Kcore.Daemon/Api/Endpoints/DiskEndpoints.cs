@@ -42,7 +42,7 @@ internal sealed class DiskEndpoints(VmRoutes vmRoutes, DiskService disks, DiskLi
                 ErrorCode.FailedPrecondition,
                 $"{found.Length} nodes have a detached disk '{name}'",
                 [.. found.Select(d => d.Node)],
-                $"kctl delete disk {name} --target-node {found[0].Node}");
+                Remedy.Run($"kctl delete disk {name} --target-node {found[0].Node}"));
         }
 
         await (target.Other(node) is { } other ? proxy.ForwardAsync(context, other, $"disk '{name}'") : serve(context));

@@ -44,7 +44,7 @@ internal sealed class ExportEndpoints(
         string source = $"{call.Name}/{call.Value("snapshot")}".TrimEnd('/');
         return query is { Moment: not null, Disk: null }
             ? HeldConnection.ServeAsync(call, time, ServeAsync)
-            : ServeAsync(() => call.SwitchToAsync(Routes.DiskProtocol, $"kctl export vm {source} {call.Name}.qcow2"));
+            : ServeAsync(() => call.SwitchToAsync(Routes.DiskProtocol, Remedy.Run($"kctl export vm {source} {call.Name}.qcow2")));
     }
 
     private async Task SendAsync(ApiCall call, string path) =>

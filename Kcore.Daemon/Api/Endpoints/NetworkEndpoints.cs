@@ -91,7 +91,7 @@ internal sealed class NetworkEndpoints(
                 ErrorCode.FailedPrecondition,
                 $"network '{network.Trim()}' is in use by guests of other programs",
                 [.. ports.Select(p => $"{p.Device} on {p.Bridge}"), "a guest that is shut down leaves the bridge, too"],
-                $"ip link set {KctlCommand.Quoted(first.Device)} nomaster");
+                Remedy.Run($"ip link set {ShellWord.Of(first.Device)} nomaster"));
         }
     }
 }

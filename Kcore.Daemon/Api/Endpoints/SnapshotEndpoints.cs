@@ -53,6 +53,6 @@ internal sealed class SnapshotEndpoints(
             ErrorCode.FailedPrecondition,
             $"the disks of VM '{vm}' are already being replaced",
             ["the present disks become a snapshot, to which the VM can be rolled back"],
-            $"kctl get snapshots {vm}"),
+            Remedy.ListSnapshots(vm)),
     };
 }

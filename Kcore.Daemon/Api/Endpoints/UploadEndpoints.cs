@@ -46,7 +46,7 @@ internal sealed class UploadEndpoints(
     ];
 
     private static VmProgress LineOf(UploadImport import) => import.Refusal is { } problem
-        ? throw new RefusedException(problem.Code, problem.Message, problem.Details, problem.Next)
+        ? throw new RefusedException(problem)
         : new VmProgress { Vm = import.Vm, Import = import.Summary };
 
     private NodeId? HolderOf(string id) => target.Other(UploadStore.NodeIn(id));

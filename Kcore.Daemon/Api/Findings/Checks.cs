@@ -30,7 +30,7 @@ internal static class Checks
             { IsAboutGuests = true },
         new("groups", "kctl get groups") { IsAboutGuests = true },
         new("vms", "kctl get vms"),
-        new("backups", "kctl get backups"),
+        new("backups", "kctl get schedules"),
         new("disk", "kctl get images", "an image that is not needed can be deleted"),
         new("host", null),
     ];
@@ -44,17 +44,17 @@ internal static class Checks
     }
 
     /// <summary>Returns the command that repairs the problem or shows more about it.</summary>
-    public static string? NextOf(Finding finding) => finding.Next ?? Known.FirstOrDefault(c => c.Name == finding.Check)?.Next;
+    public static Remedy? NextOf(Finding finding) => finding.Next ?? Known.FirstOrDefault(c => c.Name == finding.Check)?.Next;
 
     private static DoctorCheck Of(Check check, ImmutableArray<Finding> findings) => findings.IsEmpty ? new DoctorCheck(check.Name, "ok", []) : new DoctorCheck(
         check.Name,
         !check.IsAboutGuests && findings.Any(f => f.Severity == Severity.Failure) ? "failed" : "warning",
         [.. findings.Select(f => f.TextInCheck).Distinct(StringComparer.Ordinal), .. check.Hints],
-        findings.FirstOrDefault(f => f.Next is not null)?.Next ?? check.Next);
+        (findings.FirstOrDefault(f => f.Next is not null)?.Next ?? check.Next)?.Command);
 
     /// <param name="Next">The command for findings that have none.</param>
     /// <param name="Hints">Other remedies and explanations. They follow the findings.</param>
-    private sealed record Check(string Name, string? Next, params ImmutableArray<string> Hints)
+    private sealed record Check(string Name, Remedy? Next, params ImmutableArray<string> Hints)
     {
         /// <summary>The findings are mistakes of guests, so they do not make <c>kctl doctor</c> fail.</summary>
         public bool IsAboutGuests { get; init; }

@@ -10,14 +10,14 @@ internal static class FindingInfos
 
     /// <param name="node">Null for a finding of the whole cluster.</param>
     public static FindingInfo Of(Finding finding, string? node) =>
-        new(finding.Check, finding.Severity == Severity.Failure ? Failure : Warning, finding.Text, finding.Next)
+        new(finding.Check, finding.Severity == Severity.Failure ? Failure : Warning, finding.Text, finding.Next?.Command)
         {
             Node = node,
             Kind = finding.Key.Kind is "" ? null : finding.Key.Kind,
             Object = finding.Key is { Kind: "" } or { Object: "" } ? null : finding.Key.Object,
             Nature = finding.Nature switch { FindingNature.Note => Note, FindingNature.Event => Event, _ => null },
             Vms = finding.Vms.Count == 0 ? null : [.. finding.Vms.Select(vm => new AffectedVm(vm, finding.Key.Kind))],
-            Action = FindingActions.Of(finding.Next),
+            Action = finding.Next,
         };
 
     /// <summary>Whether two reports are about the same problem.</summary>

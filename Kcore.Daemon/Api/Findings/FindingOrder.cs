@@ -16,5 +16,5 @@ internal static class FindingOrder
         .ThenBy(f => !IsFailover(f))
         .FirstOrDefault();
 
-    private static bool IsFailover(FindingInfo finding) => finding.Next?.StartsWith("kctl failover ", StringComparison.Ordinal) == true;
+    private static bool IsFailover(FindingInfo finding) => finding.Action?.Operation == "failOverVm";
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Vms.Records;
@@ -66,16 +67,18 @@ internal sealed class FindingSlots
     /// <summary>A command that is too long is replaced, because a part of it could do harm.</summary>
     private static FindingFact FactOf(Finding finding)
     {
-        string? command = Checks.NextOf(finding);
-        bool fits = Encoding.UTF8.GetByteCount(command ?? "") <= FindingFact.RemedyBytes;
+        Remedy? next = Checks.NextOf(finding);
+        next = Encoding.UTF8.GetByteCount(next?.Command ?? "") <= FindingFact.RemedyBytes ? next : Remedy.RunChecks;
+        string? action = next is null ? null : FindingFact.ActionOf(next);
         string? subject = finding.Key.Object is "" ? null : FactText.Shortened(finding.Key.Object, FindingFact.PartBytes);
         string? vms = finding.Key.Vm is null ? NamesOf(finding.Vms) : null;
-        int room = FindingFact.TextBytes - Encoding.UTF8.GetByteCount(finding.Key.Kind + subject + vms);
-        return new FindingFact(0, finding.Check, finding.Severity, FactText.Shortened(finding.Text, room)!, fits ? command : "kctl doctor")
+        int room = FindingFact.TextBytes - Encoding.UTF8.GetByteCount(finding.Key.Kind + subject + vms + action);
+        return new FindingFact(0, finding.Check, finding.Severity, FactText.Shortened(finding.Text, room)!, next?.Command)
         {
             Kind = finding.Key.Kind,
             Object = subject,
             Vms = vms,
+            Action = action,
             Nature = finding.Nature,
         };
     }

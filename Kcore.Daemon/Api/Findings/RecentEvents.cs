@@ -60,7 +60,7 @@ internal sealed class RecentEvents : IFindingSource
         string at = last.Time.UtcDateTime.ToString("HH:mm 'UTC'", CultureInfo.InvariantCulture);
         string[] vms = [.. same.Select(VmOf).OfType<string>().Distinct(StringComparer.Ordinal)];
         string times = same.Length == 1 ? $"at {at}" : $"{same.Length} times within an hour, last at {at}";
-        (string text, string next) = key.Kind switch
+        (string text, Remedy next) = key.Kind switch
         {
             "failed-over" => ($"failover from node {last.Details["from"]} at {at}: {string.Join(", ", vms.Select(vm => $"VM {vm}"))}", "kctl get vms"),
             "crashed" => ($"{last.Message} ({times})", $"kctl describe vm {vms[0]}"),

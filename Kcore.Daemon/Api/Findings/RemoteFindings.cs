@@ -12,10 +12,6 @@ namespace Kcore.Daemon.Api.Findings;
 /// <summary>Reads the findings of the other nodes from the catalog, and words them for a user of this node.</summary>
 internal static class RemoteFindings
 {
-    /// <summary>Commands that do the same on every node. All others must run on the node that has the problem.</summary>
-    private static readonly ImmutableArray<string> Anywhere =
-        ["describe vm ", "set vm ", "failover vm ", "node drain ", "cluster set ", "get vms", "get nodes", "get disks", "get tasks", "top"];
-
     /// <summary>Omits nodes that are dead or have left, because their findings are stale.</summary>
     public static IEnumerable<FindingInfo> Of(CatalogSnapshot now, NodeId self) =>
         from member in now.Gossip.Members.Members
@@ -41,10 +37,9 @@ internal static class RemoteFindings
         fact.Text.StartsWith($"node {node.Name} ", StringComparison.Ordinal) ? fact.Text : $"node {node.Name}: {fact.Text}";
 
     /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
-    private static string? NextOf(FindingFact fact, Member node) => fact switch
+    private static Remedy? NextOf(FindingFact fact, Member node) => fact.ReadRemedy() switch
     {
-        { Remedy: { } next } when Anywhere.Any(command => next.StartsWith("kctl " + command, StringComparison.Ordinal)) => next,
-        { Remedy: { } local } => $"ssh root@{node.Endpoint.Address} {KctlCommand.Quoted(local)}",
-        _ => null,
+        { RunsAnywhere: false } local => Remedy.Run($"ssh root@{node.Endpoint.Address} {ShellWord.Of(local.Command)}"),
+        var next => next,
     };
 }

@@ -47,7 +47,7 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
         {
             Node = fate.Node,
             Text = Sentence([vm.Fact.Name], fate.State, fate.Node),
-            Action = FindingActions.Of(fate.Next),
+            Action = fate.Next,
         };
 
     private static string Sentence(string[] names, string state, string? node)
@@ -57,7 +57,7 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
         return $"{(names.Length == 1 ? $"VM {list} {one}" : $"VMs {list} {several}")} {node}".TrimEnd();
     }
 
-    private (string State, string? Node, string? Next) FateOf(VmFact vm, bool hostAnswers)
+    private (string State, string? Node, Remedy? Next) FateOf(VmFact vm, bool hostAnswers)
     {
         if (_live[vm.Name].FirstOrDefault(v => v.Fact.Id == vm.Id || (v.Fact.Instance ?? vm.Instance) == vm.Instance) is { Fact: { } successor } taken)
         {
@@ -78,8 +78,8 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
         NodeId? heir = row is null ? null : now.MemberOf(row.Owner) is { IsActive: true } ? row.Owner : row.IsComplete ? row.Copy : null;
         bool mayFailOver = stranded is null && !findings.Any(f => f.Check == "quorum");
         return mayFailOver && heir is { } next && now.MemberOf(next) is { IsActive: true } ? (FailingOver, now.NameOf(next), null)
-            : vm.State is VmState.Stopped or VmState.Failed ? ("stopped", null, stranded?.Next)
+            : vm.State is VmState.Stopped or VmState.Failed ? ("stopped", null, stranded?.Action)
             : hostAnswers && row is not { IsComplete: true } ? ("unknown", null, null)
-            : ("down", null, stranded?.Next ?? RestoreAdvice.ScheduleCommandFor(vm, now.View));
+            : ("down", null, stranded?.Action ?? RestoreAdvice.ScheduleCommandFor(vm, now.View));
     }
 }

@@ -37,7 +37,7 @@ internal sealed class WitnessCheck(NodeIdentity identity, VmTable vms, Attachmen
             Severity.Warning,
             $"the node has not become a witness, because it was in use when kcored started: {string.Join(", ", _guests.Take(MaxNamed))}"
                 + (_guests.Length > MaxNamed ? $" and {_guests.Length - MaxNamed} more" : ""),
-            "kctl get nics"),
+            Remedy.ListNics),
     ];
 
     /// <summary>Containers of routed networks have no NICs. They use a subnet that the node has leased.</summary>

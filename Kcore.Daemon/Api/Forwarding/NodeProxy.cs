@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
@@ -72,7 +73,7 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     {
         if (caller?.ForwardedBy is not null)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"node {self} no longer has {subject}", ["nothing was changed", "the command can be repeated"]);
+            throw new RefusedException(Problem.Undelivered($"node {self} no longer has {subject}", null, "the command can be repeated"));
         }
     }
 
@@ -109,7 +110,7 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         await using (answer)
         {
             await ReadAsync(answer, ApiJson.Default.ChangeReceipt, token);
-            throw new RefusedException(ErrorCode.Unavailable, $"node {answer.Node.Name} does not use the protocol '{protocol}'", next: $"kctl describe node {answer.Node.Name}");
+            throw new RefusedException(ErrorCode.Unavailable, $"node {answer.Node.Name} does not use the protocol '{protocol}'", next: Remedy.ShowNode(answer.Node.Name));
         }
     }
 
@@ -142,23 +143,27 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     {
         try
         {
-            if (answer.Response.IsSuccessStatusCode && await JsonSerializer.DeserializeAsync(answer.Body, answerType, token) is { } value)
+            if (answer.Response.IsSuccessStatusCode && await JsonSerializer.DeserializeAsync(answer.Body, Lenient(answerType), token) is { } value)
             {
                 return value;
             }
 
-            if (!answer.Response.IsSuccessStatusCode && await JsonSerializer.DeserializeAsync(answer.Body, ApiJson.Default.Problem, token) is { } problem)
+            if (!answer.Response.IsSuccessStatusCode && await JsonSerializer.DeserializeAsync(answer.Body, Replies.Json.Problem, token) is { } problem)
             {
-                throw new RefusedException(problem.Code, problem.Message, problem.Details, problem.Next);
+                throw new RefusedException(problem);
             }
         }
         catch (Exception e) when (e is JsonException or IOException or HttpRequestException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} cannot be read", [e.Message], $"kctl describe node {answer.Node.Name}");
+            throw new RefusedException(ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} cannot be read", [e.Message], Remedy.ShowNode(answer.Node.Name));
         }
 
-        throw new RefusedException(ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} is empty", next: $"kctl describe node {answer.Node.Name}");
+        throw new RefusedException(ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} is empty", next: Remedy.ShowNode(answer.Node.Name));
     }
+
+    /// <summary>A newer node can send members that this one does not know. Only <see cref="ApiJson"/> refuses those.</summary>
+    private static JsonTypeInfo<T> Lenient<T>(JsonTypeInfo<T> type) =>
+        type.Options == ApiJson.Default.Options ? (JsonTypeInfo<T>)Replies.Json.GetTypeInfo(typeof(T))! : type;
 
     private async Task<bool> ForwardAsync(HttpContext context, NodeId target, string subject, HttpContent? body, bool mayRepeat = false)
     {
@@ -234,7 +239,11 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     }
 
     private static HttpRequestMessage RequestOf(HttpMethod method, string path, HttpContent? body) =>
-        new(method, new Uri("http://kcored" + path, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true })) { Content = body };
+        new(method, new Uri("http://kcored" + path, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }))
+        {
+            Content = body,
+            Headers = { { ProblemVersions.Lenient, "true" } },
+        };
 
     /// <summary>Returns path and query as the client sent them. Decoding and escaping them again would change some names.</summary>
     private static string TargetOf(HttpRequest request) =>

@@ -81,20 +81,18 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
     private async Task<NodeStream> TryOpenAsync(NodeId target, StreamFrame first, Places<NodeId>? places, CancellationToken token)
     {
         RemoteNode node = find(target)
-            ?? throw new RefusedException(ErrorCode.Unavailable, $"node {target.Short} is not known here; nothing was changed", next: "kctl get nodes");
+            ?? throw new RefusedException(Problem.Undelivered($"node {target.Short} is not known here", Remedy.ListNodes));
         if (node.Endpoint.Port == 0)
         {
             // Only the log knows the node (MissingNodes).
             throw new RefusedException(
-                ErrorCode.Unavailable, $"node {node.Name} does not answer; nothing was changed", next: $"kctl describe node {node.Name}");
+                Problem.Undelivered($"node {node.Name} does not answer", Remedy.ShowNode(node.Name)));
         }
 
         if (places?.TryEnter(target) == false)
         {
             throw new RefusedException(
-                ErrorCode.Unavailable,
-                $"too many requests to node {node.Name} are in progress; nothing was changed",
-                [$"at most {ForwardedRequests.MaxPerNode} at a time, open consoles and followed logs included", "the command can be repeated when some have ended, or run on that node"]);
+                Problem.Undelivered($"too many requests to node {node.Name} are in progress", null, $"at most {ForwardedRequests.MaxPerNode} at a time, open consoles and followed logs included", "the command can be repeated when some have ended, or run on that node"));
         }
 
         PeerStream? stream = null;
@@ -143,18 +141,18 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
                     ErrorCode.FailedPrecondition,
                     $"node {node.Name} runs version {old.Version}, which has no virtual machines; upgrade it",
                     ["nothing was changed"],
-                    $"kctl describe node {node.Name}")
+                    Remedy.ShowNode(node.Name))
                 : Unreachable(node, "it closed the connection");
         }
 
         if (ForwardReply.Decode(frame.Body).Refusal is { } refusal)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"node {node.Name} does not take the request: {refusal}; nothing was changed", ["the command can be repeated"]);
+            throw new RefusedException(Problem.Undelivered($"node {node.Name} does not take the request: {refusal}", null, "the command can be repeated"));
         }
     }
 
     private static RefusedException Unreachable(RemoteNode node, string cause) => new(
-        ErrorCode.Unavailable, $"node {node.Name} cannot be reached; nothing was changed", [$"{node.Endpoint}: {cause}"], $"kctl describe node {node.Name}");
+        Problem.Undelivered($"node {node.Name} cannot be reached", Remedy.ShowNode(node.Name), $"{node.Endpoint}: {cause}"));
 }
 
 /// <summary>An open stream on which the other node expects one HTTP/1.1 request, or serves a replica.</summary>

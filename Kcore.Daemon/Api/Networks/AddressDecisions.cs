@@ -58,7 +58,7 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
     {
         if (await proposals.ProposeAsync(new LedgerCommand.FinishRecovery(), Patience, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(refused.Code, refused.Text, next: "kctl cluster status");
+            throw new RefusedException(refused.Code, refused.Text, next: Remedy.ShowVoters);
         }
 
         events.Add("RecoveryFinalized", "the recovery is finished: the addresses that it had blocked can be assigned again, after 10 minutes", self.Id.ToString());
@@ -73,11 +73,11 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
         }
 
         LeaseFact lease = Array.Find(leases, l => l.Address.Equals(address))
-            ?? throw new RefusedException(ErrorCode.NotFound, $"nobody holds {address} on network '{network.Name}'", next: $"kctl get ips --network {network.Name}");
+            ?? throw new RefusedException(ErrorCode.NotFound, $"nobody holds {address} on network '{network.Name}'", next: Remedy.ListAddresses(network.Name));
         return lease.Orphaned ? lease : throw new RefusedException(
             ErrorCode.FailedPrecondition,
             $"{address} is held by NIC '{lease.NicName}' on node {now.NameOf(lease.Node)}, not orphaned",
-            next: $"kctl detach nic {lease.NicName} --network {network.Name}");
+            next: Remedy.DetachNic(lease.NicName, network.Name));
     }
 
     private Network Overlay(string name)
@@ -91,7 +91,7 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
     {
         if (await proposals.ProposeAsync(command, Patience, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(refused.Code, refused.Text, [$"network: {network}"], $"kctl get ips --network {network}");
+            throw new RefusedException(refused.Code, refused.Text, [$"network: {network}"], Remedy.ListAddresses(network));
         }
     }
 }

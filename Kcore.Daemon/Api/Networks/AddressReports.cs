@@ -30,7 +30,7 @@ internal static class AddressReports
         Network network = Named(networkName, now, self);
         if (network.Fault is { } conflict)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {conflict}", next: $"kctl describe network {network.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {conflict}", next: Remedy.ShowNetwork(network.Name));
         }
 
         return network.Spec switch
@@ -43,7 +43,7 @@ internal static class AddressReports
     }
 
     private static Network Named(string? name, CatalogSnapshot now, NodeId self) => string.IsNullOrWhiteSpace(name)
-        ? throw new RefusedException(ErrorCode.InvalidArgument, "network is required", next: "kctl get networks --all")
+        ? throw new RefusedException(ErrorCode.InvalidArgument, "network is required", next: Remedy.ListAllNetworks)
         : now.View.Copies(name.Trim(), self)[0];
 
     private static NetworkAddresses Overlay(Network network, CatalogSnapshot now)
@@ -51,7 +51,7 @@ internal static class AddressReports
         if (!now.View.Pools.TryGetValue(network.Uid, out PoolFact? pool))
         {
             throw new RefusedException(
-                ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", next: "kctl status");
+                ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", next: Remedy.ShowStatus);
         }
 
         LeaseFact[] leases = [.. now.View.LeasesOf(network.Uid)];

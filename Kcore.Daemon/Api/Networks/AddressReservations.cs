@@ -24,14 +24,14 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
     public async Task<NicReservation> ReserveAsync(ReserveNicRequest body, CancellationToken token)
     {
         NicRequest request = NicRequest.Check(new AttachNicRequest { Name = body.Name, Network = body.Network, Ip = body.Ip, Mac = body.Mac });
-        Network network = Overlay(request.Network, $"kctl attach nic {request.Name} --network {request.Network}");
+        Network network = Overlay(request.Network, Remedy.Run($"kctl attach nic {request.Name} --network {request.Network}"));
         CatalogView view = (await WithPoolAsync(network, token)).View;
         if (view.NicsOf(network.Uid).FirstOrDefault(n => n.Fact.Name == request.Name) is { } present)
         {
             throw new RefusedException(
                 ErrorCode.AlreadyExists,
                 $"NIC '{request.Name}' of network '{network.Name}' is attached on node {catalog.Current.Current.NameOf(present.Node)}",
-                next: $"kctl detach nic {request.Name} --network {network.Name} --keep");
+                next: Remedy.Run($"kctl detach nic {request.Name} --network {network.Name} --keep"));
         }
 
         LeaseFact? known = view.ReservationOf(network.Uid, request.Name);
@@ -45,7 +45,7 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
             throw new RefusedException(
                 ErrorCode.AlreadyExists,
                 $"NIC '{request.Name}' of network '{network.Name}' is reserved with {known.Address} and MAC {DerivedNames.MacText(known.Mac)}",
-                next: $"kctl unreserve nic {request.Name} --network {network.Name}");
+                next: Remedy.Run($"kctl unreserve nic {request.Name} --network {network.Name}"));
         }
 
         var id = new AttachmentId(Uid.NewRandom());
@@ -61,9 +61,9 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
     public async Task<ChangeReceipt> EndAsync(string networkName, string nicName, CancellationToken token)
     {
         string name = ObjectName.Check(nicName, "NIC");
-        Network network = Overlay(ObjectName.Check(networkName, "network"), next: $"kctl get nics --network {networkName.Trim()}");
+        Network network = Overlay(ObjectName.Check(networkName, "network"), next: Remedy.ListNicsOn(networkName.Trim()));
         LeaseFact lease = catalog.Current.Current.View.ReservationOf(network.Uid, name) ?? throw new RefusedException(
-            ErrorCode.NotFound, $"no address of network '{network.Name}' is reserved for NIC '{name}'", next: $"kctl get ips --network {network.Name}");
+            ErrorCode.NotFound, $"no address of network '{network.Name}' is reserved for NIC '{name}'", next: Remedy.ListAddresses(network.Name));
         await ProposeAsync(new LedgerCommand.Release(lease.AttachmentId, default, network.Uid), network, token);
         _ = await SeenAsync(s => !s.View.Leases.ContainsKey(lease.AttachmentId), token);
         events.Add("AddressReleased", $"{lease.Address} of network {network.Name} is no longer reserved for NIC {name}", self.Id.ToString(), network.Name);
@@ -74,7 +74,7 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         new(lease.NicName, network.Name, $"{lease.Address}/{network.Spec.PrefixLength}", DerivedNames.MacText(lease.Mac));
 
     /// <param name="next">The command that helps if the network is no overlay.</param>
-    private Network Overlay(string name, string next)
+    private Network Overlay(string name, Remedy next)
     {
         Network network = catalog.Current.Current.View.Find(name, self.Id);
         return network.Spec.Type != NetworkType.Vxlan
@@ -84,7 +84,7 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
                 ["on other networks, --ip of kctl attach nic chooses the address"],
                 next)
             : network.Fault is { } fault
-            ? throw new RefusedException(ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {fault}", next: $"kctl describe network {network.Name}")
+            ? throw new RefusedException(ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {fault}", next: Remedy.ShowNetwork(network.Name))
             : network;
     }
 
@@ -94,14 +94,14 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         CatalogSnapshot now = await SeenAsync(s => s.View.Pools.ContainsKey(network.Uid), token);
         return now.View.Pools.ContainsKey(network.Uid)
             ? now
-            : throw new RefusedException(ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", next: "kctl status");
+            : throw new RefusedException(ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", next: Remedy.ShowStatus);
     }
 
     private async Task ProposeAsync(LedgerCommand command, Network network, CancellationToken token)
     {
         if (await proposals.ProposeAsync(command, Patience, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(refused.Code, refused.Text, next: $"kctl get ips --network {network.Name}");
+            throw new RefusedException(refused.Code, refused.Text, next: Remedy.ListAddresses(network.Name));
         }
     }
 

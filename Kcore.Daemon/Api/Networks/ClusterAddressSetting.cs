@@ -40,7 +40,7 @@ internal sealed class ClusterAddressSetting(
             && prefixLength is not (null or 32) && prefixLength != lan.PrefixLength)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the LAN of {address} is {lan}, not a /{prefixLength}", next: $"kctl set cluster --address {address}");
+                ErrorCode.InvalidArgument, $"the LAN of {address} is {lan}, not a /{prefixLength}", next: Remedy.Run($"kctl set cluster --address {address}"));
         }
 
         IPAddress? before = ClusterAddress.Of(catalog.Current.Current.View);
@@ -61,7 +61,7 @@ internal sealed class ClusterAddressSetting(
         ErrorCode.AlreadyExists,
         $"{address} is in use by {user}",
         ["the cluster needs an address that no machine has, and that the DHCP server of the LAN does not assign"],
-        "kctl set cluster --help");
+        Remedy.Run("kctl set cluster --help"));
 
     private async Task<ChangeReceipt> CheckAndWriteAsync(IPAddress address, IPAddress? before, ApiCaller? caller, CancellationToken token)
     {
@@ -71,7 +71,7 @@ internal sealed class ClusterAddressSetting(
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version}, which knows no address of the cluster",
-                next: "kctl get nodes -o wide");
+                next: Remedy.ListVersions);
         }
 
         // A host does not answer its own probes, and a host or VM that is off answers none.
@@ -92,7 +92,7 @@ internal sealed class ClusterAddressSetting(
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
                 $"{address} is the {(host == 0 ? "network" : "broadcast")} address of {card.Subnet}",
-                next: "kctl set cluster --help");
+                next: Remedy.Run("kctl set cluster --help"));
         }
 
         if (await kernel.ProbeAsync(card, address, token) is { } mac)
@@ -131,7 +131,7 @@ internal sealed class ClusterAddressSetting(
             }
         }
 
-        throw new RefusedException(ErrorCode.FailedPrecondition, $"{address} is in no LAN of the servers", [.. lans], "kctl get nodes");
+        throw new RefusedException(ErrorCode.FailedPrecondition, $"{address} is in no LAN of the servers", [.. lans], Remedy.ListNodes);
     }
 
     private async Task<ChangeReceipt> WriteAsync(IPAddress? address, IPAddress? before, CancellationToken token)

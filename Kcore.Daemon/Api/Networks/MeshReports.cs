@@ -20,7 +20,7 @@ internal sealed class MeshReports(LocalNode self, MeshKeys keys, Published<MeshS
                 ErrorCode.FailedPrecondition,
                 $"node {self.Name} has no WireGuard key: no network is encrypted",
                 ["a node gets its key with the first network that has --encryption wireguard"],
-                "kctl get networks -o wide");
+                Remedy.ListNetworksWide);
         }
 
         try

@@ -76,7 +76,7 @@ internal sealed class CopyEndpoints(
         NodeRoutes.Map(routes.MapPost, Root, Copy, MaxRecord, (_, _) => throw new RefusedException(
             ErrorCode.Unavailable,
             $"node {self.Name} keeps the replica only after an upgrade of kcored on the node of the VM",
-            next: "kctl get nodes -o wide"));
+            next: Remedy.ListVersions));
     }
 
     /// <summary>For older nodes, which do not know <see cref="ReplicaStreams"/>.</summary>
@@ -100,7 +100,7 @@ internal sealed class CopyEndpoints(
         CopyAnnouncement announcement = await ApiMessage.Body(context, CopyJson.Default.CopyAnnouncement);
         if (VmJson.Read(announcement.Record) is not { } vm || vm.Id != id || !NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions", next: "kctl get nodes");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions", next: Remedy.ListNodes);
         }
 
         await ApiMessage.Reply(context, await intake.ReceiveAsync(from, vm, announcement, context.RequestAborted), CopyJson.Default.CopyBases);

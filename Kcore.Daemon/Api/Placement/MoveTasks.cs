@@ -1,5 +1,6 @@
 using System.Net.Http.Json;
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
@@ -43,11 +44,11 @@ internal sealed class MoveTasks(
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version}, which has no dry run of a move",
-                next: "kctl get nodes -o wide");
+                next: Remedy.ListVersions);
         }
 
         string path = $"{Routes.Vms}/{Uri.EscapeDataString(vm)}{Routes.Move}?dryRun=true";
-        return (await proxy.SendAsync(node, HttpMethod.Post, path, request, ApiJson.Default.MoveVmRequest, Lenient.VmProgress, caller, token)).Vm!;
+        return (await proxy.SendAsync(node, HttpMethod.Post, path, request, ApiJson.Default.MoveVmRequest, Replies.Json.VmProgress, caller, token)).Vm!;
     }
 
     public async Task MoveAsync(string vm, MoveVmRequest request, ApiCaller? caller, Func<VmProgress, Task> report, CancellationToken token)
@@ -99,9 +100,9 @@ internal sealed class MoveTasks(
             while (await lines.ReadLineAsync(token) is { } text)
             {
                 VmProgress line = answer.Response.IsSuccessStatusCode
-                    ? JsonSerializer.Deserialize(text, Lenient.VmProgress)!
-                    : new VmProgress { Problem = JsonSerializer.Deserialize(text, Lenient.Problem) };
-                await (line.Problem is { } p ? throw new RefusedException(p.Code, p.Message, p.Details, p.Next) : report(line));
+                    ? JsonSerializer.Deserialize(text, Replies.Json.VmProgress)!
+                    : new VmProgress { Problem = JsonSerializer.Deserialize(text, Replies.Json.Problem) };
+                await (line.Problem is { } p ? throw new RefusedException(p) : report(line));
                 if (line.Vm is not null)
                 {
                     return;
@@ -114,9 +115,6 @@ internal sealed class MoveTasks(
         }
 
         throw new RefusedException(
-            ErrorCode.Unavailable, $"node {answer.Node.Name} went away during the move of VM '{vm}'", ["the move may go on"], $"kctl get vm {vm}");
+            ErrorCode.Unavailable, $"node {answer.Node.Name} went away during the move of VM '{vm}'", ["the move may go on"], Remedy.ShowState(vm));
     }
-
-    /// <summary>Skips unknown members, because a drain is the way to upgrade nodes, and the other node may be newer.</summary>
-    private static ApiJson Lenient { get; } = new(new JsonSerializerOptions { PropertyNamingPolicy = JsonNamingPolicy.CamelCase });
 }

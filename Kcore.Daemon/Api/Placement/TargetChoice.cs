@@ -83,7 +83,7 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
         }
 
         throw refusing.DistinctBy(r => r.Problem.Message).ToArray() is [{ Problem: var only }]
-            ? new RefusedException(only.Code, only.Message, only.Details, only.Next)
+            ? new RefusedException(only)
             : new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"no node can take VM '{vm}'",
@@ -92,7 +92,7 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
                     .. now.View.Nodes.Values.Where(n => n.IsWitness).Select(n => $"node {n.Name} is a witness"),
                     .. report.Missing,
                 ],
-                "kctl get nodes");
+                Remedy.ListNodes);
     }
 
     /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>
@@ -102,7 +102,7 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
         if (catalog.Current.Current.View.Nodes.GetValueOrDefault(present) is { Level: < VmMove.LiveLevel } node)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {node.Name} runs version {node.Version}, which moves only stopped VMs, and only with kctl move vm --to", [$"the command works after an upgrade of kcored on {node.Name}"], "kctl get nodes -o wide");
+                ErrorCode.FailedPrecondition, $"node {node.Name} runs version {node.Version}, which moves only stopped VMs, and only with kctl move vm --to", [$"the command works after an upgrade of kcored on {node.Name}"], Remedy.ListVersions);
         }
     }
 }

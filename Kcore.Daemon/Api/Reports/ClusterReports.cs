@@ -86,14 +86,14 @@ internal sealed class ClusterReports(
         NodeId? target = null;
         if (request.Node?.Trim() is { Length: > 0 } wanted)
         {
-            target = now.FindNode(wanted) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{wanted}' does not exist", next: "kctl get nodes");
+            target = now.FindNode(wanted) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{wanted}' does not exist", next: Remedy.ListNodes);
             if (!route.Voters.Contains(target.Value))
             {
                 throw new RefusedException(
                     ErrorCode.FailedPrecondition,
                     $"node '{now.NameOf(target.Value)}' does not vote, so it cannot lead",
                     [$"voters: {string.Join(", ", route.Voters.Select(now.NameOf))}"],
-                    "kctl cluster status");
+                    Remedy.ShowVoters);
             }
         }
 
@@ -122,7 +122,7 @@ internal sealed class ClusterReports(
     }
 
     private static RefusedException NotTransferred(string why) =>
-        new(ErrorCode.Unavailable, $"the leader's seat was not handed over: {why}", next: "kctl cluster status");
+        new(ErrorCode.Unavailable, $"the leader's seat was not handed over: {why}", next: Remedy.ShowVoters);
 
     private Task<LogSummary?> AskAsync(CancellationToken token) => AskAsync<LogSummary>(
         async limit =>

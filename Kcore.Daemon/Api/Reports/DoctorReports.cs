@@ -36,7 +36,7 @@ internal sealed class DoctorReports(LocalNode self, NodeFindings findings, PlanR
         }
         catch (RefusedException e)
         {
-            return [Drift(e.Message) with { Next = "kctl status" }];
+            return [Drift(e.Message) with { Next = Remedy.ShowStatus }];
         }
     }
 

@@ -26,7 +26,7 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         KeyRefusal? refusal = requests.Rotate(overlap);
         return refusal is null
             ? Report()
-            : throw new RefusedException(ErrorCode.FailedPrecondition, $"the key is not rotated: {refusal.Text}", refusal.Details, "kctl cluster keys");
+            : throw new RefusedException(ErrorCode.FailedPrecondition, $"the key is not rotated: {refusal.Text}", refusal.Details, Remedy.Run("kctl cluster keys"));
     }
 
     /// <summary>Returns the cluster key as a join token. Every user who may open the API socket may read it.</summary>
@@ -34,7 +34,7 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
     {
         if (cluster.State.Current.Cluster is not { } own)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, "this node is in no cluster yet", next: "kctl status");
+            throw new RefusedException(ErrorCode.FailedPrecondition, "this node is in no cluster yet", next: Remedy.ShowStatus);
         }
 
         try
@@ -43,7 +43,7 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         }
         catch (ObjectDisposedException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, "the key has just been rotated", next: "kctl cluster token");
+            throw new RefusedException(ErrorCode.Unavailable, "the key has just been rotated", next: Remedy.AddNode);
         }
     }
 
@@ -52,14 +52,14 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         if (!JoinToken.TryParse(request.Token ?? "", out JoinToken? joining))
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, "this is no join token, or not all of it", ["kctl cluster token prints one on a member of the cluster", "it is one line that begins with kcore1-"], "kctl cluster join --help");
+                ErrorCode.InvalidArgument, "this is no join token, or not all of it", ["kctl cluster token prints one on a member of the cluster", "it is one line that begins with kcore1-"], Remedy.Run("kctl cluster join --help"));
         }
 
         // The rest of the reset may delete the key, although the user was told that the node joins.
         if (cluster.IsResetting)
         {
             throw new RefusedException(
-                ErrorCode.Unavailable, $"node {self.Name} is being reset; nothing was changed", ["repeat the command in a few seconds"], "kctl status");
+                Problem.Undelivered($"node {self.Name} is being reset", Remedy.ShowStatus, "repeat the command in a few seconds"));
         }
 
         bool there = cluster.State.Current.Cluster?.Id == joining.Cluster && keys.Content.Active == joining.Key.Secret.KeyId;
@@ -68,17 +68,17 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
                 ErrorCode.FailedPrecondition,
                 $"this node does not take the key of another cluster: {refusal.Text}",
                 refusal.IsAtHome ? [.. refusal.Details, "a node that has forgotten its cluster can join another one"] : refusal.Details,
-                refusal.IsAtHome ? Forgetting() : "kctl cluster keys")
+                refusal.IsAtHome ? Forgetting() : Remedy.Run("kctl cluster keys"))
             : new ChangeReceipt(there ? "unchanged" : "joining", "Cluster", joining.Cluster.ToString("x32"), self.Name);
     }
 
     /// <summary>Returns the next command that is needed to make this node forget its cluster.</summary>
-    private string Forgetting()
+    private Remedy Forgetting()
     {
         CatalogView view = catalog.Current.Current.View;
-        return view.Admissions.Any(a => a.Node != self.Id) ? "kctl node leave"
-            : view.Networks.Keys.FirstOrDefault() is { } network ? $"kctl delete network {network}"
-            : "kctl node reset --forget-key";
+        return view.Admissions.Any(a => a.Node != self.Id) ? Remedy.Run("kctl node leave")
+            : view.Networks.Keys.FirstOrDefault() is { } network ? Remedy.Run($"kctl delete network {network}")
+            : Remedy.Run("kctl node reset --forget-key");
     }
 
     /// <summary>Nodes discovered on the LAN. Their announcements are not authenticated.</summary>

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Vms;
@@ -7,21 +8,21 @@ namespace Kcore.Daemon.Api.Reports;
 
 /// <summary>Advice on the removal of a dead node. It never suggests a removal that ends a VM which a failover or a restore could still save.</summary>
 /// <param name="Text">The consequence or the condition of the removal.</param>
-internal sealed record RemovalAdvice(string Text, string Next)
+internal sealed record RemovalAdvice(string Text, Remedy Next)
 {
     /// <summary>Advice for a user who looks at the node. It suggests no failover, because a VM with a current replica starts by itself.</summary>
     public static RemovalAdvice ForDead(NodeId node, CatalogSnapshot now) => AtRisk(node, now) is { } row
-        ? new RemovalAdvice($"do not remove the node yet: {TextOf(row, now)}", "kctl get vms")
+        ? new RemovalAdvice($"do not remove the node yet: {TextOf(row, now)}", Remedy.ListVms)
         : Restore(node, now, "start the host again, or restore its VMs before you remove the node")
-            ?? new RemovalAdvice("start the host again; remove the node only if it is gone for good", $"kctl node remove {now.NameOf(node)}");
+            ?? new RemovalAdvice("start the host again; remove the node only if it is gone for good", Remedy.Run($"kctl node remove {now.NameOf(node)}"));
 
     /// <summary>Advice after a removal was refused because the node has guests.</summary>
     public static RemovalAdvice ForRefusal(NodeId node, CatalogSnapshot now) => AtRisk(node, now) is { } row
-        ? new RemovalAdvice($"{TextOf(row, now)}; --force gives the VM up", $"kctl failover vm {row.Name}")
+        ? new RemovalAdvice($"{TextOf(row, now)}; --force gives the VM up", Remedy.FailOver(row.Name))
         : Restore(node, now, "--force removes the node with its VMs") ?? new RemovalAdvice(
             "--force is for a node that does not come back: it ends these guests, and only NICs with the same names can request their addresses again"
                 + ManualRestore(node, now),
-            $"kctl node remove {now.NameOf(node)} --force");
+            Remedy.Run($"kctl node remove {now.NameOf(node)} --force"));
 
     /// <summary>The cluster knows only the backups of its schedules. The user may have made others.</summary>
     private static string ManualRestore(NodeId node, CatalogSnapshot now) =>

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Tasks;
 using Microsoft.AspNetCore.Http;
 
@@ -34,5 +35,5 @@ internal sealed class ApiCall(HttpContext http)
     public Task FollowAsync(DaemonTask task) => ProgressLines.FollowAsync(http, task);
 
     /// <inheritdoc cref="ApiMessage.UpgradeAsync"/>
-    public Task<Stream> SwitchToAsync(string protocol, string? next = null) => ApiMessage.UpgradeAsync(http, protocol, next);
+    public Task<Stream> SwitchToAsync(string protocol, Remedy? next = null) => ApiMessage.UpgradeAsync(http, protocol, next);
 }

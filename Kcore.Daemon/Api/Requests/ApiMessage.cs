@@ -72,7 +72,7 @@ internal static class ApiMessage
 
     /// <summary>Changes the connection from HTTP to another protocol.</summary>
     /// <exception cref="RefusedException">The client has not asked for this protocol.</exception>
-    public static async Task<Stream> UpgradeAsync(HttpContext context, string protocol, string? next = null)
+    public static async Task<Stream> UpgradeAsync(HttpContext context, string protocol, Remedy? next = null)
     {
         if (context.Features.Get<IHttpUpgradeFeature>() is not { IsUpgradableRequest: true } upgrade || context.Request.Headers.Upgrade != protocol)
         {

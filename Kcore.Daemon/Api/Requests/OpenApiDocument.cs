@@ -112,7 +112,8 @@ internal sealed class OpenApiDocument
 
     private JsonObject Reference(JsonTypeInfo info)
     {
-        string name = info.Type.Name;
+        // Generated clients use the released name.
+        string name = info.Type == typeof(Remedy) ? "FindingAction" : info.Type.Name;
         if (!_schemas.ContainsKey(name))
         {
             // Null is omitted. In requests, flags, numbers and other members that are neither required nor parameters have defaults.

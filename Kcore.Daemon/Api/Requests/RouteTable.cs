@@ -12,7 +12,11 @@ internal sealed class RouteTable(IEnumerable<IApiEndpoints> endpoints)
 {
     public ImmutableArray<ApiRoute> All { get; } = [.. endpoints.SelectMany(e => e.Declare()).Select(Checked)];
 
-    public static RefusedException NoSuchResource() => new(ErrorCode.NotFound, "there is no such resource", [$"GET {Routes.OpenApi} lists the routes"]);
+    public static RefusedException NoSuchResource() => new(
+        new Problem(ErrorCode.NotFound, "there is no such resource", [$"GET {Routes.OpenApi} lists the routes"], null)
+        {
+            Reason = Reasons.NoSuchRoute,
+        });
 
     /// <summary>Returns the ids of the operations that the caller of a request may use. A caller without a token has passed the Unix socket.</summary>
     public static ImmutableArray<string> OperationsOf(ApiCall call) =>

@@ -81,7 +81,7 @@ internal sealed class SocketConnections(int max)
         return new RefusedException(
             ErrorCode.Unavailable,
             string.Create(CultureInfo.InvariantCulture, $"kcored is already answering {_open.Count} requests; {most.Count()} of these connections belong to process {process}"),
-            next: $"systemctl status {process}");
+            next: Remedy.Run($"systemctl status {process}"));
     }
 
     private sealed class Place(ConnectionContext connection, int? processId)

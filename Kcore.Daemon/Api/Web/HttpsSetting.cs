@@ -36,7 +36,7 @@ internal sealed class HttpsSetting(
     /// <returns>Null for <c>off</c>.</returns>
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static int? Parse(string text) => text.Trim().Equals(Off, StringComparison.OrdinalIgnoreCase) ? null : Number(text.Trim())
-        ?? throw new RefusedException(ErrorCode.InvalidArgument, "https must be a port from 1 to 65535, or off", next: "kctl set cluster --https 8443");
+        ?? throw new RefusedException(ErrorCode.InvalidArgument, "https must be a port from 1 to 65535, or off", next: Remedy.ServeHttps);
 
     /// <returns>Null if HTTPS is off.</returns>
     public HttpsInfo? Report() => web.Status.Current is { Port: { } port } now
@@ -117,13 +117,13 @@ internal sealed class HttpsSetting(
         if (OlderNodes.Below(Level, catalog.Current.Current) is { } older)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {older.Name} runs version {older.Version}, which has no HTTPS", next: "kctl get nodes -o wide");
+                ErrorCode.FailedPrecondition, $"node {older.Name} runs version {older.Version}, which has no HTTPS", next: Remedy.ListVersions);
         }
 
         PortChecks.CheckUnpublished(port, catalog.Current.Current);
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"port {port} of node {self.Name} is in use by {holder}", next: "ss -ltnp");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"port {port} of node {self.Name} is in use by {holder}", next: Remedy.Run("ss -ltnp"));
         }
     }
 }

@@ -32,6 +32,6 @@ internal static class PublicUrl
                     ErrorCode.InvalidArgument,
                     "the URL must have https://, a host and optionally a port, but no path",
                     ["off removes it"],
-                    "kctl set cluster --url https://kcore.example.org");
+                    Remedy.Run("kctl set cluster --url https://kcore.example.org"));
     }
 }

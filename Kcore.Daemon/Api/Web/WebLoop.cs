@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
@@ -49,13 +50,13 @@ internal sealed class WebLoop(
 
     public override IEnumerable<Finding> Findings => Status.Current switch
     {
-        { Obstacle: { } obstacle } => [new Finding(new("https", "not-served"), Severity.Warning, $"HTTPS: {obstacle}", "kctl cluster status")],
+        { Obstacle: { } obstacle } => [new Finding(new("https", "not-served"), Severity.Warning, $"HTTPS: {obstacle}", Remedy.ShowVoters)],
         { Certificate: { } used } when used.Expires - Time.GetUtcNow() < ExpiryNotice =>
             [new Finding(
                 new("https", "certificate-expires"),
                 Severity.Warning,
                 $"HTTPS: the certificate {used.Source} is valid only until {used.Expires:u}",
-                "kctl cluster status")],
+                Remedy.ShowVoters)],
         _ => base.Findings,
     };
 

@@ -235,6 +235,7 @@ internal static partial class FactCodec
         Object = f.OptionalText(7, v?.Object, FindingFact.PartBytes),
         Vms = f.OptionalText(8, v?.Vms, FindingFact.PartBytes),
         Nature = (FindingNature)f.OptionalNumber(9, (ulong?)v?.Nature, byte.MaxValue),
+        Action = f.OptionalText(10, v?.Action, FindingFact.RemedyBytes),
     };
 
     private static ClusterAddressFact ClusterAddress(ref MapFields f, ClusterAddressFact? v) =>

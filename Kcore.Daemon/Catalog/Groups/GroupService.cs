@@ -25,7 +25,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
                 ErrorCode.InvalidArgument,
                 $"firewall group '{wanted.Name}' has too many members and rules: {bytes} of {SettingFact.ValueBytesMax} bytes",
                 ["db-* stands for all names that begin with db-"],
-                "kctl get groups");
+                Remedy.ListGroups);
         }
 
         NodeFact[] older = [.. OlderNodes.AllBelow(wanted.NeededLevel, now).Select(n => n.Value)];
@@ -36,7 +36,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
                 ErrorCode.FailedPrecondition,
                 $"node {older[0].Name} runs version {older[0].Version}, which does not know {what}",
                 [.. older.Skip(1).Select(n => $"node {n.Name} runs version {n.Version}"), $"after an upgrade of kcored on {string.Join(", ", older.Select(n => n.Name))} this is possible"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         Group? present = now.View.Groups.FirstOrDefault(g => g.Name == wanted.Name);
@@ -55,7 +55,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
                 ErrorCode.AlreadyExists,
                 $"firewall group '{wanted.Name}' exists already, with other members or rules",
                 ["kctl apply and kctl set group change it"],
-                $"kctl describe group {wanted.Name}");
+                Remedy.ShowGroup(wanted.Name));
         }
 
         if (!isDry)

@@ -29,6 +29,6 @@ internal static class ClusterAddress
             ErrorCode.InvalidArgument,
             "address must be a free IPv4 address in the LAN of the hosts, or off",
             [$"address: {(text.Length <= 64 ? text : text[..64] + "…")}"],
-            "kctl get nodes"),
+            Remedy.ListNodes),
     };
 }

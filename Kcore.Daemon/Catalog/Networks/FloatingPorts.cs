@@ -25,7 +25,7 @@ internal static class FloatingPorts
                     ErrorCode.InvalidArgument,
                     $"{address} is not an address that guests of network '{name}' can have",
                     [$"publish: {rule}", $"subnet: {spec.Subnet}", $"gateway: {spec.Gateway}"],
-                    "kctl get networks");
+                    Remedy.ListNetworks);
             }
 
             if (existing is not null && NicWith(address, existing, now) is { } nic)
@@ -34,7 +34,7 @@ internal static class FloatingPorts
                     ErrorCode.InvalidArgument,
                     $"{address} is the address of NIC '{nic}', not a floating address",
                     [$"publish: {rule}"],
-                    $"kctl publish {rule with { Nic = nic }} --network {name}");
+                    Remedy.Run($"kctl publish {rule with { Nic = nic }} --network {name}"));
             }
 
             // Any node can change a network, and an older one would take the address for the name of a NIC.
@@ -44,7 +44,7 @@ internal static class FloatingPorts
                     ErrorCode.FailedPrecondition,
                     $"node {older.Name} runs version {older.Version}, which forwards no ports to floating addresses",
                     ["upgrade kcored there first"],
-                    "kctl get nodes");
+                    Remedy.ListNodes);
             }
         }
     }

@@ -22,7 +22,7 @@ internal static class LanAddresses
                 ErrorCode.AlreadyExists,
                 $"ip {address} is the address of {user}",
                 ["without --ip, the guest asks the DHCP server of the LAN"],
-                $"kctl describe network {network.Name}");
+                Remedy.ShowNetwork(network.Name));
         }
     }
 

@@ -16,12 +16,12 @@ internal static class LanAdvice
     /// <summary>Returns the next command that takes a VM to a network that other nodes have too.</summary>
     /// <param name="network">See <see cref="Concerns"/>.</param>
     /// <param name="networks">The networks of the VM.</param>
-    public static string? NextFor(Network network, string vm, IEnumerable<string> networks, CatalogSnapshot now)
+    public static Remedy? NextFor(Network network, string vm, IEnumerable<string> networks, CatalogSnapshot now)
     {
         NetworkSpec spec = network.Spec;
         if (now.View.LanNetworks.FirstOrDefault(n => n.Spec.VlanId == spec.VlanId && n.Spec.Subnet.Contains(spec.Gateway)) is { } same)
         {
-            return networks.Contains(same.Name) ? $"kctl detach nic --vm {vm} {network.Name}" : $"kctl attach nic --vm {vm} --network {same.Name}";
+            return networks.Contains(same.Name) ? Remedy.Run($"kctl detach nic --vm {vm} {network.Name}") : Remedy.AttachNic(vm, same.Name);
         }
 
         // Two networks can share a bridge of the host, but neither a card nor a VLAN.
@@ -30,6 +30,6 @@ internal static class LanAdvice
             ? KctlCommand.Of(
                 new CreateNetworkRequest { Name = $"{network.Name}-all", Type = "bridge", AllNodes = true, GatewayIp = $"{spec.Gateway}/{spec.PrefixLength}" })
             : now.OtherNode(network.Home!.Value) is { } other ? KctlCommand.Of(network.Name, spec, other)
-            : "kctl get nodes";
+            : Remedy.ListNodes;
     }
 }

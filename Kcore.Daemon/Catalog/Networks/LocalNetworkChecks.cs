@@ -79,7 +79,7 @@ internal static class LocalNetworkChecks
                 ErrorCode.FailedPrecondition,
                 spec.VlanId == 0 ? $"{device} is the uplink of network '{other.Name}'" : $"VLAN {spec.VlanId} of {device} belongs to network '{other.Name}'",
                 ["another --uplink or --vlan-id is possible"],
-                $"kctl describe network {other.Name}");
+                Remedy.ShowNetwork(other.Name));
         }
     }
 

@@ -89,10 +89,10 @@ internal sealed partial class NetworkService
                 await HearTheOthersAsync(request, token);
                 decision = Decide(request, updates, now);
             }
-            catch (RefusedException e) when (requests.Length > 1 && !e.Message.StartsWith($"network '{request.Name}'", StringComparison.Ordinal))
+            catch (RefusedException e) when (requests.Length > 1)
             {
-                // The caller must know which of the requests is meant.
-                throw new RefusedException(e.Problem.Code, $"network '{request.Name}': {e.Message}", e.Problem.Details, e.Problem.Next);
+                // The caller must know which of the requests is meant. Released clients read it from the message.
+                throw new RefusedException(ReleasedTexts.AboutNetwork(e.Problem, request.Name));
             }
 
             if (cluster.State.Current.Phase != ClusterPhase.Member)
@@ -148,7 +148,7 @@ internal sealed partial class NetworkService
                 conflict.Problem.Code,
                 conflict.Message,
                 conflict.Problem.Details,
-                possible.Decision is null ? "kctl get networks --all"
+                possible.Decision is null ? Remedy.ListAllNetworks
                     : possible.Decision.Existing is { } known ? ChangeCommand(possible.Request, known, possible.Decision, now)
                     : KctlCommand.Of(possible.Request));
         }
@@ -264,7 +264,7 @@ internal sealed partial class NetworkService
         ErrorCode.InvalidArgument,
         $"network '{network.Name}' exists with another specification{(differences.All(d => d.IsChangeable) ? "" : ", and these fields are immutable")}",
         [.. differences.Select(d => d.ToString()), differences.All(d => d.IsChangeable) ? "kctl set network and kctl apply change these fields" : "choose another name, or delete the network first"],
-        $"kctl get networks {network.Name} -o yaml");
+        Remedy.Run($"kctl get networks {network.Name} -o yaml"));
 
     /// <summary>Returns the network that has the name already, or null.</summary>
     /// <exception cref="RefusedException">InvalidArgument: the name differs only in case from that of another network.</exception>
@@ -274,7 +274,7 @@ internal sealed partial class NetworkService
         {
             if (!string.Equals(existing.Name, name, StringComparison.Ordinal))
             {
-                throw new RefusedException(ErrorCode.InvalidArgument, $"network '{name}' differs only in case from network '{existing.Name}'", next: $"kctl describe network {existing.Name}");
+                throw new RefusedException(ErrorCode.InvalidArgument, $"network '{name}' differs only in case from network '{existing.Name}'", next: Remedy.ShowNetwork(existing.Name));
             }
 
             // Two nodes can each have their own network with this name. An overlay exists on all nodes, so it always conflicts.

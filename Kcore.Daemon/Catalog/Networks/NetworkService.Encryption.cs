@@ -35,7 +35,7 @@ internal sealed partial class NetworkService
                 ErrorCode.Unavailable,
                 "this node does not know yet whether its cluster encrypts new vxlan networks: no other node has answered",
                 ["--encryption none and --encryption wireguard do not need an answer"],
-                "kctl status");
+                Remedy.ShowStatus);
         }
     }
 
@@ -49,5 +49,5 @@ internal sealed partial class NetworkService
             ErrorCode.FailedPrecondition,
             $"this version of kcored does not know the encryption that new vxlan networks get in this cluster: {view.DefaultEncryption}",
             ["an upgrade of kcored on this node adds it", "--encryption none and --encryption wireguard work with this version"],
-            "kctl get nodes -o wide");
+            Remedy.ListVersions);
 }

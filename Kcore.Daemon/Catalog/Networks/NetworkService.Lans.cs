@@ -54,7 +54,7 @@ internal sealed partial class NetworkService
         NodeUplinks uplinks = request.NodeUplinks is null ? existing?.NodeUplinks ?? NodeUplinks.None : NodeUplinks.None;
         foreach ((string name, string device) in request.NodeUplinks ?? LabelText.None)
         {
-            NodeId node = Target(name, now) ?? throw new RefusedException(ErrorCode.InvalidArgument, "nodeUplinks has an empty name", next: "kctl get nodes");
+            NodeId node = Target(name, now) ?? throw new RefusedException(ErrorCode.InvalidArgument, "nodeUplinks has an empty name", next: Remedy.ListNodes);
             Witnesses.Exclude(node, now, "networks", "--target-node");
             uplinks = uplinks.With(node, device.Trim());
         }
@@ -78,7 +78,7 @@ internal sealed partial class NetworkService
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version}, which {(home is null ? "has no bridge networks on all nodes" : "cannot change an uplink")}",
                 [$"the command can be repeated after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         if (home is not null)
@@ -104,8 +104,8 @@ internal sealed partial class NetworkService
     }
 
     /// <summary>Returns the command that makes an existing network match a request.</summary>
-    private static string ChangeCommand(CreateNetworkRequest request, Network network, Decision decision, CatalogSnapshot now) =>
+    private static Remedy ChangeCommand(CreateNetworkRequest request, Network network, Decision decision, CatalogSnapshot now) =>
         !decision.Changes.Contains("uplink") ? PortChecks.Command(request, network.Spec.Ports)
-        : network.Home is { } home ? $"kctl set network {network.Name} --uplink {request.Uplink ?? AutomaticUplink} --target-node {now.NameOf(home)}"
-        : $"kctl set network {network.Name} --uplink {request.Uplink ?? AutomaticUplink}";
+        : network.Home is { } home ? Remedy.Run($"kctl set network {network.Name} --uplink {request.Uplink ?? AutomaticUplink} --target-node {now.NameOf(home)}")
+        : Remedy.Run($"kctl set network {network.Name} --uplink {request.Uplink ?? AutomaticUplink}");
 }

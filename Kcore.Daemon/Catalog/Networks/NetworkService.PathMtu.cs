@@ -10,7 +10,7 @@ internal sealed partial class NetworkService
     private Task<ChangeReceipt> SetPathMtuAsync(string text, CancellationToken token)
     {
         int? bytes = text.Equals(PathMtu.Off, StringComparison.OrdinalIgnoreCase) ? null : PathMtu.Parse(text) ?? throw new RefusedException(
-            ErrorCode.InvalidArgument, $"path-mtu must be a number from {PathMtu.Min} to {PathMtu.Max}, or off", next: "kctl cluster set path-mtu 1420");
+            ErrorCode.InvalidArgument, $"path-mtu must be a number from {PathMtu.Min} to {PathMtu.Max}, or off", next: Remedy.Run("kctl cluster set path-mtu 1420"));
         return SetAsync(
             new Setting(PathMtu.Setting, "PathMtu", PathMtu.TextOf(bytes), "MTU of the paths between the hosts", v => PathMtu.TextOf(PathMtu.Of(v)), Check),
             token);
@@ -23,7 +23,7 @@ internal sealed partial class NetworkService
                     ErrorCode.FailedPrecondition,
                     $"node {older.Name} runs version {older.Version}, which does not know path-mtu",
                     [$"after an upgrade of kcored on {older.Name} this is possible"],
-                    "kctl get nodes -o wide");
+                    Remedy.ListVersions);
             }
         }
     }

@@ -52,7 +52,7 @@ internal sealed partial class NetworkService(
                 ErrorCode.InvalidArgument,
                 $"network '{name}' is on all nodes and cannot leave one of them",
                 ["without --target-node, it is deleted everywhere"],
-                $"kctl describe network {name}");
+                Remedy.ShowNetwork(name));
         }
 
         // An overlay leaves one node and stays on the others.
@@ -91,16 +91,16 @@ internal sealed partial class NetworkService(
         .Select(n => $"{n.Fact.Device} on node {now.NameOf(n.Node)} belongs to another program: shut its guest down");
 
     /// <summary>Returns a command that removes one user of the network, or shows all of them. It never deletes a VM.</summary>
-    private static string Release(Network network, NodeId? place, CatalogSnapshot now)
+    private static Remedy Release(Network network, NodeId? place, CatalogSnapshot now)
     {
         HostedNic? nic = now.View.NicsOf(network.Uid).FirstOrDefault(n => place is null || n.Node == place);
         LeaseFact? lease = now.View.Leases.Values.FirstOrDefault(l => l.Network == network.Uid && (l.Orphaned || l.IsReserved) && (place is null || l.Node == place));
         HostedVm? vm = nic is null ? null : now.View.Vms.FirstOrDefault(v => v.Node == nic.Node && v.Fact.Attachments.Contains(nic.Fact.AttachmentId));
-        return vm is not null ? $"kctl get vms --network {network.Name}"
-            : nic is not null ? (DerivedNames.IsOwnPort(nic.Fact.Device) ? $"kctl detach nic {nic.Fact.Name} --network {network.Name}" : $"kctl describe nic {nic.Fact.Name} --network {network.Name}")
-            : lease is null ? $"kctl get ips --network {network.Name}"
-            : lease.Orphaned ? $"kctl network release-orphans {network.Name}"
-            : $"kctl unreserve nic {lease.NicName} --network {network.Name}";
+        return vm is not null ? Remedy.ListVmsOn(network.Name)
+            : nic is not null ? (DerivedNames.IsOwnPort(nic.Fact.Device) ? Remedy.DetachNic(nic.Fact.Name, network.Name) : Remedy.ShowNic(nic.Fact.Name, network.Name))
+            : lease is null ? Remedy.ListAddresses(network.Name)
+            : lease.Orphaned ? Remedy.Run($"kctl network release-orphans {network.Name}")
+            : Remedy.Run($"kctl unreserve nic {lease.NicName} --network {network.Name}");
     }
 
     /// <param name="place">If not null, only what is on this node.</param>
@@ -128,16 +128,16 @@ internal sealed partial class NetworkService(
                 ErrorCode.FailedPrecondition,
                 $"{copies.Length} nodes have a network '{name}' of their own: select one with --target-node",
                 [.. copies.Select(n => $"{n.Spec.TypeName} {n.Spec.Subnet} on node {(n.Home is { } home ? now.NameOf(home) : "all")}")],
-                $"kctl delete network {name} --target-node {now.NameOf(copies[0].Home ?? self.Id)}");
+                Remedy.Run($"kctl delete network {name} --target-node {now.NameOf(copies[0].Home ?? self.Id)}"));
         }
 
         return copies.FirstOrDefault(n => n.Home is null ? n.Spec.Nodes.Contains(node) : n.Home == node)
-            ?? throw new RefusedException(ErrorCode.NotFound, $"network '{name}' is not on node {now.NameOf(node)}", next: $"kctl describe network {name}");
+            ?? throw new RefusedException(ErrorCode.NotFound, $"network '{name}' is not on node {now.NameOf(node)}", next: Remedy.ShowNetwork(name));
     }
 
     private static NodeId? Target(string? target, CatalogSnapshot now) => string.IsNullOrWhiteSpace(target)
         ? null
-        : now.FindNode(target.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{target.Trim()}' is not known", next: "kctl get nodes");
+        : now.FindNode(target.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{target.Trim()}' is not known", next: Remedy.ListNodes);
 
     private static RefusedException VxlanDisabled(string name, NodeId id) => new(
         ErrorCode.FailedPrecondition,
@@ -146,7 +146,7 @@ internal sealed partial class NetworkService(
             "other nodes can have vxlan networks",
             $"to enable it on {name}: remove the file /etc/kcore/disable-vxlan and the flag --disable-vxlan, and restart kcored",
         ],
-        "kctl get nodes -o wide");
+        Remedy.ListVersions);
 
     private void CheckOverlay(string name, NetworkSpec spec, CatalogSnapshot now)
     {
@@ -157,7 +157,7 @@ internal sealed partial class NetworkService(
 
         if (spec.IsRouted && OlderNodes.Below(NodeSubnets.Level, now) is { } without)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {without.Name} runs version {without.Version}, which does not know routed networks", next: "kctl get nodes -o wide");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {without.Name} runs version {without.Version}, which does not know routed networks", next: Remedy.ListVersions);
         }
 
         if (spec.Isolated && OlderNodes.Below(Facts.TransitRange.Level, now) is { } older)
@@ -171,7 +171,7 @@ internal sealed partial class NetworkService(
 
         if (now.View.Networks.Count >= MaxOverlays)
         {
-            throw new RefusedException(ErrorCode.ResourceExhausted, $"a cluster has at most {MaxOverlays} vxlan and routed networks", next: "kctl get networks");
+            throw new RefusedException(ErrorCode.ResourceExhausted, $"a cluster has at most {MaxOverlays} vxlan and routed networks", next: Remedy.ListNetworks);
         }
 
         uint vni = DerivedNames.Vni(name);
@@ -242,7 +242,7 @@ internal sealed partial class NetworkService(
             throw new RefusedException(
                 ErrorCode.ResourceExhausted,
                 $"network '{name}' has too many forwarded ports and excluded addresses: {write.Value.Length} of {WireLimits.ValueBytes} bytes",
-                next: $"kctl describe network {name}");
+                next: Remedy.ShowNetwork(name));
         }
 
         await cluster.PutAsync([write], token);

@@ -93,7 +93,7 @@ internal static class PortChecks
                     ErrorCode.AlreadyExists,
                     $"port {port}/tcp is forwarded by network '{network.Name}'",
                     [rule.ToString(), "another port is possible"],
-                    $"kctl describe network {network.Name}");
+                    Remedy.ShowNetwork(network.Name));
             }
         }
     }
@@ -124,7 +124,7 @@ internal static class PortChecks
 
             if (now.FindNode(host) is not { } node)
             {
-                return known ?? throw new RefusedException(ErrorCode.NotFound, $"node '{host}' is not known", [$"publish: {rule}"], "kctl get nodes");
+                return known ?? throw new RefusedException(ErrorCode.NotFound, $"node '{host}' is not known", [$"publish: {rule}"], Remedy.ListNodes);
             }
 
             PublishRule settled = rule with { Host = now.NameOf(node), HostId = node };
@@ -138,8 +138,8 @@ internal static class PortChecks
     }
 
     /// <summary>Returns the command that publishes what a request adds to an existing network.</summary>
-    public static string Command(CreateNetworkRequest request, PortRules present) =>
-        $"kctl publish {string.Join(' ', Added(NetworkRequest.Check(request).Spec.Ports.Rules, present))} --network {request.Name.Trim()}";
+    public static Remedy Command(CreateNetworkRequest request, PortRules present) =>
+        Remedy.Run($"kctl publish {string.Join(' ', Added(NetworkRequest.Check(request).Spec.Ports.Rules, present))} --network {request.Name.Trim()}");
 
     private static IEnumerable<PublishRule> Added(IEnumerable<PublishRule> rules, PortRules present) => rules.ExceptBy(present.Rules.Select(r => r.ToString()), r => r.ToString());
 

@@ -24,11 +24,11 @@ internal static class GuestName
 
         if (cause is not null)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"VM name '{name}' cannot be used as a host name: {cause}", [$"vm-{name.Trim('-', '_')} is possible"], "kctl create vm --help");
+            throw new RefusedException(ErrorCode.InvalidArgument, $"VM name '{name}' cannot be used as a host name: {cause}", [$"vm-{name.Trim('-', '_')} is possible"], Remedy.Declare("kctl create vm --help"));
         }
     }
 
     /// <summary>The error for a name that differs only in case from that of an existing guest.</summary>
-    public static RefusedException Taken(string name, string existing, string where, string next) => new(
+    public static RefusedException Taken(string name, string existing, string where, Remedy next) => new(
         ErrorCode.AlreadyExists, $"'{name}' differs only in case from '{existing}' {where}, and the DNS ignores case", ["another name is possible"], next);
 }

@@ -12,7 +12,7 @@ internal static class KctlCommand
 {
     /// <summary>The command that creates a network with this specification.</summary>
     /// <param name="targetNode">Name of the node that has the network. Null for an overlay on all nodes.</param>
-    public static string? Of(string name, NetworkSpec spec, string? targetNode) =>
+    public static Remedy? Of(string name, NetworkSpec spec, string? targetNode) =>
         Of(NetworkRequest.Of(name, spec, targetNode) with
         {
             GatewayIp = spec.HasGateway ? $"{spec.Gateway}/{spec.PrefixLength}" : null,
@@ -20,7 +20,7 @@ internal static class KctlCommand
         });
 
     /// <returns>Null if only a manifest can express the request.</returns>
-    public static string? Of(CreateNetworkRequest request) => request.AllowedTcpPorts is { IsDefaultOrEmpty: false } || request.AllowedUdpPorts is { IsDefaultOrEmpty: false }
+    public static Remedy? Of(CreateNetworkRequest request) => request.AllowedTcpPorts is { IsDefaultOrEmpty: false } || request.AllowedUdpPorts is { IsDefaultOrEmpty: false }
         || request.NodeUplinks is { IsEmpty: false }
         ? null
         : Text(
@@ -53,7 +53,7 @@ internal static class KctlCommand
         ]);
 
     /// <returns>Null if the command would need a file or other options than kctl has.</returns>
-    public static string? Of(CreateVmRequest request)
+    public static Remedy? Of(CreateVmRequest request)
     {
         ImmutableArray<VmNicRequest> nics = request.Nics is { IsDefault: false } given ? given : [];
         bool isChosen = nics.Any(n => n.Ip is not null || n.MacAddress is not null);
@@ -100,15 +100,9 @@ internal static class KctlCommand
         : size % (1L << 20) == 0 ? string.Create(CultureInfo.InvariantCulture, $"{size >> 20}M")
         : string.Create(CultureInfo.InvariantCulture, $"{(size + 1023) >> 10}K");
 
-    private static string Text(IEnumerable<string> words) => string.Join(' ', words.Select(Quoted));
+    private static Remedy Text(IEnumerable<string> words) => Remedy.Declare(string.Join(' ', words.Select(w => ShellWord.Of(w.Trim()))));
 
     private static ImmutableArray<string> Option(string name, string? value) => string.IsNullOrWhiteSpace(value) ? [] : [name, value];
 
     private static ImmutableArray<string> Flag(string name, bool? isSet) => isSet == true ? [name] : [];
-
-    /// <summary>Quotes a word for a shell, if it contains other characters than names, addresses and paths have.</summary>
-    public static string Quoted(string word) =>
-        word.Trim() is var text && text.All(c => char.IsAsciiLetterOrDigit(c) || "-_./:@,+".Contains(c, StringComparison.Ordinal))
-            ? text
-            : $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 }

@@ -37,7 +37,7 @@ internal static class NetworkRequest
         NetworkType type = Type(request.Type);
         if (request.PodCidr is not null || request.NodePrefix is not null)
         {
-            throw Invalid("only a routed network takes pod-cidr and node-prefix", next: $"kctl create network {name} --type routed --pod-cidr {request.PodCidr ?? RoutedRequest.Example}");
+            throw Invalid("only a routed network takes pod-cidr and node-prefix", next: Remedy.Declare($"kctl create network {name} --type routed --pod-cidr {request.PodCidr ?? RoutedRequest.Example}"));
         }
 
         if (request.EnableOutboundNat && request.NoOutboundNat)
@@ -300,7 +300,7 @@ internal static class NetworkRequest
     {
         string[] parts = text.Split('/', 2);
         uint gateway = Ipv4.ToNumber(Address("gateway-ip", parts[0]));
-        string? next = With(DefaultPrefix);
+        Remedy? next = With(DefaultPrefix);
         int? own = parts.Length > 1 ? Prefix("gateway-ip", text, parts[1], next) : null;
         int? given = string.IsNullOrWhiteSpace(netmask) ? null : Prefix("internal-netmask", netmask.Trim(), netmask.Trim(), next);
         return own is null || given is null || own == given
@@ -310,12 +310,12 @@ internal static class NetworkRequest
                 $"gateway-ip: {Shown(text)}, internal-netmask: {Shown(netmask!.Trim())}",
                 With(own.Value));
 
-        string? With(int prefix) => KctlCommand.Of(request with { GatewayIp = $"{Ipv4.ToAddress(gateway)}/{prefix}", InternalNetmask = null });
+        Remedy? With(int prefix) => KctlCommand.Of(request with { GatewayIp = $"{Ipv4.ToAddress(gateway)}/{prefix}", InternalNetmask = null });
     }
 
     /// <summary>Parses a netmask: <c>255.255.255.0</c>, <c>24</c> or <c>/24</c>.</summary>
     /// <param name="value">The complete value of the field, for error messages.</param>
-    private static int Prefix(string field, string value, string netmask, string? next)
+    private static int Prefix(string field, string value, string netmask, Remedy? next)
     {
         string digits = netmask.StartsWith('/') ? netmask[1..].Trim() : netmask;
         int ones;
@@ -348,6 +348,6 @@ internal static class NetworkRequest
 
     private static string Shown(string text) => text.Length <= 64 ? text : text[..64] + "…";
 
-    private static RefusedException Invalid(string message, string? detail = null, string? next = null) =>
+    private static RefusedException Invalid(string message, string? detail = null, Remedy? next = null) =>
         new(ErrorCode.InvalidArgument, message, detail is null ? [] : [detail], next);
 }

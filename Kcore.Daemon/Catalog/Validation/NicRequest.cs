@@ -70,7 +70,7 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
         string? netns = string.IsNullOrWhiteSpace(wantedNetns) ? null : NamespacePath(wantedNetns.Trim());
         string? ifname = string.IsNullOrWhiteSpace(wantedIfname) ? null : InterfaceName(wantedIfname.Trim());
         return netns is null && ifname is not null
-            ? throw Invalid("--ifname names an interface inside a namespace; without --netns the NIC is a TAP", "--netns names the namespace", "kctl attach nic --help")
+            ? throw Invalid("--ifname names an interface inside a namespace; without --netns the NIC is a TAP", "--netns names the namespace", Remedy.Run("kctl attach nic --help"))
             : (netns, netns is null ? null : ifname ?? DefaultIfname);
     }
 
@@ -134,6 +134,6 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
             : throw Invalid("mac is not a unicast MAC address such as 52:54:00:12:34:56");
     }
 
-    private static RefusedException Invalid(string message, string? detail = null, string? next = null) =>
+    private static RefusedException Invalid(string message, string? detail = null, Remedy? next = null) =>
         new(ErrorCode.InvalidArgument, message, detail is null ? [] : [detail], next);
 }

@@ -38,7 +38,7 @@ internal static class PublishText
                 ErrorCode.AlreadyExists,
                 $"port {twice.Key.Port}/{twice.First().ProtocolName} is forwarded twice",
                 [.. twice.Select(r => r.ToString())],
-                "kctl create network --help");
+                Remedy.Declare("kctl create network --help"));
         }
 
         return PortRules.Sorted(rules);

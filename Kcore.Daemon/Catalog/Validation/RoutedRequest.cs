@@ -64,7 +64,7 @@ internal static class RoutedRequest
         };
     }
 
-    private static string Command(string name) => $"kctl create network {name} --type routed --pod-cidr 10.244.0.0/16";
+    private static Remedy Command(string name) => Remedy.Declare($"kctl create network {name} --type routed --pod-cidr 10.244.0.0/16");
 
     /// <summary>The reverse of <see cref="Check"/>.</summary>
     public static CreateNetworkRequest Of(string name, NetworkSpec spec, string? targetNode) => new()
@@ -80,5 +80,5 @@ internal static class RoutedRequest
         Ipv6Prefix = Ipv6Request.TextOf(spec.Prefix6),
     };
 
-    private static RefusedException Invalid(string message, string next, params string[] details) => new(ErrorCode.InvalidArgument, message, [.. details], next);
+    private static RefusedException Invalid(string message, Remedy next, params string[] details) => new(ErrorCode.InvalidArgument, message, [.. details], next);
 }

@@ -40,7 +40,7 @@ internal static class TrunkRules
                 ErrorCode.FailedPrecondition,
                 $"NIC '{nic}' cannot have VLANs, because node {older.Name} runs version {older.Version}, which does not know trunks",
                 [$"it is possible after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 
@@ -56,7 +56,7 @@ internal static class TrunkRules
         if (view.AllNetworks.Where(n => CarriesTrunks(n.Spec)).Select(n => n.Name).Order(StringComparer.Ordinal).FirstOrDefault() is { } lan)
         {
             return new RefusedException(
-                ErrorCode.FailedPrecondition, message, [$"a NIC on network '{lan}' can have VLANs: use --network {lan}"], $"kctl describe network {lan}");
+                ErrorCode.FailedPrecondition, message, [$"a NIC on network '{lan}' can have VLANs: use --network {lan}"], Remedy.ShowNetwork(lan));
         }
 
         string free = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? "lan" : $"lan{i}").First(name => view.AllNetworks.All(n => n.Name != name));
@@ -64,6 +64,6 @@ internal static class TrunkRules
             ErrorCode.FailedPrecondition,
             message,
             ["a trunk needs a bridge network on all nodes that is in no VLAN"],
-            $"kctl create network {free} --type bridge --all-nodes");
+            Remedy.Declare($"kctl create network {free} --type bridge --all-nodes"));
     }
 }

@@ -20,7 +20,7 @@ internal static class VlanRequest
             return null;
         }
 
-        string? next = KctlCommand.Of(request with { VlanRouter = null });
+        Remedy? next = KctlCommand.Of(request with { VlanRouter = null });
         IPAddress router = Ipv4Text.TryParse(text, out IPAddress? address)
             ? address
             : throw new RefusedException(

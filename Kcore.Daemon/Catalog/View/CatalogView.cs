@@ -201,26 +201,26 @@ internal sealed record CatalogView
     }
 
     /// <summary>Returns a command that creates an overlay for guests on several nodes, because a network that exists on one node cannot connect them.</summary>
-    public string OverlayInstead(string name)
+    public Remedy OverlayInstead(string name)
     {
         string gateway = OtherSubnets.Gateways(24).FirstOrDefault(IsFree) ?? "10.250.0.1/24";
-        return $"kctl create network {name}-all --type vxlan --gateway-ip {gateway}";
+        return Remedy.Declare($"kctl create network {name}-all --type vxlan --gateway-ip {gateway}");
     }
 
     /// <summary>Returns the next command that takes a VM from a network of one node to an overlay, which may have to be created first.</summary>
     /// <param name="networks">The networks of the VM.</param>
-    public string OverlayFor(string name, string vm, IEnumerable<string> networks)
+    public Remedy OverlayFor(string name, string vm, IEnumerable<string> networks)
     {
         string[] overlays = [.. Networks.Values.Where(n => n.Spec.Type == NetworkType.Vxlan).Select(n => n.Name).Order(StringComparer.Ordinal)];
-        return overlays.Any(networks.Contains) ? $"kctl detach nic --vm {vm} {name}"
-            : overlays is [var first, ..] ? $"kctl attach nic --vm {vm} --network {first}"
+        return overlays.Any(networks.Contains) ? Remedy.Run($"kctl detach nic --vm {vm} {name}")
+            : overlays is [var first, ..] ? Remedy.AttachNic(vm, first)
             : OverlayInstead(name);
     }
 
     /// <exception cref="RefusedException">NotFound.</exception>
     public Group FindGroup(string name) =>
         Groups.FirstOrDefault(g => g.Name == name)
-            ?? throw new RefusedException(ErrorCode.NotFound, $"firewall group '{name}' does not exist", next: "kctl get groups");
+            ?? throw new RefusedException(ErrorCode.NotFound, $"firewall group '{name}' does not exist", next: Remedy.ListGroups);
 
     private bool IsFree(string gateway)
     {
@@ -237,7 +237,7 @@ internal sealed record CatalogView
             .. AllNetworks.Where(n => string.Equals(n.Name, name, StringComparison.Ordinal)).OrderBy(n => n.Home is null || n.Home == first ? 0 : 1),
         ];
         return copies.IsEmpty
-            ? throw new RefusedException(ErrorCode.NotFound, $"network '{name}' does not exist", next: "kctl get networks")
+            ? throw new RefusedException(ErrorCode.NotFound, $"network '{name}' does not exist", next: Remedy.ListNetworks)
             : copies;
     }
 

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip.Wire.Sealing;
 using Microsoft.Extensions.Logging;
@@ -23,7 +24,7 @@ internal sealed partial class OwnKeys(string path, RingContent content, KeyRing 
             new("keys", "not-stored"),
             Severity.Failure,
             $"the cluster keys could not be stored in {path}, so a key rotation cannot continue: {fault}",
-            "kctl cluster keys")]
+            Remedy.Run("kctl cluster keys"))]
         : [];
 
     /// <summary>

@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
@@ -110,14 +111,14 @@ internal sealed class ClusterAddressLoop(
     {
         if (Now - _vacantSince >= _lastingVacancy && election.Vacancy() is { } vacancy)
         {
-            yield return new Finding(new(Check, "cluster-address-vacant"), Severity.Failure, vacancy, "kctl cluster status") { IsClusterWide = true };
+            yield return new Finding(new(Check, "cluster-address-vacant"), Severity.Failure, vacancy, Remedy.ShowVoters) { IsClusterWide = true };
         }
 
         // A host whose daemon has stopped answers until the lifetime of its address ends.
         if (_keeper.Rival is { } rival && Time.GetElapsedTime(rival.Since) > AddressKeeper.StopLifetime + _pace)
         {
             string text = $"the machine {DerivedNames.MacText(rival.Mac)} uses the address {election.Address} of the cluster: change one of the two";
-            yield return new Finding(new(Check, "cluster-address-in-use"), Severity.Failure, text, "kctl set cluster --help");
+            yield return new Finding(new(Check, "cluster-address-in-use"), Severity.Failure, text, Remedy.Run("kctl set cluster --help"));
         }
     }
 }

@@ -67,7 +67,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 new("groups", "older-node"),
                 Severity.Failure,
                 $"node {older.Name} runs version {older.Version}, which does not apply the rules of firewall groups: its guests accept every connection",
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
         else if (now.View.Groups.Any(g => g.IsLimited) && OlderNodes.Below(Group.OutgoingLevel, now) is { } old)
         {
@@ -75,7 +75,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 new("groups", "older-node"),
                 Severity.Failure,
                 $"node {old.Name} runs version {old.Version}, which does not apply firewall groups with outgoing rules",
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         foreach (Group group in now.View.Groups)
@@ -86,7 +86,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                     new("groups", "missing-group", $"group/{source}"),
                     Severity.Warning,
                     $"firewall group {group.Name} allows connections from group {source}, which does not exist",
-                    $"kctl create group {source} --member '{source}-*'");
+                    Remedy.Declare($"kctl create group {source} --member '{source}-*'"));
             }
 
             foreach (string target in group.Outgoing.Select(r => r.Group).OfType<string>().Distinct(StringComparer.Ordinal).Where(s => now.View.Groups.All(g => g.Name != s)))
@@ -95,7 +95,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                     new("groups", "missing-group", $"group/{target}"),
                     Severity.Warning,
                     $"firewall group {group.Name} allows connections to group {target}, which does not exist",
-                    $"kctl create group {target} --member '{target}-*'");
+                    Remedy.Declare($"kctl create group {target} --member '{target}-*'"));
             }
         }
     }
@@ -109,7 +109,7 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
                 ? $"{refused.From} may not connect to {refused.At}, {refused.Port}"
                 : $"{refused.From} was refused at {refused.At}, {refused.Port}";
             string why = $"no rule of firewall group {refused.Group} allows it";
-            yield return new Finding(new("groups", "refused", who), Severity.Warning, $"{who}: {why}", $"kctl describe group {refused.Group}")
+            yield return new Finding(new("groups", "refused", who), Severity.Warning, $"{who}: {why}", Remedy.ShowGroup(refused.Group))
             {
                 Nature = FindingNature.Note,
                 TextInCheck = string.Create(CultureInfo.InvariantCulture, $"{who} ({refused.Times} times, last {refused.Last.ToLocalTime():HH:mm}): {why}. If it should: {refused.Next}"),
@@ -158,8 +158,8 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             };
             string other = sender ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
             yield return refused.IsOutgoing
-                ? new RefusedConnection(group.Name, refused.Nic, other, port, (long)refused.Packets, refused.Last, $"kctl set group {group.Name} --outgoing {rule}") { IsOutgoing = true }
-                : new RefusedConnection(group.Name, other, refused.Nic, port, (long)refused.Packets, refused.Last, $"kctl set group {group.Name} --allow {rule}");
+                ? new RefusedConnection(group.Name, refused.Nic, other, port, (long)refused.Packets, refused.Last, Remedy.Run($"kctl set group {group.Name} --outgoing {rule}")) { IsOutgoing = true }
+                : new RefusedConnection(group.Name, other, refused.Nic, port, (long)refused.Packets, refused.Last, Remedy.Run($"kctl set group {group.Name} --allow {rule}"));
         }
     }
 

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Mesh;
 using Kcore.Daemon.Reconciliation;
@@ -15,7 +16,7 @@ internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceS
             return
             [
                 .. pass.Error is { } error ? [new Finding(
-                    new("drift", "pass-failed"), Severity.Failure, $"data plane: {error}", "kctl status") { TextInCheck = error }] : Array.Empty<Finding>(),
+                    new("drift", "pass-failed"), Severity.Failure, $"data plane: {error}", Remedy.ShowStatus) { TextInCheck = error }] : Array.Empty<Finding>(),
                 .. pass.Blocks.Select(b => new Finding(
                     new("firewall", "blocks", $"{b.Traffic} {b.Bridge}".Trim()),
                     Severity.Failure,

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.HostBridges;
@@ -42,7 +43,7 @@ internal sealed partial class FirewallLoop(
             $"the rule '{rule}' also matches a bridge to the LAN, whose machines then bypass the firewall of Docker. "
                 + $"Remove it, also from files that restore it at boot{first}",
             firewall.BehindWildcards.FirstOrDefault(b => b.Next is not null)?.Next
-                ?? (rule.Program == "iptables" ? $"iptables {rule.Remove}" : $"ip6tables {rule.Remove}")));
+                ?? (rule.Program == "iptables" ? Remedy.Run($"iptables {rule.Remove}") : Remedy.Run($"ip6tables {rule.Remove}"))));
     }
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)

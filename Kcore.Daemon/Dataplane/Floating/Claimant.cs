@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
@@ -94,6 +95,6 @@ internal sealed class Claimant
             new(FloatingFindings.Check, "floating-claims", $"nic/{network}/{nic}"),
             Severity.Warning,
             $"network {network}: {text}",
-            $"kctl describe network {network}");
+            Remedy.ShowNetwork(network));
     }
 }

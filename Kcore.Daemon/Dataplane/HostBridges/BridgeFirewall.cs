@@ -1,4 +1,5 @@
 using System.Text;
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Programs;
@@ -28,7 +29,7 @@ internal sealed class BridgeFirewall(
         return missing.Length == 0 ? null : new CardObstacle(
             $"the firewall of this host treats {bridge} differently from {card}: {string.Join(", ", missing.Take(NamedMax))}{more}",
             "make each rule apply to both devices or to neither, for example with a copy directly after it",
-            "nft list ruleset");
+            Remedy.Run("nft list ruleset"));
     }
 
     /// <summary>Like <see cref="DifferenceAsync"/> before a move. A firewall that cannot be read is an obstacle too.</summary>
@@ -40,7 +41,7 @@ internal sealed class BridgeFirewall(
         }
         catch (DataplaneException e)
         {
-            return new CardObstacle(e.Message, "the address moves only after a check of its rules", "nft list ruleset");
+            return new CardObstacle(e.Message, "the address moves only after a check of its rules", Remedy.Run("nft list ruleset"));
         }
     }
 

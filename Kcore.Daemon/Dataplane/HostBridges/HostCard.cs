@@ -1,9 +1,10 @@
 using System.Net;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
 
 /// <summary>Why the address of a card cannot move to a bridge.</summary>
-internal sealed record CardObstacle(string Cause, string WayOut, string Next);
+internal sealed record CardObstacle(string Cause, string WayOut, Remedy Next);
 
 /// <summary>A network card whose address is about to move to a bridge. Pure.</summary>
 /// <param name="Address">Its first IPv4 address.</param>
@@ -41,5 +42,5 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
     public CardObstacle? ObstacleWithoutConfirmation(string bridge) =>
         Obstacle(bridge) ?? (Client == CardClient.NetworkManager ? ByNetworkManager() : null);
 
-    private CardObstacle ByNetworkManager() => new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, "nmcli device");
+    private CardObstacle ByNetworkManager() => new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, Remedy.Run("nmcli device"));
 }

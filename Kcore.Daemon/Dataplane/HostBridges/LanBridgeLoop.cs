@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Naming;
@@ -51,7 +52,7 @@ internal sealed partial class LanBridgeLoop(
             FindingKey.OfNetwork("not-connected", b.Network),
             Severity.Failure,
             $"network {b.Network} is not connected: the address of the host moved back from {b.Bridge} to {b.Card}, because {b.Failure}",
-            "kctl node retry-bridge")),
+            Remedy.RetryBridge)),
         .. Volatile.Read(ref _obstacles).Select(o => new Finding(
             FindingKey.OfNetwork("not-connected", o.Key),
             Severity.Failure,

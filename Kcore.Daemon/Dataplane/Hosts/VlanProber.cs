@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Facts;
 using Kcore.Daemon.Programs;
@@ -87,7 +88,7 @@ internal sealed class VlanProber(Published<IntendedState> intended, HomeNamespac
             FindingKey.OfNetwork("vlan-silent", network.Name),
             router is null ? Severity.Warning : Severity.Failure,
             $"network {network.Name}: {silence}; {cause}",
-            $"kctl describe network {network.Name}");
+            Remedy.ShowNetwork(network.Name));
     }
 
     private static bool HasFrameOf(IPAddress router, ArpSocket socket)

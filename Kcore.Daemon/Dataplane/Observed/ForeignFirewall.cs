@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -14,7 +15,7 @@ namespace Kcore.Daemon.Dataplane.Observed;
 /// <param name="Owner">The program that probably owns the table: firewalld, ufw, Docker and others.</param>
 /// <param name="Remedy">What lets the packets pass permanently, if the program has a permanent configuration.</param>
 /// <param name="Next">The command that lets them pass at once. Null if there is no general one.</param>
-internal sealed record FirewallBlock(string Traffic, string Family, string Table, string Chain, string Hook, string Rule, string Owner, string Remedy, string? Next)
+internal sealed record FirewallBlock(string Traffic, string Family, string Table, string Chain, string Hook, string Rule, string Owner, string Remedy, Remedy? Next)
 {
     /// <summary>The bridge whose guests are affected. Null if all overlays or all bridges of the node are affected.</summary>
     public string? Bridge { get; init; }
@@ -93,7 +94,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
                 Verdict.None when chain.DropsByPolicy && _budget > 0 => "policy drop",
                 _ => null,
             };
-            (string owner, string remedy, string? next, FirewallPermit? permit) = OwnerOf(chain, needed);
+            (string owner, string remedy, Remedy? next, FirewallPermit? permit) = OwnerOf(chain, needed);
             if (permit is not null)
             {
                 _permits.Add(permit);
@@ -254,7 +255,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
 
     private static bool? And(bool? a, bool? b) => a == false || b == false ? false : a is null || b is null ? null : true;
 
-    private (string Owner, string Remedy, string? Next, FirewallPermit? Permit) OwnerOf(ForeignChain chain, NeededPacket needed)
+    private (string Owner, string Remedy, Remedy? Next, FirewallPermit? Permit) OwnerOf(ForeignChain chain, NeededPacket needed)
     {
         // Packets of guests and of the mesh are allowed by their device. Those of other hosts are allowed by their port, because their
         // device leads to the LAN, even if it is a bridge of Kcore.
@@ -271,7 +272,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
         {
             // Without a zone, firewall-cmd would open the port in the default zone, which may be that of another device.
             string scope = port is null ? "--zone=trusted " : _zone is null ? "" : $"--zone={_zone} ", what = port is null ? $"interface={device}" : $"port={port}/{packet.Protocol}";
-            return ("firewalld", $"firewall-cmd --permanent {scope}--add-{what} && firewall-cmd --reload", Next: $"firewall-cmd {scope}--add-{what}", new("firewall-cmd", $"{scope}--add-{what}", $"{scope}--remove-{what}"));
+            return ("firewalld", $"firewall-cmd --permanent {scope}--add-{what} && firewall-cmd --reload", Next: Remedy.Run($"firewall-cmd {scope}--add-{what}"), new("firewall-cmd", $"{scope}--add-{what}", $"{scope}--remove-{what}"));
         }
 
         string[] names = [.. ruleset.ChainsOf(chain.Family, chain.Table)];
@@ -280,7 +281,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
             string scope = port is null && chain.Hook == "forward" ? "route " : "";
             string rule = port is not null ? $"allow {port}/{packet.Protocol}"
                 : chain.Hook == "forward" ? $"allow in on {packet.In ?? device} out on {packet.Out ?? device}" : $"allow in on {device}";
-            return ("ufw", $"ufw {scope}{rule}", Next: $"ufw {scope}{rule}", new("ufw", $"{scope}{rule} comment kcore", $"{scope}delete {rule}"));
+            return ("ufw", $"ufw {scope}{rule}", Next: Remedy.Run($"ufw {scope}{rule}"), new("ufw", $"{scope}{rule} comment kcore", $"{scope}delete {rule}"));
         }
 
         if (chain.Hook == "forward" && bridge is not null && Array.Exists(names, n => n.StartsWith("DOCKER", StringComparison.Ordinal)))
@@ -304,6 +305,6 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
 
         // A rule is removed by its comment, so the rules of two families need different ones.
         string comment = $"kcore: {(chain.Family == "ip6" ? "ip6 " : "")}{match.Replace("\"", "", StringComparison.Ordinal)}";
-        return (owner, $"nft {insert}", Next: $"nft {insert}", new("nft", $"{insert} comment \"{comment}\"", comment));
+        return (owner, $"nft {insert}", Next: Remedy.Run($"nft {insert}"), new("nft", $"{insert} comment \"{comment}\"", comment));
     }
 }

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Desired;
@@ -19,9 +20,9 @@ internal static class MtuAdvice
         path.IsEncrypted ? bytes + local.Mtu - KernelFacts.MeshMtu(local.Mtu, local.Advertised.Address) : bytes;
 
     /// <summary>Returns the command that limits all overlays to a size. Null if the size is too small for the setting.</summary>
-    public static string? CommandFor(int bytes) =>
-        bytes < PathMtu.Min ? null : $"kctl cluster set path-mtu {bytes}";
+    public static Remedy? CommandFor(int bytes) =>
+        bytes < PathMtu.Min ? null : Remedy.SetPathMtu($"{bytes}");
 
     /// <summary>Returns the end of a sentence that names the command as an alternative. Empty without a command.</summary>
-    public static string Alternative(string? command) => command is null ? "" : $", or let all hosts send smaller packets: {command}";
+    public static string Alternative(Remedy? command) => command is null ? "" : $", or let all hosts send smaller packets: {command}";
 }

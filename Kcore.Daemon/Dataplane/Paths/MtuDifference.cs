@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Reconciliation;
 
@@ -17,7 +18,7 @@ internal static class MtuDifference
     {
         (int mtu, int count) = others.Where(m => m > 0).CountBy(m => m).OrderByDescending(m => m.Value).ThenBy(m => m.Key).FirstOrDefault();
         string card = local.Advertised.Interface;
-        string? next = MtuAdvice.CommandFor(narrowest);
+        Remedy? next = MtuAdvice.CommandFor(narrowest);
         string difference = string.Create(
             CultureInfo.InvariantCulture, $"{card} has MTU {local.Mtu}, {count} other node{(count == 1 ? " has" : "s have")} {mtu}");
         string raise = string.Create(CultureInfo.InvariantCulture, $"if the LAN carries it, raise the MTU of {card} to {mtu}");

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Dataplane.Mesh;
@@ -8,7 +9,7 @@ namespace Kcore.Daemon.Dataplane.Paths;
 /// <summary>A problem with the path to a peer and its remedy, as texts for users.</summary>
 /// <param name="Remedy">A description of what has to be changed.</param>
 /// <param name="Next">A command that shows more about the problem.</param>
-internal sealed record PathFinding(string What, string Remedy, string Next)
+internal sealed record PathFinding(string What, string Remedy, Remedy Next)
 {
     /// <summary>Returns null if no problem is known.</summary>
     /// <param name="narrowest">The smallest limit of all known cards and paths, in bytes. With it, all findings of a node advise the same size.</param>
@@ -22,22 +23,22 @@ internal sealed record PathFinding(string What, string Remedy, string Next)
             $"encrypted packets to node {peer} ({sight.Address} in the mesh) {(sight.Hears ? "do not arrive there, although its own arrive here" : "are not answered, and none of its own arrive here")}",
             $"let the WireGuard ports of both nodes (UDP 51820 unless wireguardPort says otherwise) pass between {local.Advertised.Address} and node {peer}, and UDP 4789 on {MeshIntent.Device} of both: "
                 + $"kctl doctor on node {peer} names rules of that host",
-            Next: $"kctl describe node {peer}"),
+            Next: Remedy.ShowNode(peer)),
         { State: PathState.Broken, Hears: true } => new(
             $"UDP {PathPacket.Port} to node {peer} ({sight.Address}): tunnel packets do not arrive there, although its own arrive here",
             $"let UDP {PathPacket.Port} pass from {local.Advertised.Address} to {sight.Address}: firewalls of both hosts (kctl doctor on node {peer}) and of the network between them",
-            Next: $"kctl describe node {peer}"),
+            Next: Remedy.ShowNode(peer)),
         { State: PathState.Broken } => new(
             $"UDP {PathPacket.Port} to node {peer} ({sight.Address}): tunnel packets are not answered, and none of its own arrive here",
             $"let UDP {PathPacket.Port} pass between {local.Advertised.Address} and {sight.Address}, both ways: firewalls of both hosts (kctl doctor on node {peer}) and of the network between them",
-            Next: $"kctl describe node {peer}"),
+            Next: Remedy.ShowNode(peer)),
         { Loss: > 0 } => new(
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"{sight.Loss} % of the {(sight.IsEncrypted ? "encrypted packets" : "packets")} to node {peer} ({sight.Address}) and back get lost"),
             $"ip -s link show dev {local.Advertised.Interface} counts the errors of this host's NIC; if there are none, "
                 + $"check the cables and switches between this host and node {peer}",
-            Next: $"ip -s link show dev {KctlCommand.Quoted(local.Advertised.Interface)}"),
+            Next: Remedy.Run($"ip -s link show dev {ShellWord.Of(local.Advertised.Interface)}")),
 
         // After a smaller MTU was set, the state stays until the next full-size question.
         { State: PathState.TooSmall, Passes: { } passes } when passes < sight.Full =>
@@ -50,11 +51,11 @@ internal sealed record PathFinding(string What, string Remedy, string Next)
     private static PathFinding Translated(string what, string peer, PathObservation sight, Underlay local) => new(
         $"{what} and are dropped, because a router translates addresses (NAT)",
         $"turn off NAT between {local.Advertised.Address} and {sight.Address} on that router, or connect the hosts by a VPN and advertise its addresses",
-        Next: $"kctl describe node {peer}");
+        Next: Remedy.ShowNode(peer));
 
     private static PathFinding TooSmall(string peer, PathObservation sight, Underlay local, int narrowest)
     {
-        string? next = MtuAdvice.CommandFor(narrowest);
+        Remedy? next = MtuAdvice.CommandFor(narrowest);
         string path = sight.IsEncrypted ? $"the encrypted path to node {peer} ({sight.Address} in the mesh)" : $"the path to node {peer} ({sight.Address})";
         string sizes = string.Create(CultureInfo.InvariantCulture, $"carries packets of at most {sight.Passes} bytes, overlays send up to {sight.Full}");
         return new PathFinding(
@@ -62,6 +63,6 @@ internal sealed record PathFinding(string What, string Remedy, string Next)
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"raise the MTU on the way to node {peer} to {MtuAdvice.OnUnderlay(sight.Full, sight, local)}{MtuAdvice.Alternative(next)}"),
-            Next: next ?? $"kctl describe node {peer}");
+            Next: next ?? Remedy.ShowNode(peer));
     }
 }

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster.Addressing;
@@ -36,12 +37,12 @@ internal sealed class PathFindings(
                     new("paths", "not-probed"),
                     Severity.Warning,
                     $"{obstacle}: the service needs the capability CAP_NET_RAW, and an IPv4 address to advertise",
-                    "systemctl status kcored");
+                    Remedy.Run("systemctl status kcored"));
             }
 
             if (hosts.Current.Obstacle is { } unasked)
             {
-                yield return new Finding(new("paths", "hosts-not-pinged"), Severity.Warning, unasked, "systemctl status kcored");
+                yield return new Finding(new("paths", "hosts-not-pinged"), Severity.Warning, unasked, Remedy.Run("systemctl status kcored"));
             }
 
             foreach ((NodeId peer, PathObservation sight) in sights)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Storage;
@@ -16,10 +17,10 @@ namespace Kcore.Daemon.Ledger.Recovery;
 internal sealed record RecoverRequest(IReadOnlyList<string> Survivors, IReadOnlyList<string> Lost, bool Show, bool Yes, string Typed);
 
 /// <summary>The recovery was refused. The message contains the reason and the remedy.</summary>
-internal sealed class RecoveryRefusedException(string message, string? next = null) : Exception(message)
+internal sealed class RecoveryRefusedException(string message, Remedy? next = null) : Exception(message)
 {
     /// <summary>A command that removes the obstacle, or null.</summary>
-    public string? Next { get; } = next;
+    public Remedy? Next { get; } = next;
 }
 
 /// <summary>
@@ -80,7 +81,7 @@ internal static class OfflineRecovery
         }
         catch (StoreBusyException)
         {
-            throw new RecoveryRefusedException($"a daemon uses {raft}: stop kcored first, and repeat this command", "systemctl stop kcored");
+            throw new RecoveryRefusedException($"a daemon uses {raft}: stop kcored first, and repeat this command", Remedy.Run("systemctl stop kcored"));
         }
         catch (NewerVersionException newer)
         {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Gossip;
 
@@ -7,7 +8,7 @@ namespace Kcore.Daemon.Ledger.Recovery;
 /// <summary>The way out of a lost quorum. All refusals and reports take it from here.</summary>
 /// <param name="Text">The command with its condition.</param>
 /// <param name="Next">The command, which only shows what a recovery would do. Null if no node to run it is known.</param>
-internal sealed record RecoveryAdvice(string Text, string? Next)
+internal sealed record RecoveryAdvice(string Text, Remedy? Next)
 {
     /// <summary>A node that the command calls lost is only suspect.</summary>
     public bool HasSuspects { get; init; }
@@ -32,7 +33,7 @@ internal sealed record RecoveryAdvice(string Text, string? Next)
             return new RecoveryAdvice($"{condition}, on a node that has the Raft log: kcored recover {flags}", null);
         }
 
-        string next = isHere ? $"kcored recover {flags}" : $"ssh root@{other!.Endpoint.Address} kcored recover {flags}";
+        Remedy next = isHere ? Remedy.Run($"kcored recover {flags}") : Remedy.Run($"ssh root@{other!.Endpoint.Address} kcored recover {flags}");
         return new RecoveryAdvice($"{condition}: {next}", next) { HasSuspects = lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }) };
 
         bool IsAlive(NodeId node) => now.MemberOf(node) is { Status: MemberStatus.Alive };

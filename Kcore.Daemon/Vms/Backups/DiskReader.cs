@@ -46,7 +46,7 @@ internal sealed class DiskReader(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' was started, stopped or moved, or has lost a disk, while its disks were read",
                 ["the command can be repeated"],
-                $"kctl get vm {vm.Name}");
+                Remedy.ShowState(vm.Name));
             await CheckedAsync(vm, () => held.ServeAsync(disk, accept, token, query, pace));
             return;
         }
@@ -59,7 +59,7 @@ internal sealed class DiskReader(
                 ErrorCode.FailedPrecondition,
                 $"{source} has other data disks than the command expects: {(dataDisks.Length == 0 ? "none" : string.Join(", ", dataDisks))}",
                 ["the disks have just changed, or kctl is older than node " + self.Name],
-                "kctl version");
+                Remedy.Run("kctl version"));
         }
 
         await ReadAsync(
@@ -81,10 +81,7 @@ internal sealed class DiskReader(
         if (vm.Phase != VmPhase.Ready)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"the disk of VM '{vm.Name}' cannot be read while it is {local.Status.Current.State}",
-                [Problem.Temporary],
-                $"kctl get vm {vm.Name}");
+                Problem.Busy(vm.Name, $"the disk of VM '{vm.Name}' cannot be read while it is {local.Status.Current.State}", Remedy.ShowState(vm.Name)));
         }
 
         VmFiles files = directories.Of(vm.Name);
@@ -98,7 +95,7 @@ internal sealed class DiskReader(
                 throw snapshot is null ? found.Refusal(vm, "be backed up or cloned") : new RefusedException(
                     ErrorCode.FailedPrecondition,
                     $"snapshot '{vm.Name}/{snapshot.Name}' is damaged: {found.Fault}",
-                    next: $"kctl get snapshots {vm.Name}");
+                    next: Remedy.ListSnapshots(vm.Name));
             }
 
             await CheckedAsync(vm, () => snapshot is not null ? use(FilesOf(files, disks, ended.Token))
@@ -120,7 +117,7 @@ internal sealed class DiskReader(
         }
         catch (IOException e) when (!DiskSpace.IsFull(e))
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"the disk of VM '{vm.Name}' on node {self.Name} cannot be read: {e.Message}", ["the command can be repeated"], $"kctl describe vm {vm.Name}");
+            throw new RefusedException(ErrorCode.Unavailable, $"the disk of VM '{vm.Name}' on node {self.Name} cannot be read: {e.Message}", ["the command can be repeated"], Remedy.ShowVm(vm.Name));
         }
     }
 
@@ -165,9 +162,9 @@ internal sealed class DiskReader(
         {
             throw vm.Hypervisor == HypervisorKind.CloudHypervisor
                 ? new RefusedException(
-                    ErrorCode.FailedPrecondition, $"the disk of VM '{vm.Name}' can be read only while the VM is off, because it does not run with QEMU", next: $"kctl stop vm {vm.Name}")
+                    ErrorCode.FailedPrecondition, $"the disk of VM '{vm.Name}' can be read only while the VM is off, because it does not run with QEMU", next: Remedy.Stop(vm.Name))
                 : new RefusedException(
-                    ErrorCode.FailedPrecondition, $"the hypervisor of VM '{vm.Name}' has just started", [Problem.Temporary], $"kctl get vm {vm.Name}");
+                    Problem.Busy(vm.Name, $"the hypervisor of VM '{vm.Name}' has just started", Remedy.ShowState(vm.Name)));
         }
 
         VmFiles files = directories.Of(vm.Name);
@@ -195,7 +192,7 @@ internal sealed class DiskReader(
         VmState present = local.Status.Current.State;
         if (present is not (VmState.Stopped or VmState.Failed))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {present}", [Problem.Temporary], $"kctl get vm {vm.Name}");
+            throw new RefusedException(Problem.Busy(vm.Name, $"VM '{vm.Name}' is {present}", Remedy.ShowState(vm.Name)));
         }
 
         // Without a lock, because the VM may start at any time. Its disks then change, so the connections end.

@@ -33,7 +33,7 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot get device {device.Device.Title}: {refusal}",
-                next: device is { Use: null, Node: null } ? "kctl doctor" : $"kctl get devices --target-node {node}");
+                next: device is { Use: null, Node: null } ? Remedy.RunChecks : Remedy.Run($"kctl get devices --target-node {node}"));
         }
 
         // The functions of one card stay in one slot, because drivers of graphics cards expect this.
@@ -68,13 +68,13 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
         string refusal = $"VM '{vm.Name}' cannot get device {device.Title}, because";
         if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"{refusal} it runs with Cloud Hypervisor", next: $"kctl describe vm {vm.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"{refusal} it runs with Cloud Hypervisor", next: Remedy.ShowVm(vm.Name));
         }
 
         if (vm.Protection is not null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{refusal} it is protected, and no other host has the device", next: $"kctl set vm {vm.Name} --protect=false");
+                ErrorCode.FailedPrecondition, $"{refusal} it is protected, and no other host has the device", next: Remedy.Unprotect(vm.Name));
         }
     }
 
@@ -87,7 +87,7 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
             : taken is [var controller, ..] ? (taken.Length < PassedDevices.UsbMax ? [controller] : [], $"{PassedDevices.UsbMax} USB devices")
             : (vm.FreePorts.Reverse(), $"{VmRecord.Ports} data disks and NICs, and the USB controller counts as one");
         return free.Select(port => (int?)port).FirstOrDefault() ?? throw new RefusedException(
-            ErrorCode.ResourceExhausted, $"VM '{vm.Name}' cannot get device {device.Title}: a VM has at most {limit}", next: $"kctl describe vm {vm.Name}");
+            ErrorCode.ResourceExhausted, $"VM '{vm.Name}' cannot get device {device.Title}: a VM has at most {limit}", next: Remedy.ShowVm(vm.Name));
     }
 
     /// <summary>libvirt and Proxmox also write vendor and product with 0x.</summary>
@@ -118,7 +118,7 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
                 ErrorCode.AlreadyExists,
                 $"device {device.Title} belongs to VM '{owner}'{(device.IsLeaving ? " until that VM stops" : "")}",
                 ["a device can belong to one VM"],
-                device.IsLeaving ? $"kctl restart vm {owner}" : $"kctl detach device {owner} {device.Id}"),
+                device.IsLeaving ? Remedy.Restart(owner) : Remedy.Run($"kctl detach device {owner} {device.Id}")),
 
             // A stored PCI address can have another card by now.
             ([var only], _) when assigned.All(a => inventory.Find(a.Device) is null) => only,
@@ -127,7 +127,7 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
                     ErrorCode.InvalidArgument,
                     $"{text} can be another disk after a reboot",
                     [$"at the moment it is {disk.Device.Title}"],
-                    $"kctl attach device {vm.Name} {disk.Device.Id}")
+                    Remedy.Run($"kctl attach device {vm.Name} {disk.Device.Id}"))
                 : Unknown(ErrorCode.NotFound, $"node {node}, which has VM '{vm.Name}', has no device '{text}'")),
             _ => throw Ambiguous(text, [.. unassigned.Select(d => d.Device), .. assigned.Select(a => a.Device)]),
         };
@@ -137,5 +137,5 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
         Unknown(ErrorCode.InvalidArgument, $"'{text}' matches {devices.Length} devices; name one by its id", [.. devices.Select(d => d.Title)]);
 
     private RefusedException Unknown(ErrorCode code, string message, params ImmutableArray<string> details) =>
-        new RefusedException(code, message, details, $"kctl get devices --target-node {node}");
+        new RefusedException(code, message, details, Remedy.Run($"kctl get devices --target-node {node}"));
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Storage.Events;
@@ -29,7 +30,7 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
                        orderby disk.Name
                        group disk.Name by (note.Vm, note.Reason) into kept
                        select new Finding(
-                           FindingKey.OfVm("kept-disk", kept.Key.Vm), Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}", "kctl get disks"),
+                           FindingKey.OfVm("kept-disk", kept.Key.Vm), Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}", Remedy.ListDisks),
                 ];
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)

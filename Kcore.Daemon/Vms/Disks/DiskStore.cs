@@ -54,7 +54,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
             ErrorCode.FailedPrecondition,
             $"disk '{lost.Name}' of VM '{vm.Name}' is missing: {lost.Path}",
             ["without this disk, the VM can be cloned"],
-            $"kctl detach disk {vm.Name} {lost.Name}");
+            Remedy.DetachDisk(vm.Name, lost.Name));
 
     /// <summary>Returns the first short disk of a VM. During a creation or a roll back, the record does not describe the files.</summary>
     public ShortDisk? ShortOf(VmRecord vm) =>
@@ -83,7 +83,7 @@ internal sealed partial class DiskStore(VmDirectories directories)
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"{root} {(Host.Files.DirectoryExists(root) ? "has none of the disks" : "does not exist, which is the directory")} of storage '{storage}', so its file system is probably not mounted",
-                next: $"df {root}");
+                next: Remedy.Run($"df {root}"));
         }
     }
 

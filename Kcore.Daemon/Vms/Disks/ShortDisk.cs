@@ -19,7 +19,7 @@ internal sealed record ShortDisk(string Path, long Length, long Bytes)
 
     /// <summary>The way forward without a replica. The command never cuts a file, even if the disk was enlarged meanwhile.</summary>
     public string Advice => "a backup or a snapshot can replace it; without one, this fills the lost part with zeros: "
-        + string.Create(CultureInfo.InvariantCulture, $"truncate -s '>{Bytes}' {KctlCommand.Quoted(Path)}");
+        + string.Create(CultureInfo.InvariantCulture, $"truncate -s '>{Bytes}' {ShellWord.Of(Path)}");
 
     /// <returns>Null also if the file is missing or cannot be opened. Its next user reports that.</returns>
     public static ShortDisk? Of(string path, long bytes)
@@ -50,7 +50,7 @@ internal sealed record ShortDisk(string Path, long Length, long Bytes)
     }
 
     /// <summary>Returns the command that leads to the newest intact data of a VM with a short disk.</summary>
-    public static string NextFor(VmRecord vm) => vm.Protection?.Peer is null ? "kctl restore vm --help" : $"kctl failover vm {vm.Name}";
+    public static Remedy NextFor(VmRecord vm) => vm.Protection?.Peer is null ? Remedy.Run("kctl restore vm --help") : Remedy.FailOver(vm.Name);
 
     /// <param name="verb">Such as <c>move</c>.</param>
     public RefusedException Refusal(VmRecord vm, string verb) => new(

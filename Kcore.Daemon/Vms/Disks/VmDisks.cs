@@ -37,7 +37,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
                 ErrorCode.FailedPrecondition,
                 $"{directories.Data} has none of the disks of this node's VMs, so its file system is probably not mounted",
                 ["the VMs start by themselves when it is mounted", $"if the disks are lost, the VMs can be deleted: {string.Join(", ", made.Select(v => v.Name))}"],
-                $"df {directories.Data}");
+                Remedy.Run($"df {directories.Data}"));
         }
 
         CheckReplicasMounted(known);
@@ -56,7 +56,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
                 ErrorCode.FailedPrecondition,
                 $"{directories.Data} has none of this node's replicas, so its file system is probably not mounted",
                 [$"if that file system is gone for good, create the directory {directories.OfVms}"],
-                $"df {directories.Data}");
+                Remedy.Run($"df {directories.Data}"));
         }
     }
 
@@ -332,7 +332,7 @@ internal sealed partial class VmDisks(VmDirectories directories)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}", ["another name is possible"], "kctl get vms");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}", ["another name is possible"], Remedy.ListVms);
         }
     }
 

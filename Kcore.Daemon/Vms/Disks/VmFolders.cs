@@ -19,7 +19,7 @@ internal sealed class VmFolders(VmDirectories directories)
         if (_store.FoldersOf(name).FirstOrDefault(f => Host.Files.FilesIn(f) is [_, ..] || Host.Files.DirectoriesIn(f) is [_, ..]) is { } used)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{used} has files of an earlier VM '{name}'", ["another name is possible"], $"ls -l {used}");
+                ErrorCode.FailedPrecondition, $"{used} has files of an earlier VM '{name}'", ["another name is possible"], Remedy.Run($"ls -l {used}"));
         }
     }
 
@@ -52,7 +52,7 @@ internal sealed class VmFolders(VmDirectories directories)
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"{missing.Path} is missing, so its file system is probably not mounted",
-                next: $"df {_store.RootOf(missing.Spec.Storage)}");
+                next: Remedy.Run($"df {_store.RootOf(missing.Spec.Storage)}"));
         }
     }
 }

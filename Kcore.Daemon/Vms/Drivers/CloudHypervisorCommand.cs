@@ -62,5 +62,5 @@ internal static class CloudHypervisorCommand
         ErrorCode.FailedPrecondition,
         $"VM '{launch.Name}' cannot start: {reason}",
         ["a VM that is created with --hypervisor qemu does not need it"],
-        $"kctl describe vm {launch.Name}");
+        Remedy.ShowVm(launch.Name));
 }

@@ -30,7 +30,7 @@ internal static class GuestHardware
     /// <summary>Refuses hardware that the hypervisor of a VM cannot provide.</summary>
     /// <param name="next">The command that helps if another hypervisor can.</param>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public static void CheckDevices(string vm, HypervisorKind hypervisor, HostCapabilities host, string? next)
+    public static void CheckDevices(string vm, HypervisorKind hypervisor, HostCapabilities host, Remedy? next)
     {
         if (hypervisor == HypervisorKind.CloudHypervisor)
         {
@@ -47,7 +47,7 @@ internal static class GuestHardware
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm}' can have a VNC console and CD drives only on a node with x86_64 CPUs",
                 ["--target-node can name another node"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 

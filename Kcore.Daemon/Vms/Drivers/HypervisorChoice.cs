@@ -35,7 +35,7 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
                         ErrorCode.FailedPrecondition,
                         $"Cloud Hypervisor cannot run here: {fault}",
                         [.. host.Faults, "--hypervisor qemu selects another one", "the section vms of /etc/kcore/kcored.yaml names the programs"],
-                        "kctl create vm --help")
+                        Remedy.Declare("kctl create vm --help"))
                     : WithCloudHypervisor();
             default:
                 throw new RefusedException(
@@ -52,9 +52,9 @@ internal sealed record HypervisorChoice(HypervisorKind Kind, ImmutableArray<stri
     public static HypervisorKind ForStart(HypervisorKind last, HostCapabilities host) => last == HypervisorKind.CloudHypervisor ? last : QemuOn(host);
 
     /// <summary>The command that installs QEMU and its firmware on Debian and Ubuntu.</summary>
-    public static string InstallQemu(Architecture architecture) => architecture == Architecture.Arm64
-        ? "apt-get install qemu-system-arm qemu-efi-aarch64"
-        : "apt-get install qemu-system-x86 ovmf";
+    public static Remedy InstallQemu(Architecture architecture) => architecture == Architecture.Arm64
+        ? Remedy.Run("apt-get install qemu-system-arm qemu-efi-aarch64")
+        : Remedy.Run("apt-get install qemu-system-x86 ovmf");
 
     private static HypervisorKind QemuOn(HostCapabilities host) => host.HasKvm ? HypervisorKind.QemuKvm : HypervisorKind.QemuTcg;
 

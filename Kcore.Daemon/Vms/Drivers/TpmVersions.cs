@@ -37,7 +37,7 @@ internal static class TpmVersions
                     $"version {WithProfiles} needs a node with swtpm 0.10",
                     "--file tpm=none (Proxmox: --file tpmstate0=none) gives the VM an empty TPM; BitLocker then asks for its recovery key",
                 ],
-                "kctl import vm --help");
+                Remedy.Run("kctl import vm --help"));
         }
     }
 }

@@ -66,7 +66,7 @@ internal sealed class SparseFile : IDisposable
         if (bytes < length)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}", next: "kctl set vm --help");
+                ErrorCode.InvalidArgument, $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}", next: Remedy.Run("kctl set vm --help"));
         }
     }
 
@@ -86,7 +86,7 @@ internal sealed class SparseFile : IDisposable
                 ErrorCode.InvalidArgument,
                 $"the file system of this node supports no disk of {DiskSpace.Text(bytes)}",
                 ["ext4 supports up to 16 TiB, and a bare number after --disk is GiB"],
-                "kctl create vm --help");
+                Remedy.Declare("kctl create vm --help"));
         }
     }
 

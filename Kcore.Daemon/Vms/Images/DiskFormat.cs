@@ -79,11 +79,11 @@ internal static class DiskFormats
     private const int FixedVhd = 2;
     private const int DynamicVhd = 3;
 
-    private static readonly (byte[] Magic, string Name, Func<string, string> Next)[] Foreign =
+    private static readonly (byte[] Magic, string Name, Func<string, Remedy> Next)[] Foreign =
     [
-        ("BZh"u8.ToArray(), "compressed with bzip2", Next: path => $"bunzip2 {path}"),
-        ("PK\x03\x04"u8.ToArray(), "a zip archive", Next: path => $"unzip {path}"),
-        ([(byte)'7', (byte)'z', 0xBC, 0xAF, 0x27, 0x1C], "a 7z archive", Next: path => $"7z x {path}"),
+        ("BZh"u8.ToArray(), "compressed with bzip2", Next: path => Remedy.Run($"bunzip2 {path}")),
+        ("PK\x03\x04"u8.ToArray(), "a zip archive", Next: path => Remedy.Run($"unzip {path}")),
+        ([(byte)'7', (byte)'z', 0xBC, 0xAF, 0x27, 0x1C], "a 7z archive", Next: path => Remedy.Run($"7z x {path}")),
     ];
 
     /// <summary>Text files that people take for disks, each with a part of its content. The last entry matches all others.</summary>
@@ -118,13 +118,13 @@ internal static class DiskFormats
     /// <param name="place">The path or URL of the image, for a command that converts the file.</param>
     public static DiskFormat Detect(ReadOnlySpan<byte> ends, string image, string place = "")
     {
-        string? path = place.StartsWith('/') ? KctlCommand.Quoted(place) : null;
+        string? path = place.StartsWith('/') ? ShellWord.Of(place) : null;
         if (ends.IsEmpty)
         {
             throw new RefusedException(ErrorCode.InvalidArgument, $"image {image} is empty");
         }
 
-        foreach ((byte[] magic, string name, Func<string, string> next) in Foreign)
+        foreach ((byte[] magic, string name, Func<string, Remedy> next) in Foreign)
         {
             if (ends.StartsWith(magic))
             {
@@ -182,7 +182,7 @@ internal static class DiskFormats
         ErrorCode.InvalidArgument,
         $"image {image} needs {what}; only images that are complete by themselves can be used",
         ["qemu-img convert makes a complete copy"],
-        path is null ? null : $"qemu-img convert -O qcow2 {path} {path}.qcow2");
+        path is null ? null : Remedy.Run($"qemu-img convert -O qcow2 {path} {path}.qcow2"));
 
     /// <summary>The refusal of a disk with a parent that qemu-img cannot read.</summary>
     public static RefusedException HasParent(string image) => new(

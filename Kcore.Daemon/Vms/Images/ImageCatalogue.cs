@@ -43,7 +43,7 @@ internal sealed class ImageCatalogue(string shipped, string additions) : IFindin
             new("images", "invalid-catalogue", file.Path),
             Severity.Warning,
             $"the catalogue of images has an error: {file.Path}: {file.Reason}",
-            "kctl get images -o wide"));
+            Remedy.ListImagesWide));
 
     /// <summary>Returns all aliases for the architecture of this host, by name. Names are case-insensitive.</summary>
     /// <exception cref="RefusedException">A file cannot be read or parsed.</exception>

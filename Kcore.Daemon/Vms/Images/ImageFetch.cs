@@ -48,7 +48,7 @@ internal sealed class ImageFetch(ImageFolder folder, IImagePeers peers, TimeProv
                     .. versions.Select(v => $"SHA-256 {v.Key} on {string.Join(", ", v.Select(o => o.Node))}"),
                     "delete the wrong one, or give the SHA-256 of the right one",
                 ],
-                "kctl get images")
+                Remedy.ListImages)
             : [.. versions.Take(1).SelectMany(version => version)];
     }
 
@@ -95,7 +95,7 @@ internal sealed class ImageFetch(ImageFolder folder, IImagePeers peers, TimeProv
         }
 
         throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"image {name.Name} cannot be fetched from another node", [.. failures], "kctl get images");
+            ErrorCode.FailedPrecondition, $"image {name.Name} cannot be fetched from another node", [.. failures], Remedy.ListImages);
     }
 
     /// <summary>Requests with the same key share one fetch and one temporary file.</summary>

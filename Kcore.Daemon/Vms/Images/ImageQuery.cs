@@ -18,7 +18,7 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         string image = request.Image.Trim();
         if (image.Length is 0 or > ImageMax || image.Any(char.IsControl))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "the name of the image is empty, too long, or has control characters", next: "kctl get images");
+            throw new RefusedException(ErrorCode.InvalidArgument, "the name of the image is empty, too long, or has control characters", next: Remedy.ListImages);
         }
 
         return new ImageQuery(image, Digest(request.Sha256), FormatOf(request.Format));
@@ -66,7 +66,7 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         if (!Accepts(image))
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"image {Image} in the cache has another SHA-256 than was given", [$"given: {Sha256!.Hex}", $"cached: {image.Sha256}"], "kctl get images");
+                ErrorCode.InvalidArgument, $"image {Image} in the cache has another SHA-256 than was given", [$"given: {Sha256!.Hex}", $"cached: {image.Sha256}"], Remedy.ListImages);
         }
     }
 
@@ -76,7 +76,7 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         if (Format is { } given && given != found)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"image {Image} is in the format {DiskFormats.NameOf(found)}, not {DiskFormats.NameOf(given)}", ["the format is detected if it is not given"], $"format: {DiskFormats.NameOf(found)}");
+                ErrorCode.InvalidArgument, $"image {Image} is in the format {DiskFormats.NameOf(found)}, not {DiskFormats.NameOf(given)}", ["the format is detected if it is not given"], Remedy.Declare($"format: {DiskFormats.NameOf(found)}"));
         }
     }
 
@@ -95,13 +95,13 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
                 ErrorCode.InvalidArgument,
                 $"'{text.Trim()}' is no SHA-256: it has {Sha256Digits} hexadecimal digits",
                 ["the publisher of the image lists it, and sha256sum prints that of a file"],
-                "kctl pull image --help");
+                Remedy.Run("kctl pull image --help"));
     }
 
     private static DiskFormat? FormatOf(string? text) => text?.Trim().ToLowerInvariant() switch
     {
         null or "" => null,
         var name => DiskFormats.Find(name)
-            ?? throw new RefusedException(ErrorCode.InvalidArgument, $"the format '{name}' is not supported", [$"the formats are {DiskFormats.Known}", "the format is detected if it is not given"], "format: qcow2"),
+            ?? throw new RefusedException(ErrorCode.InvalidArgument, $"the format '{name}' is not supported", [$"the formats are {DiskFormats.Known}", "the format is detected if it is not given"], Remedy.Declare("format: qcow2")),
     };
 }

@@ -145,7 +145,7 @@ internal sealed partial class ImageStore(
         string name = nameOrSha.Trim();
         if (_pulls.Running.Any(p => string.Equals(p.Name, name, StringComparison.OrdinalIgnoreCase)))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"image {name} is being pulled", ["it can be deleted when no command waits for it"], "kctl get images");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"image {name} is being pulled", ["it can be deleted when no command waits for it"], Remedy.ListImages);
         }
 
         bool isThere = Directory.Exists(_directory) && (Folder().Remove(name) | Folder().RemoveParts(name));
@@ -154,7 +154,7 @@ internal sealed partial class ImageStore(
             throw new RefusedException(
                 ErrorCode.NotFound,
                 IsAlias(name) ? $"image {name} is in the catalogue, but not in the cache of node {node}" : $"there is no image '{name}' on node {node}",
-                next: "kctl get images");
+                next: Remedy.ListImages);
         }
 
         events.Add("ImageDeleted", $"image {name} was deleted from the cache of node {node}");
@@ -204,7 +204,7 @@ internal sealed partial class ImageStore(
                 ErrorCode.InvalidArgument,
                 $"a disk of {DiskSpace.Text(diskBytes.Value)} is smaller than image {image}, which has {DiskSpace.Text(imageBytes)}",
                 [$"the smallest possible size is {(imageBytes + (1L << 30) - 1) >> 30}G"],
-                "kctl create vm --help");
+                Remedy.Declare("kctl create vm --help"));
         }
     }
 
@@ -220,7 +220,7 @@ internal sealed partial class ImageStore(
                 ErrorCode.InvalidArgument,
                 $"there is no image '{query.Image}' for operators",
                 ["an admin can offer one with kctl pull image"],
-                "kctl get images")
+                Remedy.ListImages)
             : query;
     }
 

@@ -150,16 +150,16 @@ internal sealed class PathReader(TimeProvider time)
 
     private static RefusedException Refusal(string path, PathCaller caller, ProgramEnd end) => end switch
     {
-        { Code: NotRegular } => new RefusedException(ErrorCode.InvalidArgument, $"{path} is not a regular file", next: "kctl get images"),
+        { Code: NotRegular } => new RefusedException(ErrorCode.InvalidArgument, $"{path} is not a regular file", next: Remedy.ListImages),
         { Code: InUse } => new RefusedException(
-            ErrorCode.FailedPrecondition, $"{path} is the disk of a running VM, so a copy of it could be damaged", ["it can be used while the VM is stopped"], "kctl get vms"),
+            ErrorCode.FailedPrecondition, $"{path} is the disk of a running VM, so a copy of it could be damaged", ["it can be used while the VM is stopped"], Remedy.ListVms),
         _ when end.Error.Contains("Permission denied", StringComparison.Ordinal) => new RefusedException(
             ErrorCode.PermissionDenied,
             $"the user with id {caller.UserId} may not read {path}",
             ["the user needs permission to read the file and to enter its directories", "root may read it with sudo"],
-            $"ls -l {KctlCommand.Quoted(path)}"),
+            Remedy.Run($"ls -l {ShellWord.Of(path)}")),
         _ when end.Error.Contains("No such file", StringComparison.Ordinal) =>
-            new RefusedException(ErrorCode.NotFound, $"{path} does not exist on the node that needs it", next: "kctl get images"),
-        _ => new RefusedException(ErrorCode.FailedPrecondition, $"{path} cannot be read: {end.Cause}", next: "kctl get images"),
+            new RefusedException(ErrorCode.NotFound, $"{path} does not exist on the node that needs it", next: Remedy.ListImages),
+        _ => new RefusedException(ErrorCode.FailedPrecondition, $"{path} cannot be read: {end.Cause}", next: Remedy.ListImages),
     };
 }

@@ -38,8 +38,8 @@ internal sealed class Unpacker(TimeProvider time)
     /// <exception cref="RefusedException">FailedPrecondition: the program is not installed.</exception>
     public static string? Find(DiskFormat format) => format switch
     {
-        DiskFormat.Xz => ProgramPath.Find("xz") ?? throw Missing("xz", "apt-get install xz-utils"),
-        DiskFormat.Zstd => ProgramPath.Find("zstd") ?? throw Missing("zstd", "apt-get install zstd"),
+        DiskFormat.Xz => ProgramPath.Find("xz") ?? throw Missing("xz", Remedy.Run("apt-get install xz-utils")),
+        DiskFormat.Zstd => ProgramPath.Find("zstd") ?? throw Missing("zstd", Remedy.Run("apt-get install zstd")),
         _ => null,
     };
 
@@ -119,10 +119,10 @@ internal sealed class Unpacker(TimeProvider time)
                 ErrorCode.InvalidArgument,
                 disks.Length == 0 ? $"the archive {image} has no disk" : $"the archive {image} has {disks.Length} disks, and a VM starts from one",
                 [.. (disks.Length == 0 ? files.AsEnumerable() : disks).Take(NamesMax).Select(f => f.Name[..Math.Min(f.Name.Length, NameMax)]), "each disk can be used as an image after the archive is unpacked"],
-                place.StartsWith('/') ? $"tar -xf {KctlCommand.Quoted(place)}" : null);
+                place.StartsWith('/') ? Remedy.Run($"tar -xf {ShellWord.Of(place)}") : null);
     }
 
-    private static RefusedException Missing(string program, string next) =>
+    private static RefusedException Missing(string program, Remedy next) =>
         new(ErrorCode.FailedPrecondition, $"this node cannot read images that are compressed with {program}: the program is not installed", next: next);
 
     /// <summary>Writes what is unpacked, and stops before it fills the disk.</summary>

@@ -232,7 +232,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         if (holders is [var first, ..])
         {
             throw new RefusedException(
-                ErrorCode.AlreadyExists, $"node {first} has an image {name} already", ["delete it first, or choose another name"], "kctl get images");
+                ErrorCode.AlreadyExists, $"node {first} has an image {name} already", ["delete it first, or choose another name"], Remedy.ListImages);
         }
     }
 
@@ -305,7 +305,7 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
                 }
 
                 released = upload.IsBusy
-                    ? throw new RefusedException(ErrorCode.FailedPrecondition, $"a task uses {upload.Record.Name}", next: "kctl get tasks")
+                    ? throw new RefusedException(ErrorCode.FailedPrecondition, $"a task uses {upload.Record.Name}", next: Remedy.ListTasks)
                     : upload.Released.Task;
             }
 

@@ -57,7 +57,7 @@ internal static partial class LiveGuests
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot be live-migrated to node {node}: {obstacle}",
                 ["--to can name another node", "--offline stops the VM first and starts it there"],
-                $"kctl move vm {vm.Name} --to {node} --offline");
+                Remedy.MigrateOffline(vm.Name, node));
         }
     }
 

@@ -30,7 +30,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
                 ErrorCode.FailedPrecondition,
                 $"node {NameOf(move)} runs version {peer.Version}, which cannot take the snapshots of VM '{vm.Name}'",
                 ["--to can name another node"],
-                $"kctl get snapshots {vm.Name}");
+                Remedy.ListSnapshots(vm.Name));
         }
 
         // Older nodes take only the TPM of a VM that is off. They would leave it out of a copy.
@@ -93,7 +93,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot be live-migrated: its guest gets the disk '{waiting.Name}' only at its next start",
                 ["--offline stops the VM first and starts it there"],
-                $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
+                Remedy.MigrateOffline(vm.Name, NameOf(move)));
         }
 
         if (vm.Nics.FirstOrDefault(n => n.Stage == VmNicStage.Leaving && devices.Contains(HotPlug.NicPrefix + n.Key)) is { } leaving)
@@ -102,7 +102,7 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot be live-migrated: its guest has not released the NIC on network '{leaving.Network}' yet",
                 ["the command can be repeated then", "--offline stops the VM first and starts it there"],
-                $"kctl describe vm {vm.Name}");
+                Remedy.ShowVm(vm.Name));
         }
     }
 

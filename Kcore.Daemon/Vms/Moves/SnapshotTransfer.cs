@@ -30,7 +30,7 @@ internal sealed class SnapshotTransfer(VmDirectories directories)
                 ErrorCode.FailedPrecondition,
                 $"a disk of snapshot '{snapshot.Vm.Name}/{snapshot.Name}' is missing: {missing}",
                 ["its file system may not be mounted", "without this snapshot, the VM can move"],
-                $"kctl get snapshots {snapshot.Vm.Name}")
+                Remedy.ListSnapshots(snapshot.Vm.Name))
             : new MovingSnapshot(snapshot.Name, Host.Files.LengthOf(snapshot.Disk), new DateTimeOffset(Host.Files.LastWriteOf(snapshot.Disk)), disks);
     }
 

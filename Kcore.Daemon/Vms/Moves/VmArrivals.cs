@@ -58,7 +58,7 @@ internal sealed class VmArrivals(
                 ErrorCode.FailedPrecondition,
                 $"node {self.Name} is in maintenance mode and takes no VMs",
                 ["--to can name another node"],
-                $"kctl node drain {self.Name} --undo");
+                Remedy.EndMaintenance(self.Name));
         }
 
         if (table.Current.Current.Find(vm.Id) is { } former && former.Name != vm.Name)
@@ -67,7 +67,7 @@ internal sealed class VmArrivals(
                 ErrorCode.Unavailable,
                 $"node {self.Name} still has files of VM '{vm.Name}' under its former name '{former.Name}'",
                 ["the command can be repeated when the node has removed them"],
-                "kctl status");
+                Remedy.ShowStatus);
         }
 
         HostCapabilities host = (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware);
@@ -77,7 +77,7 @@ internal sealed class VmArrivals(
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' is made for {architecture} CPUs, and node {self.Name} has {host.Architecture}",
                 ["--to can name another node"],
-                "kctl get nodes");
+                Remedy.ListNodes);
         }
 
         HypervisorKind kind = CheckHardware(vm, hasTpm, host);
@@ -97,7 +97,7 @@ internal sealed class VmArrivals(
     public HypervisorKind CheckHardware(VmRecord vm, bool hasTpm, HostCapabilities host)
     {
         HypervisorKind kind = HypervisorChoice.ForArrival(vm.Hypervisor, host);
-        HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, $"kctl set vm {vm.Name} --machine {host.Machines?.Newest}");
+        HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, Remedy.SetMachine(vm.Name, host.Machines?.Newest));
         HardwareChoice.CheckRequested(vm, hasTpm, kind, self.Name, host);
         ProcessorChoice.CheckUsable(vm, self.Name, host);
         return kind;
@@ -116,7 +116,7 @@ internal sealed class VmArrivals(
                 ErrorCode.ResourceExhausted,
                 $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {self.Name} has {DiskSpace.Text(memory)} free",
                 ["--to can name another node", "kctl set vm --memory makes the VM smaller"],
-                "kctl top nodes");
+                Remedy.ShowNodeUsage);
         }
 
         ImmutableArray<VmDisk> placed = [.. vm.Disks.Select(_store.Place)];
@@ -136,7 +136,7 @@ internal sealed class VmArrivals(
             else if (present.Id != vm.Id || !MayReplace(present))
             {
                 throw new RefusedException(
-                    ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{vm.Name}'", ["--to can name another node"], $"kctl describe vm {vm.Name}@{self.Name}");
+                    ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{vm.Name}'", ["--to can name another node"], Remedy.ShowVm($"{vm.Name}@{self.Name}"));
             }
             else if (present.Phase == VmPhase.Standby)
             {
@@ -168,7 +168,7 @@ internal sealed class VmArrivals(
         VmRecord vm = Announced(id);
         if (!MayReplace(vm))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} has VM '{vm.Name}' already", next: $"kctl get vm {vm.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} has VM '{vm.Name}' already", next: Remedy.ShowState(vm.Name));
         }
 
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Receive, token);
@@ -182,11 +182,11 @@ internal sealed class VmArrivals(
         }
         catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"node {self.Name} could not receive the disk of VM '{vm.Name}'", [e.Message], $"kctl move vm {vm.Name} --to {self.Name}");
+            throw new RefusedException(ErrorCode.Unavailable, $"node {self.Name} could not receive the disk of VM '{vm.Name}'", [e.Message], Remedy.Migrate(vm.Name, self.Name));
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"another transfer of VM '{vm.Name}' to node {self.Name} has begun", next: $"kctl get vm {vm.Name}");
+            throw new RefusedException(ErrorCode.Unavailable, $"another transfer of VM '{vm.Name}' to node {self.Name} has begun", next: Remedy.ShowState(vm.Name));
         }
         finally
         {
@@ -235,7 +235,7 @@ internal sealed class VmArrivals(
         }
         catch (IOException e)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"no hypervisor on node {self.Name} waits for VM '{vm.Name}'", [e.Message], $"kctl get vm {vm.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"no hypervisor on node {self.Name} waits for VM '{vm.Name}'", [e.Message], Remedy.ShowState(vm.Name));
         }
     }
 
@@ -281,7 +281,7 @@ internal sealed class VmArrivals(
 
         if (attempt is not null && attempt != vm.Move?.Attempt)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"a later move of VM '{vm.Name}' to node {self.Name} has begun", next: $"kctl get vm {vm.Name}");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"a later move of VM '{vm.Name}' to node {self.Name} has begun", next: Remedy.ShowState(vm.Name));
         }
 
         if (vm.Move is { IsLive: true, IsReceived: false })
@@ -429,5 +429,5 @@ internal sealed class VmArrivals(
 
     private VmRecord Find(UInt128 id) => table.Current.Current.Find(id) ?? throw Missing(id);
 
-    private RefusedException Missing(UInt128 id) => new(ErrorCode.NotFound, $"node {self.Name} has received no VM with the id {id:x32}", next: "kctl get vms");
+    private RefusedException Missing(UInt128 id) => new(ErrorCode.NotFound, $"node {self.Name} has received no VM with the id {id:x32}", next: Remedy.ListVms);
 }

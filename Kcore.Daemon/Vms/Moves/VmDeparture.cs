@@ -134,7 +134,7 @@ internal sealed class VmDeparture(
                 _store.AllOf(vm);
             }
 
-            string next = vm.Protection?.Peer is null ? $"kctl describe vm {vm.Name}" : $"kctl failover vm {vm.Name}";
+            Remedy next = vm.Protection?.Peer is null ? Remedy.ShowVm(vm.Name) : Remedy.FailOver(vm.Name);
             throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move: {fault}", next: next);
         }
     }
@@ -162,7 +162,7 @@ internal sealed class VmDeparture(
                     ErrorCode.Unavailable,
                     $"VM '{vm.Name}' could not be transferred to node {NameOf(move)}",
                     [cause],
-                    $"kctl move vm {vm.Name} --to {NameOf(move)}");
+                    Remedy.Migrate(vm.Name, NameOf(move)));
             local.Report(s => s with { Progress = null, MoveProblem = problem });
             Advance(vm, MoveNews.Failed);
         }
@@ -172,7 +172,7 @@ internal sealed class VmDeparture(
         ErrorCode.FailedPrecondition,
         $"the move of VM '{vm.Name}' was undone: it took longer than its time-out of {move.Limits!.Seconds} s",
         progress is null ? [] : [$"it had reached {progress.Text()}"],
-        move.IsLive ? $"kctl move vm {vm.Name} --to {NameOf(move)}" : $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
+        move.IsLive ? Remedy.Migrate(vm.Name, NameOf(move)) : Remedy.MigrateOffline(vm.Name, NameOf(move)));
 
     private async Task SendDiskAsync(VmRecord vm, LocalVm local, VmMove move, CancellationToken token)
     {
@@ -255,7 +255,7 @@ internal sealed class VmDeparture(
                     ErrorCode.FailedPrecondition,
                     $"the move of VM '{vm.Name}' was undone: {failure}",
                     ["--timeout lets a busy guest try for longer", "--offline stops the VM first and starts it there"],
-                    $"kctl move vm {vm.Name} --to {NameOf(move)} --offline");
+                    Remedy.MigrateOffline(vm.Name, NameOf(move)));
             }
 
             // QEMU has sent zeros for what a file has lost meanwhile.
@@ -263,7 +263,7 @@ internal sealed class VmDeparture(
             if ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is { } doubt)
             {
                 throw new RefusedException(
-                    ErrorCode.Unavailable, $"the Raft log decides which node runs VM '{vm.Name}', and it does not answer", [doubt], "kctl cluster status");
+                    ErrorCode.Unavailable, $"the Raft log decides which node runs VM '{vm.Name}', and it does not answer", [doubt], Remedy.ShowVoters);
             }
         }
         catch
@@ -322,7 +322,7 @@ internal sealed class VmDeparture(
 
         // A new start ends a shutdown for the move. It also counts if systemd has given up, because kcored held the VM back.
         table.Change(vm, v => (v.IsWanted ? v.Started() : v) with { Phase = VmPhase.Ready, Move = null, IsRestarting = v.IsWanted && move.IsShutDown });
-        Problem reason = local.Status.Current.MoveProblem ?? new Problem(ErrorCode.FailedPrecondition, $"the move of VM '{vm.Name}' was cancelled", [], "kctl get vms");
+        Problem reason = local.Status.Current.MoveProblem ?? new Problem(ErrorCode.FailedPrecondition, $"the move of VM '{vm.Name}' was cancelled", [], Remedy.ListVms);
         local.Event("VmMoveFailed", $" stays on node {self.Name}: {reason.Message}");
         await local.CloseMonitorAsync();
 
@@ -355,7 +355,7 @@ internal sealed class VmDeparture(
     {
         if (catalog.Current.Current.View.Removals.ContainsKey(move.Peer))
         {
-            await MissAsync(vm, local, move, new Problem(ErrorCode.Unavailable, $"node {NameOf(move)} was removed from the cluster", [], "kctl get nodes"), token);
+            await MissAsync(vm, local, move, new Problem(ErrorCode.Unavailable, $"node {NameOf(move)} was removed from the cluster", [], Remedy.ListNodes), token);
             return;
         }
 
@@ -395,7 +395,7 @@ internal sealed class VmDeparture(
         }
         else
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"node {now.NameOf(other.Node)} may have VM '{vm.Name}'", next: "kctl get nodes");
+            throw new RefusedException(ErrorCode.Unavailable, $"node {now.NameOf(other.Node)} may have VM '{vm.Name}'", next: Remedy.ListNodes);
         }
     }
 

@@ -45,10 +45,10 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
             }
 
             return free is not { } bytes
-                ? new Problem(ErrorCode.Unavailable, $"node {node.Name} does not report its free memory", [], $"kctl describe node {node.Name}")
+                ? new Problem(ErrorCode.Unavailable, $"node {node.Name} does not report its free memory", [], Remedy.ShowNode(node.Name))
                 : bytes >= vm.MemoryBytes ? null
                 : new Problem(
-                    ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {node.Name} has {DiskSpace.Text(bytes)} free", [], "kctl top nodes");
+                    ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {node.Name} has {DiskSpace.Text(bytes)} free", [], Remedy.ShowNodeUsage);
         }
     }
 
@@ -59,7 +59,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         if (vm.Disks.FirstOrDefault(d => d.IsLeaving) is { } leaving)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move while its disk '{leaving.Name}' is being detached", ["the VM loses the disk when it stops, at the latest"], $"kctl get disks {vm.Name}");
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move while its disk '{leaving.Name}' is being detached", ["the VM loses the disk when it stops, at the latest"], Remedy.ListDisksOf(vm.Name));
         }
 
         VmDisk.CheckWritable(vm, "move");
@@ -72,7 +72,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition,
                 $"node {now.NameOf(to)} runs version {older.Version} of Kcore, which cannot take the data disks of VM '{vm.Name}'",
                 [$"it can after an upgrade of kcored on {now.NameOf(to)}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         if (vm.Identity is not null && now.View.Nodes.GetValueOrDefault(to) is { Level: < MachineIdentity.Level } unaware)
@@ -81,7 +81,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition,
                 $"node {now.NameOf(to)} runs version {unaware.Version} of Kcore, which would start VM '{vm.Name}' without its UUID",
                 [$"it can take the VM after an upgrade of kcored on {now.NameOf(to)}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         if (now.View.Nodes.GetValueOrDefault(to) is { } target && UnknownTo(target.Level, vm) is { } unknown)
@@ -90,13 +90,13 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition,
                 $"node {now.NameOf(to)} runs version {target.Version} of Kcore, which does not know the {unknown} of VM '{vm.Name}'",
                 [$"it can take the VM after an upgrade of kcored on {now.NameOf(to)}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         if (!vm.Isos.IsEmpty)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}", ["the target node can get them again"], $"kctl set vm {vm.Name} --eject");
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}", ["the target node can get them again"], Remedy.Eject(vm.Name));
         }
 
         if (vm.Os is not null && now.View.Nodes.GetValueOrDefault(to) is { } outdated
@@ -106,7 +106,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition,
                 $"node {outdated.Name} runs version {outdated.Version}, which has no hardware for the system of VM '{vm.Name}'",
                 ["--to can name another node"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         foreach (VmNic nic in vm.Nics)
@@ -117,7 +117,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                     ErrorCode.FailedPrecondition,
                     $"VM '{vm.Name}' cannot move before its NIC on network '{nic.Network}' is attached",
                     ["the command can be repeated then"],
-                    $"kctl describe vm {vm.Name}");
+                    Remedy.ShowVm(vm.Name));
             }
 
             HostedNic attached = MoveCheck.Find(nic.NameIn(vm.Name), nic.Network, now, self);
@@ -144,7 +144,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 $"node {older.Name} runs version {older.Version} of Kcore, which cannot take the TPM of VM '{vm.Name}' in a live migration, "
                     + "a replica or a snapshot",
                 [$"it can after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 
@@ -158,10 +158,10 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
     /// <summary>Returns the error if no node can take the VM. It has the reason of each node.</summary>
     public static RefusedException Refusal(VmRecord vm, ImmutableArray<RefusingNode> refusing) => refusing.DistinctBy(r => r.Problem.Message).ToArray() switch
     {
-        [] => new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because the cluster has no other node", next: "kctl get nodes"),
+        [] => new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because the cluster has no other node", next: Remedy.ListNodes),
 
         // The reason is the VM itself, or there is only one other node.
-        [{ Problem: var only }] => new RefusedException(only.Code, only.Message, only.Details, only.Next),
+        [{ Problem: var only }] => new RefusedException(only),
         [{ Problem.Next: var next }, ..] => new RefusedException(
             ErrorCode.FailedPrecondition, $"no node can take VM '{vm.Name}'", [.. refusing.Select(ReasonOf)], next),
     };

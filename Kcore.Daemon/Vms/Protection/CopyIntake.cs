@@ -37,7 +37,7 @@ internal sealed class CopyIntake(
         {
             throw new RefusedException(
                 ErrorCode.Unavailable, $"node {self.Name} is not ready for the replica of VM '{vm.Name}' yet", ["the command can be repeated"],
-                $"kctl describe vm {vm.Name}");
+                Remedy.ShowVm(vm.Name));
         }
 
         VmRecord copy = vm with
@@ -77,7 +77,7 @@ internal sealed class CopyIntake(
         if (present is not { Phase: VmPhase.Standby } || present.Id != copy.Id || !HasSameDisks(present, copy))
         {
             throw new RefusedException(
-                ErrorCode.NotFound, $"node {self.Name} does not have this replica of VM '{copy.Name}'", next: $"kctl describe vm {copy.Name}");
+                ErrorCode.NotFound, $"node {self.Name} does not have this replica of VM '{copy.Name}'", next: Remedy.ShowVm(copy.Name));
         }
 
         FirmwareContent.Unpack(uefiVariables, directories.Of(copy.Name).FirmwareVariables);
@@ -93,7 +93,7 @@ internal sealed class CopyIntake(
         {
             throw new RefusedException(
                 ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{copy.Name}'", ["--copy-on can name another node"],
-                $"kctl describe vm {copy.Name}@{self.Name}");
+                Remedy.ShowVm($"{copy.Name}@{self.Name}"));
         }
 
         CheckConnections(now, present, copy);
@@ -163,7 +163,7 @@ internal sealed class CopyIntake(
                 $"node {self.Name} cannot replicate the {copy.AllDisks.Length} disks of VM '{copy.Name}': "
                     + $"it has replicas of {others} other disks of node {catalog.Current.Current.NameOf(from)}, and the limit is {limit}",
                 ["--copy-on can name another node"],
-                $"kctl describe vm {copy.Name}");
+                Remedy.ShowVm(copy.Name));
         }
     }
 
@@ -220,7 +220,7 @@ internal sealed class CopyIntake(
             ErrorCode.FailedPrecondition,
             $"the replica of disk '{disk.Name}' is missing on node {self.Name}, so the file system of its storage '{disk.Storage}' is probably not mounted",
             ["if the replica is lost, the VM gets a new one when you turn its high availability off and on again"],
-            $"kctl set vm {present.Name} --protect=false");
+            Remedy.Unprotect(present.Name));
     }
 
     private static bool HasSameDisks(VmRecord present, VmRecord copy) =>

@@ -33,13 +33,13 @@ internal static class CopyPlacement
                     "two servers and a witness are enough; a witness is a small host that only votes: kctl node install --ssh root@HOST --witness",
                     "backups also work with fewer nodes: kctl backup vm --help",
                 ],
-                "kctl cluster token");
+                Remedy.AddNode);
         }
 
         if (now.View.Admissions.All(a => a.Node == self || now.IsWitness(a.Node)))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas", next: "kctl get nodes");
+                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas", next: Remedy.ListNodes);
         }
 
         CheckVersions(vm, now);
@@ -70,7 +70,7 @@ internal static class CopyPlacement
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm}' cannot be protected: node {older.Name} runs version {older.Version}, which keeps replicas without labels",
                 ["the command can be repeated after an upgrade"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 
@@ -100,7 +100,7 @@ internal static class CopyPlacement
                     ErrorCode.FailedPrecondition,
                     $"no node can keep a replica of the disk of VM '{vm.Name}'",
                     ["a node for it has the networks of the VM, answers, and is neither in maintenance mode nor a witness"],
-                    "kctl get nodes");
+                    Remedy.ListNodes);
     }
 
     /// <summary>Whether the node with the copy is being emptied for maintenance, and another node can keep the copy.</summary>

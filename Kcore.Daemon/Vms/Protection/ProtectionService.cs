@@ -55,7 +55,7 @@ internal sealed class ProtectionService(
         () =>
         {
             locals.Edit(vm, v => v.Protection is not { IsAlone: false } ? change(v) : throw new RefusedException(
-                ErrorCode.Unavailable, $"another command has changed the disks of VM '{vm.Name}' meanwhile", ["the command can be repeated"], $"kctl get disks {vm.Name}"));
+                ErrorCode.Unavailable, $"another command has changed the disks of VM '{vm.Name}' meanwhile", ["the command can be repeated"], Remedy.ListDisksOf(vm.Name)));
             return tell();
         },
         token);
@@ -105,7 +105,7 @@ internal sealed class ProtectionService(
                 ErrorCode.Unavailable,
                 $"VM '{vm.Name}' is protected, and the Raft log does not confirm that it may change its disk without the replica",
                 ["nothing was changed"],
-                "kctl cluster status");
+                Remedy.ShowVoters);
         }
 
         await change();
@@ -159,7 +159,7 @@ internal sealed class ProtectionService(
         FindingKey.OfVm("unprotected", vm.Name),
         Severity.Warning,
         $"VM {vm.Name} is not protected: {copy.Reason ?? "its replica is not complete yet"}",
-        copy.Reason == ProtectionVerdict.WithoutRow ? $"kctl set vm {vm.Name} --protect=false" : $"kctl describe vm {vm.Name}")
+        copy.Reason == ProtectionVerdict.WithoutRow ? Remedy.Unprotect(vm.Name) : Remedy.ShowVm(vm.Name))
     {
         // A replica that is being made needs nobody.
         Nature = copy.Progress is null ? FindingNature.Problem : FindingNature.Note,
@@ -170,7 +170,7 @@ internal sealed class ProtectionService(
             FindingKey.OfVm("slowed-down", vm.Name),
             Severity.Warning,
             $"VM {vm.Name} is slowed down: its writes wait more than {Slow.TotalSeconds:0} s for the replica on node {catalog.Current.Current.NameOf(peer)}",
-            "kctl top nodes");
+            Remedy.ShowNodeUsage);
 
     /// <summary>Names the way to the copy if a disk of this node is lost or unreadable.</summary>
     private Finding? DiskFinding(VmRecord vm)
@@ -182,7 +182,7 @@ internal sealed class ProtectionService(
             FindingKey.OfVm("disk-failing", vm.Name),
             Severity.Failure,
             $"VM {vm.Name}: {fault}; it can continue with its replica on node {catalog.Current.Current.NameOf(peer)} (kctl failover vm {vm.Name})",
-            $"kctl failover vm {vm.Name}");
+            Remedy.FailOver(vm.Name));
     }
 
     private NodeId NodeFor(string vm, string copyOn, CatalogSnapshot now)
@@ -193,6 +193,6 @@ internal sealed class ProtectionService(
             ErrorCode.InvalidArgument,
             $"VM '{vm}' is on node {self.Name} itself, so its replica has to be on another one",
             ["without --copy-on, Kcore chooses the node"],
-            "kctl get nodes");
+            Remedy.ListNodes);
     }
 }

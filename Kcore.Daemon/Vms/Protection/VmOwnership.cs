@@ -38,7 +38,7 @@ internal sealed class VmOwnership(
     {
         if (await proposals.ProposeAsync(command, Timeout, token) is LedgerResult.Refused refused)
         {
-            throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: "kctl cluster status");
+            throw new RefusedException(ErrorCode.Unavailable, refused.Text, next: Remedy.ShowVoters);
         }
     }
 
@@ -113,7 +113,7 @@ internal sealed class VmOwnership(
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version} of Kcore, which cannot take VM '{vm.Name}', because the VM is or was protected",
                 [$"it can after an upgrade of kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
 
         await SucceedAsync(vm, token);
@@ -144,7 +144,7 @@ internal sealed class VmOwnership(
             if ((await ReadAsync(token)).View.Protections.GetValueOrDefault(vm.Id)?.Owner == from)
             {
                 throw new RefusedException(
-                    ErrorCode.Unavailable, $"the Raft log has not given VM '{vm.Name}' to its new node yet", next: "kctl cluster status");
+                    ErrorCode.Unavailable, $"the Raft log has not given VM '{vm.Name}' to its new node yet", next: Remedy.ShowVoters);
             }
         }
     }
@@ -230,10 +230,10 @@ internal sealed class VmOwnership(
 
     private async Task<ConfirmedView> ConfirmAsync(CancellationToken token) => await log.ReadAsync(ConfirmedCatalog.Patience, token) switch
     {
-        { Doubt: { } doubt } => throw new RefusedException(ErrorCode.Unavailable, doubt, next: "kctl cluster status"),
+        { Doubt: { } doubt } => throw new RefusedException(ErrorCode.Unavailable, doubt, next: Remedy.ShowVoters),
         var confirmed => confirmed,
     };
 
     private static RefusedException NotOwner(VmRecord vm, ProtectionFact row, CatalogSnapshot now) =>
-        new(ErrorCode.FailedPrecondition, $"the Raft log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'", next: "kctl get nodes");
+        new(ErrorCode.FailedPrecondition, $"the Raft log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'", next: Remedy.ListNodes);
 }

@@ -68,7 +68,7 @@ internal sealed record VmDevice(string Kind, string Id, string Name, string Plac
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot {verb}, because it has the device {(staying ?? first).Title} of its host",
                 [.. vm.Devices.Remove(staying ?? first).Select(d => $"it also has {d.Title}")],
-                staying is null ? $"kctl restart vm {vm.Name}" : $"kctl detach device {vm.Name} {staying.Id}");
+                staying is null ? Remedy.Restart(vm.Name) : Remedy.Run($"kctl detach device {vm.Name} {staying.Id}"));
         }
     }
 

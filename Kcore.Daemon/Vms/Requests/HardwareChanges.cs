@@ -19,7 +19,7 @@ internal static class HardwareChanges
     {
         if (request is { ForDisk: not null, Controller: null })
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "forDisk only selects the disk whose controller changes", next: "kctl set vm --help");
+            throw new RefusedException(ErrorCode.InvalidArgument, "forDisk only selects the disk whose controller changes", next: Remedy.Run("kctl set vm --help"));
         }
 
         if (request is { Controller: null, BootDisk: null, Tpm: null, NicModel: null })
@@ -31,7 +31,7 @@ internal static class HardwareChanges
             ErrorCode.FailedPrecondition,
             $"the disk controller, boot disk, NIC model and TPM of VM '{vm.Name}' cannot change, because it was not imported",
             ["Kcore has chosen its hardware for its operating system"],
-            $"kctl describe vm {vm.Name}");
+            Remedy.ShowVm(vm.Name));
         hardware = VmRequest.Word(request.Tpm, "tpm", "none", "tis", "crb", "new") switch
         {
             null => hardware,
@@ -81,8 +81,8 @@ internal static class HardwareChanges
                 $"VM '{wanted.Name}' would not boot, because its firmware has no driver for {controller}, the controller of its boot disk {disk}",
                 [$"{firmware} boots from {string.Join(", ", possible)}"],
                 disk == BootOf(present).Disk
-                    ? $"kctl describe vm {wanted.Name}"
-                    : $"kctl set vm {wanted.Name} --boot-disk {disk} --controller {DeviceModels.Ahci}");
+                    ? Remedy.ShowVm(wanted.Name)
+                    : Remedy.Run($"kctl set vm {wanted.Name} --boot-disk {disk} --controller {DeviceModels.Ahci}"));
         }
     }
 
@@ -90,7 +90,7 @@ internal static class HardwareChanges
     /// <exception cref="RefusedException">NotFound.</exception>
     public static string CheckPresent(VmRecord vm, string name) => vm.AllDisks.Any(d => d is { IsLeaving: false, IsReadOnly: false } && d.Name == name)
         ? name
-        : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no writable disk '{name}'", next: $"kctl get disks {vm.Name}");
+        : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no writable disk '{name}'", next: Remedy.ListDisksOf(vm.Name));
 
     private static (string Disk, string Controller) BootOf(VmRecord vm)
     {
@@ -138,6 +138,6 @@ internal static class HardwareChanges
             .ThenBy(candidate => LayoutOf(candidate).Screen != before.Screen)
             .FirstOrDefault()
             ?? throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has no free place for disk '{name}' on {model.Name}", next: $"kctl describe vm {vm.Name}");
+                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has no free place for disk '{name}' on {model.Name}", next: Remedy.ShowVm(vm.Name));
     }
 }

@@ -26,13 +26,13 @@ internal static class HardwareChoice
     {
         if (request.Os is not null)
         {
-            GuestHardware.CheckDevices(request.Name, hypervisor, host, next: "kctl create vm --help");
+            GuestHardware.CheckDevices(request.Name, hypervisor, host, next: Remedy.Declare("kctl create vm --help"));
         }
 
         if (request.Hardware?.Fixed.Tpm is not null && host.Tpm is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{request.Name}' has a TPM, but swtpm is not installed", next: "apt-get install swtpm");
+                ErrorCode.FailedPrecondition, $"VM '{request.Name}' has a TPM, but swtpm is not installed", next: Remedy.Run("apt-get install swtpm"));
         }
 
         string? obstacle = request.Firmware switch
@@ -50,7 +50,7 @@ internal static class HardwareChoice
                 ErrorCode.FailedPrecondition,
                 $"VM '{request.Name}' cannot boot by {WordFor(request.Firmware!.Value)}: {obstacle}",
                 [.. host.Faults],
-                request.Firmware != VmFirmware.Bios ? HypervisorChoice.InstallQemu(host.Architecture) : "kctl create vm --help");
+                request.Firmware != VmFirmware.Bios ? HypervisorChoice.InstallQemu(host.Architecture) : Remedy.Declare("kctl create vm --help"));
         }
     }
 
@@ -76,7 +76,7 @@ internal static class HardwareChoice
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot run on node {node}, which has no {missing}",
                 [$"the command installs it on node {node}", "another node may have it", .. host.Faults],
-                missing == "swtpm" ? "apt-get install swtpm" : HypervisorChoice.InstallQemu(host.Architecture));
+                missing == "swtpm" ? Remedy.Run("apt-get install swtpm") : HypervisorChoice.InstallQemu(host.Architecture));
         }
     }
 
@@ -128,13 +128,13 @@ internal static class HardwareChoice
         return name == Newest ? machines.Newest
             : similar.Contains(name) ? name
             : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"QEMU on this node has no machine type '{asked.Trim()}' for VM '{vm}'", [$"known: {string.Join(", ", similar)}"], $"kctl set vm {vm} --machine {Newest}");
+                ErrorCode.InvalidArgument, $"QEMU on this node has no machine type '{asked.Trim()}' for VM '{vm}'", [$"known: {string.Join(", ", similar)}"], Remedy.SetMachine(vm, Newest));
     }
 
     /// <summary>Refuses a VM whose hardware the installed QEMU cannot provide.</summary>
     /// <param name="next">The command that gives the VM other hardware.</param>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public static void CheckKnown(VmRecord vm, HostCapabilities host, string next)
+    public static void CheckKnown(VmRecord vm, HostCapabilities host, Remedy next)
     {
         if (vm is { Machine: { } machine, Hypervisor: not HypervisorKind.CloudHypervisor } && host.Machines is { } machines && !machines.Known.Contains(machine))
         {

@@ -45,7 +45,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
                 ErrorCode.FailedPrecondition,
                 $"node {node} cannot run the CPU type '{model}' of VM '{vm.Name}'",
                 [$"--cpu-type can be {string.Join(", ", [VmProcessor.Common, VmProcessor.OfHost, .. known.Ranked.DistinctBy(ProcessorModels.GenerationOf)])}"],
-                "kctl set vm --help");
+                Remedy.Run("kctl set vm --help"));
         }
     }
 
@@ -60,7 +60,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
             null or VmProcessor.Common => Common(vm, host),
             VmProcessor.OfHost => new VmProcessor(VmProcessor.OfHost, IsRequested: true),
             _ when vm.Hypervisor == HypervisorKind.CloudHypervisor || (host.HasKvm && host.Processors is null) => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot have the CPU type '{word}': named types need QEMU on x86_64", next: "kctl doctor"),
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot have the CPU type '{word}': named types need QEMU on x86_64", next: Remedy.RunChecks),
             _ => new VmProcessor(host.Processors?.Find(word) ?? word, IsRequested: true),
         };
         CheckUsable(vm with { Processor = chosen }, node, host);

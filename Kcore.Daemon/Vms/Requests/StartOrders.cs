@@ -18,7 +18,7 @@ internal static class StartOrders
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
                 $"the time to wait for another VM must be 1 to {StartOrder.MaxSeconds} seconds, and needs the name of that VM",
-                next: "kctl set vm --help");
+                next: Remedy.Run("kctl set vm --help"));
         }
 
         return vm is null ? null : new StartOrder(vm, seconds ?? present?.Seconds ?? StartOrder.UsualSeconds);
@@ -41,7 +41,7 @@ internal static class StartOrders
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
                 $"VM '{vm}' would wait for itself: {string.Join(" after ", chain)} after {vm}",
-                next: chain.Count > 1 ? $"kctl set vm {chain[^1]} --after ''" : "kctl get vms");
+                next: chain.Count > 1 ? Remedy.StartAtOnce(chain[^1]) : Remedy.ListVms);
         }
     }
 }

@@ -110,7 +110,7 @@ internal sealed record VmRequest
         string? userData = string.IsNullOrWhiteSpace(request.UserData) ? null : Seed.UserData.Check(request.UserData);
         if (keys is not null && userData is not null && revision == 0)
         {
-            throw Invalid("sshKeys and userData exclude each other", "kctl create vm --help", "user data can contain keys itself, as ssh_authorized_keys");
+            throw Invalid("sshKeys and userData exclude each other", Remedy.Declare("kctl create vm --help"), "user data can contain keys itself, as ssh_authorized_keys");
         }
 
         if (request.AnyNode == true && !string.IsNullOrWhiteSpace(request.TargetNode))
@@ -228,7 +228,7 @@ internal sealed record VmRequest
         {
             return network is null || request is not { Vlans: null, Link: null, NicModel: null } ? null : throw Invalid(
                 "network only selects the NIC for allowSpoofing, vlans, link and nicModel",
-                $"kctl describe vm {vm.Name}",
+                Remedy.ShowVm(vm.Name),
                 "kctl attach nic --vm gives a VM another network");
         }
 
@@ -245,7 +245,7 @@ internal sealed record VmRequest
         null => null,
         { IsDefaultOrEmpty: true } => [],
         { Length: > GuestHardware.Drives } many => throw Invalid($"a VM has {GuestHardware.Drives} CD drives, so {many.Length} ISO files do not fit"),
-        { } isos => [.. isos.Select(iso => string.IsNullOrWhiteSpace(iso.Image) ? throw Invalid("an ISO file has no name", "isos: [{image: /srv/install.iso}]") : ImageOf(iso, caller))],
+        { } isos => [.. isos.Select(iso => string.IsNullOrWhiteSpace(iso.Image) ? throw Invalid("an ISO file has no name", Remedy.Declare("isos: [{image: /srv/install.iso}]")) : ImageOf(iso, caller))],
     };
 
     /// <param name="hasDrives">Whether the VM has CD drives.</param>
@@ -253,7 +253,7 @@ internal sealed record VmRequest
     public static bool? CheckBoot(string? text, bool hasDrives) => Word(text, "boot", "disk", "iso") switch
     {
         null => null,
-        "iso" when !hasDrives => throw Invalid("a VM without CD drives cannot boot from an ISO file", "kctl create vm --help", "--iso names the file"),
+        "iso" when !hasDrives => throw Invalid("a VM without CD drives cannot boot from an ISO file", Remedy.Declare("kctl create vm --help"), "--iso names the file"),
         var word => word == "iso",
     };
 
@@ -262,19 +262,19 @@ internal sealed record VmRequest
     public static ImmutableArray<string>? CheckNewKeys(ImmutableArray<string>? asked) =>
         asked is not { IsDefault: false } given ? null
         : Seed.SshKeys.Parse(string.Join('\n', given), "sshKeys") is { IsEmpty: false } keys ? keys
-        : throw Invalid("sshKeys has no key", "kctl set vm --help");
+        : throw Invalid("sshKeys has no key", Remedy.Run("kctl set vm --help"));
 
     public static int? CheckCpus(int? cpus) =>
         cpus is null or (>= 1 and <= MaxCpus) ? cpus : throw Invalid($"cpu must be 1 to {MaxCpus}, not {cpus}");
 
     /// <param name="next">A command with a valid size, for the error.</param>
-    public static long? CheckMemory(long? bytes, string? next) =>
+    public static long? CheckMemory(long? bytes, Remedy? next) =>
         bytes is null or (>= MinMemory and <= MaxMemory)
             ? bytes
             : throw Invalid($"memory must be {MinMemory >> 20} MiB to {MaxMemory >> 40} TiB, not {ByteSize.Text(bytes.Value)}", next);
 
     /// <inheritdoc cref="CheckMemory"/>
-    public static long? CheckDisk(long? bytes, string? next) =>
+    public static long? CheckDisk(long? bytes, Remedy? next) =>
         bytes is null or (>= 1L << 20 and <= MaxDisk)
             ? bytes
             : throw Invalid($"disk must be 1 MiB to {MaxDisk >> 40} TiB, not {ByteSize.Text(bytes.Value)}", next);
@@ -298,7 +298,7 @@ internal sealed record VmRequest
     {
         if (Word(backend, "storageBackend", "filesystem", "lvm", "zfs") is { } named && named != "filesystem")
         {
-            throw Invalid($"this version has no storage backend '{named}'", "storageBackend: filesystem");
+            throw Invalid($"this version has no storage backend '{named}'", Remedy.Declare("storageBackend: filesystem"));
         }
     }
 
@@ -335,7 +335,7 @@ internal sealed record VmRequest
 
         if (disks[0] is { Name: not null } or { SizeBytes: not null } or { StorageName: not null })
         {
-            throw Invalid("the first disk, from which the VM boots, has no name, sizeBytes and storageName", $"disks: [{{image: {disks[0].Image}}}]", "storageSizeBytes is its size");
+            throw Invalid("the first disk, from which the VM boots, has no name, sizeBytes and storageName", Remedy.Declare($"disks: [{{image: {disks[0].Image}}}]"), "storageSizeBytes is its size");
         }
 
         return ImageOf(disks[0], caller);
@@ -373,5 +373,5 @@ internal sealed record VmRequest
         return known.Contains(word) ? word : throw Invalid($"{field} must be {string.Join(" or ", known.ToArray())}, not '{text.Trim()}'");
     }
 
-    private static RefusedException Invalid(string message, string? next = null, params ImmutableArray<string> details) => new(ErrorCode.InvalidArgument, message, details, next);
+    private static RefusedException Invalid(string message, Remedy? next = null, params ImmutableArray<string> details) => new(ErrorCode.InvalidArgument, message, details, next);
 }

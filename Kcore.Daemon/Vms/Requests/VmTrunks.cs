@@ -31,7 +31,7 @@ internal static class VmTrunks
                 ErrorCode.InvalidArgument,
                 $"several NICs of VM '{vm.Name}' can have VLANs: those on {string.Join(" and ", able.Select(n => NicChoice.LabelOf(vm, n)))}",
                 ["--network selects one"],
-                $"kctl set vm {vm.Name} --vlans {vlans.Text} --network {NicChoice.LabelOf(vm, able[0])}");
+                Remedy.Run($"kctl set vm {vm.Name} --vlans {vlans.Text} --network {NicChoice.LabelOf(vm, able[0])}"));
     }
 
     /// <summary>Returns the record with the VLANs of these NICs. Other NICs keep theirs.</summary>

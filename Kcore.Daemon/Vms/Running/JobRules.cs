@@ -96,5 +96,5 @@ internal static class JobRules
             _ => $"another command is changing the disks or the node of VM '{vm}'",
         },
         [Problem.Temporary],
-        running == Job.Snapshot ? $"kctl get snapshots {vm}" : $"kctl describe vm {vm}");
+        running == Job.Snapshot ? Remedy.ListSnapshots(vm) : Remedy.ShowVm(vm));
 }

@@ -147,7 +147,7 @@ internal sealed partial class LocalVm(VmRecord first, VmTable table, LocalNode s
                 ErrorCode.Unavailable,
                 $"VM '{first.Name}' is still {Status.Current.State} after {timeout.TotalSeconds:0} s; it goes on by itself",
                 Status.Current.Reason is { } reason ? [reason] : [],
-                $"kctl describe vm {first.Name}");
+                Remedy.ShowVm(first.Name));
         }
     }
 

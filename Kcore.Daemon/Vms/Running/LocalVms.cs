@@ -72,7 +72,7 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     public VmRecord CheckReady(VmRecord vm) => CheckStays(vm).Phase == VmPhase.Ready
         ? vm
         : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}", ["the command can be repeated when it is"], $"kctl describe vm {vm.Name}");
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}", ["the command can be repeated when it is"], Remedy.ShowVm(vm.Name));
 
     /// <summary>Refuses to change a VM that is moving, because the change would be lost, or whose files have two names.</summary>
     public VmRecord CheckStays(VmRecord vm) => vm is { Phase: VmPhase.Leaving, Move: { } move }
@@ -80,10 +80,10 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
             ErrorCode.FailedPrecondition,
             $"VM '{vm.Name}' is being moved to node {catalog.Current.Current.NameOf(move.Peer)}",
             ["the command can be repeated after the move", $"kctl move vm {vm.Name} --to {self.Name} cancels it"],
-            $"kctl describe vm {vm.Name}")
+            Remedy.ShowVm(vm.Name))
         : vm.Phase == VmPhase.Renaming ? throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is being renamed to {vm.NewName}", next: $"kctl describe vm {vm.Name}")
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is being renamed to {vm.NewName}", next: Remedy.ShowVm(vm.Name))
         : vm;
 
-    private static RefusedException Gone(string name) => new(ErrorCode.NotFound, $"VM '{name}' does not exist", next: "kctl get vms");
+    private static RefusedException Gone(string name) => new(ErrorCode.NotFound, $"VM '{name}' does not exist", next: Remedy.ListVms);
 }

@@ -131,7 +131,7 @@ internal sealed class VmBuilder(
         }
 
         vm = await WithHardwareAsync(vm, files, host, token);
-        HardwareChoice.CheckKnown(vm, host, $"kctl set vm {vm.Name} --machine {HardwareChoice.Newest}");
+        HardwareChoice.CheckKnown(vm, host, Remedy.SetMachine(vm.Name, HardwareChoice.Newest));
         ProcessorChoice.CheckUsable(vm, self.Name, host);
         string instance = vm.InstanceId ?? ordered[0].AttachmentId;
         SeedImage.Write(files.Seed, SeedText.For(vm.Name, instance, [.. ordered.Select(NicOf)], vm.SshKeys, vm.UserData, GuestLogin.ScriptFor(vm)));
@@ -144,7 +144,7 @@ internal sealed class VmBuilder(
 
         if (host.Tpm is null && (files.Firmware.HasTpm || GuestHardware.HasTpm(vm, host)))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed", next: "apt-get install swtpm");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed", next: Remedy.Run("apt-get install swtpm"));
         }
 
         var launch = new VmLaunch(
@@ -205,7 +205,7 @@ internal sealed class VmBuilder(
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"the UEFI variables of VM '{vm.Name}' are converted for the 4 MB firmware when it has stopped",
-                next: $"kctl restart vm {vm.Name}");
+                next: Remedy.Restart(vm.Name));
         }
 
         // Store the layout first, so that no node starts the 2 MB firmware with converted variables.
@@ -289,7 +289,7 @@ internal sealed class VmBuilder(
         if (bytes < vm.DiskBytes)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes.Value)}", next: $"kctl describe vm {vm.Name}");
+                ErrorCode.InvalidArgument, $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes.Value)}", next: Remedy.ShowVm(vm.Name));
         }
     }
 

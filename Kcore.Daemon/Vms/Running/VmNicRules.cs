@@ -23,7 +23,7 @@ internal static class VmNicRules
         if (vm.Nics.Length >= VmRequest.MaxNics)
         {
             throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {VmRequest.MaxNics} NICs already, which is the limit", next: $"kctl describe vm {vm.Name}");
+                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {VmRequest.MaxNics} NICs already, which is the limit", next: Remedy.ShowVm(vm.Name));
         }
 
         VmNic added = Placed(vm, nic) with { Stage = VmNicStage.Joining };
@@ -44,7 +44,7 @@ internal static class VmNicRules
             ErrorCode.FailedPrecondition,
             $"VM '{vm.Name}' needs a NIC, and has only the one on network '{key.Split('.')[0]}'",
             ["kctl attach nic --vm first gives it another one"],
-            "kctl get networks");
+            Remedy.ListNetworks);
 
     /// <summary>Whether a VM has the requested NIC already. What the request omits does not count as different.</summary>
     public static bool IsSame(VmNic present, VmNic asked) =>

@@ -44,7 +44,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
                 ErrorCode.FailedPrecondition,
                 $"a VM '{vm.Name}' runs on this node already, although it is in no list",
                 ["after it was stopped, a new VM with this name and image continues with its disk"],
-                $"systemctl stop {VmUnits.NameOf(vm.Name)}");
+                Remedy.Run($"systemctl stop {VmUnits.NameOf(vm.Name)}"));
         }
     }
 

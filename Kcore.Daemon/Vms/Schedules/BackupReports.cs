@@ -35,7 +35,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
                 new("backups", "failed", $"schedule/{name}@{node.Key}"),
                 state.Vms.Any(v => v.Missing is not null && node.Any(f => f.Vm == v.Vm)) ? Severity.Failure : Severity.Warning,
                 $"schedule '{name}': the backup of VM '{first.Vm}'{others} failed on node {node.Key}: {first.Failure}",
-                node.Key == self && first is { Remedy: { } next } ? next : $"kctl describe schedule {name}")
+                node.Key == self && first is { Remedy: { } next } ? ReleasedTexts.RemedyOf(next) : Remedy.ShowSchedule(name))
             {
                 Vms = [.. node.Select(f => f.Vm).Order(StringComparer.Ordinal)],
             };
@@ -46,7 +46,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return Warning(
                 "no-node",
                 $"schedule '{name}' makes no backups, because none of its nodes is up: {string.Join(", ", state.Schedule.Nodes)}",
-                next: $"kctl set schedule {name} --node {self}");
+                next: Remedy.Run($"kctl set schedule {name} --node {self}"));
         }
 
         if (state.Vms.Where(v => now - v.Overdue > Late).ToArray() is [var oldest, ..] late)
@@ -55,7 +55,7 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return Warning(
                 "late",
                 $"schedule '{name}' is late for {late.Length} of {state.Vms.Count(v => v.Exists)} VMs, such as '{oldest.Vm}', {age}",
-                next: $"kctl describe schedule {name}") with
+                next: Remedy.ShowSchedule(name)) with
             {
                 Vms = [.. late.Select(v => v.Vm)],
             };
@@ -63,21 +63,21 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
 
         if (state.Schedule.Spec.Vms is { } named && !state.Vms.Any(v => v.Exists && named.Contains(v.Vm)) && now - state.Schedule.Since > Late)
         {
-            yield return Warning("no-vms", $"schedule '{name}' backs nothing up, because none of its VMs exists", next: $"kctl describe schedule {name}");
+            yield return Warning("no-vms", $"schedule '{name}' backs nothing up, because none of its VMs exists", next: Remedy.ShowSchedule(name));
         }
 
         if (state.Schedule.Spec.TimeZone is { } zone && state.Schedule.Nodes.Contains(self) && HostZone.Find(zone) is null)
         {
             yield return Warning(
-                "unknown-zone", $"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}", next: "apt-get install tzdata");
+                "unknown-zone", $"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}", next: Remedy.Run("apt-get install tzdata"));
         }
 
         if (CopyFindingOf(state, now) is { } copy)
         {
-            yield return Warning("copy-missing", $"schedule '{name}': {copy}", next: $"kctl describe schedule {name}");
+            yield return Warning("copy-missing", $"schedule '{name}': {copy}", next: Remedy.ShowSchedule(name));
         }
 
-        Finding Warning(string kind, string text, string next) => new(new("backups", kind, $"schedule/{name}"), Severity.Warning, text, next);
+        Finding Warning(string kind, string text, Remedy next) => new(new("backups", kind, $"schedule/{name}"), Severity.Warning, text, next);
     }
 
     private static string? CopyFindingOf(ScheduleState state, DateTimeOffset now)

@@ -71,13 +71,13 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
                 ErrorCode.AlreadyExists,
                 $"schedule '{spec.Name}' exists already, with other settings",
                 ["kctl apply and kctl set schedule change it"],
-                $"kctl describe schedule {spec.Name}");
+                Remedy.ShowSchedule(spec.Name));
         }
 
         string? lack = spec.CopyTo is not null && secret is null ? $"schedule '{spec.Name}' needs the password of {spec.CopyTo}" : null;
         if (lack is not null && !updates)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, lack, ["--password-file names a file that has it"], "kctl help create schedule");
+            throw new RefusedException(ErrorCode.InvalidArgument, lack, ["--password-file names a file that has it"], Remedy.Run("kctl help create schedule"));
         }
 
         if (!isDry)
@@ -134,7 +134,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         string node = schedule.Nodes.FirstOrDefault(Live(now).Contains) ?? throw new RefusedException(
             ErrorCode.Unavailable,
             $"no node of schedule '{schedule.Name}' is up: {string.Join(", ", schedule.Nodes)}",
-            next: $"kctl set schedule {schedule.Name} --node {self.Name}");
+            next: Remedy.Run($"kctl set schedule {schedule.Name} --node {self.Name}"));
         IEnumerable<string> vms = request.Vms is { IsDefaultOrEmpty: false } given
             ? [.. given.Select(vm => ScheduleRequest.CheckVm(vm, now, mayMiss: false))]
             : new Machines(now.View).Names.Where(schedule.Covers);
@@ -196,7 +196,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
     private Task SetAsync(string setting, string value, CancellationToken token) => ClusterSetting.SetAsync(self, cluster, catalog, setting, value, token);
 
     private BackupSchedule Find(string name) => BackupSchedule.Find(catalog.Current.Current.View, name.Trim())
-        ?? throw new RefusedException(ErrorCode.NotFound, $"schedule '{name.Trim()}' does not exist", next: "kctl get schedules");
+        ?? throw new RefusedException(ErrorCode.NotFound, $"schedule '{name.Trim()}' does not exist", next: Remedy.ListSchedules);
 
     private ChangeReceipt Receipt(string verb, string name) => new(verb, "Backup", name, self.Name);
 }

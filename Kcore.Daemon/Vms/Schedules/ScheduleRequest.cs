@@ -34,7 +34,7 @@ internal static class ScheduleRequest
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
                 request.To is null ? "a directory for the backups is required" : $"the directory for the backups must begin with '/': {request.To}",
-                next: $"kctl create schedule {name} --to /mnt/backup");
+                next: Remedy.Declare($"kctl create schedule {name} --to /mnt/backup"));
         }
 
         if (request is { KeepDaily: < 0 } or { KeepWeekly: < 0 } or { KeepMonthly: < 0 } or { KeepLast: < 0 } or { CopyKeepDays: < 0 })
@@ -84,7 +84,7 @@ internal static class ScheduleRequest
                 ErrorCode.InvalidArgument,
                 $"schedule '{schedule.Name}' has too many names of VMs and nodes: {bytes} of {SettingFact.ValueBytesMax} bytes",
                 ["without names of VMs, all are backed up", "two schedules can share a directory"],
-                "kctl get schedules");
+                Remedy.ListSchedules);
         }
     }
 
@@ -98,7 +98,7 @@ internal static class ScheduleRequest
                 ErrorCode.FailedPrecondition,
                 $"node {older.Name} runs version {older.Version}, which {lack}",
                 [$"upgrade kcored on {older.Name}"],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 
@@ -107,7 +107,7 @@ internal static class ScheduleRequest
         string vm = ObjectName.Check(text, "VM");
         return mayMiss || now.View.Vms.Any(v => v.Fact.Name == vm)
             ? vm
-            : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm}' does not exist", next: "kctl get vms");
+            : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm}' does not exist", next: Remedy.ListVms);
     }
 
     private static NodeFact? Older(int level, ImmutableArray<string> nodes, CatalogSnapshot now) =>
@@ -125,7 +125,7 @@ internal static class ScheduleRequest
                 ErrorCode.FailedPrecondition,
                 $"node {witness.Name} is a witness, and cannot start a backup to check it",
                 ["--check reads the backups without starting them", "--node chooses other nodes"],
-                "kctl get nodes");
+                Remedy.ListNodes);
         }
     }
 
@@ -140,14 +140,14 @@ internal static class ScheduleRequest
         string TimeOf(string at) => TimeOnly.TryParse(at, CultureInfo.InvariantCulture, out TimeOnly time)
             ? time.ToString(BackupSchedule.TimeFormat, CultureInfo.InvariantCulture)
             : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"'{at}' is not a time of day", next: $"kctl create schedule {name} --to {KctlCommand.Quoted(to)} --at 01:00");
+                ErrorCode.InvalidArgument, $"'{at}' is not a time of day", next: Remedy.Declare($"kctl create schedule {name} --to {ShellWord.Of(to)} --at 01:00"));
     }
 
     /// <summary>Only the list of all zones finds a name in another letter case.</summary>
     private static string ZoneOf(string name) => HostZone.Find(name)?.Id
         ?? TimeZoneInfo.GetSystemTimeZones(skipSorting: true).FirstOrDefault(zone => zone.Id.Equals(name, StringComparison.OrdinalIgnoreCase))?.Id
         ?? throw new RefusedException(
-            ErrorCode.InvalidArgument, $"'{name}' is not a time zone", ["a zone has a name such as Europe/Berlin or UTC"], "timedatectl list-timezones");
+            ErrorCode.InvalidArgument, $"'{name}' is not a time zone", ["a zone has a name such as Europe/Berlin or UTC"], Remedy.Run("timedatectl list-timezones"));
 
     public static string? RepositoryOf(CreateBackupRequest request)
     {
@@ -165,11 +165,11 @@ internal static class ScheduleRequest
         }
         catch (ProblemException e)
         {
-            throw new RefusedException(e.Problem.Code, e.Problem.Message, e.Problem.Details, e.Problem.Next);
+            throw new RefusedException(e.Problem);
         }
     }
 
     public static string NodeOf(string name, CatalogSnapshot now) => now.FindNode(name.Trim()) is { } node
         ? now.NameOf(node)
-        : throw new RefusedException(ErrorCode.NotFound, $"node '{name.Trim()}' does not exist", next: "kctl get nodes");
+        : throw new RefusedException(ErrorCode.NotFound, $"node '{name.Trim()}' does not exist", next: Remedy.ListNodes);
 }

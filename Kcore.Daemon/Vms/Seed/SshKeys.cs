@@ -51,7 +51,7 @@ internal static partial class SshKeys
                     ErrorCode.InvalidArgument,
                     $"{source}, line {i + 1}: {fault}",
                     ["a public key is in a file that ends in .pub, such as ~/.ssh/id_ed25519.pub", "ssh-keygen -t ed25519 makes a new pair"],
-                    "ls ~/.ssh");
+                    Remedy.Run("ls ~/.ssh"));
             }
 
             if (seen.Add(blob!))
@@ -74,7 +74,7 @@ internal static partial class SshKeys
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"{path} cannot be read: {e.Message}", ["--ssh-key names other keys"], "kctl create vm --help");
+            throw new RefusedException(ErrorCode.FailedPrecondition, $"{path} cannot be read: {e.Message}", ["--ssh-key names other keys"], Remedy.Declare("kctl create vm --help"));
         }
     }
 

@@ -20,7 +20,7 @@ internal sealed class ObservedVm(VmDetail detail)
         ErrorCode.FailedPrecondition,
         $"node {Summary.Node} does not report the settings of VM '{Summary.Name}'",
         ["the node runs an older version, or cannot read its record of the VM"],
-        $"kctl describe vm {Summary.Name}"));
+        Remedy.ShowVm(Summary.Name)));
 
     /// <summary>Returns the name by which port rules know a NIC, also one that the VM does not have yet.</summary>
     /// <param name="position">Among the NICs of the VM on this network.</param>

@@ -19,7 +19,7 @@ internal sealed class VmFinder(Cluster cluster)
             ErrorCode.Unavailable,
             $"VM '{lost.Name}' is on node {lost.Node}, which does not answer",
             [.. lost.Reason is null ? [] : (string[])[lost.Reason], "the VM is not deleted, so it stays in the state"],
-            "kctl status")),
+            Remedy.ShowStatus)),
         var found => found.Name,
     };
 
@@ -75,5 +75,5 @@ internal sealed class VmFinder(Cluster cluster)
         isListed => !isListed);
 
     private static ProblemException Missing(string name) =>
-        new(new Problem(ErrorCode.Unavailable, $"the cluster does not describe VM '{name}'", [], "kctl get vms"));
+        new(new Problem(ErrorCode.Unavailable, $"the cluster does not describe VM '{name}'", [], Remedy.ListVms));
 }

@@ -38,7 +38,7 @@ internal sealed record VmPorts(string Vm, string Node, IReadOnlyDictionary<strin
             if (!present.ToHashSet().SetEquals(wanted))
             {
                 yield return (
-                    network ?? throw ProblemException.Invalid($"network '{name}' forwards no ports to VM '{Vm}'", "kctl get networks"),
+                    network ?? throw ProblemException.Invalid($"network '{name}' forwards no ports to VM '{Vm}'", Remedy.ListNetworks),
                     new ChangeNetworkRequest { Publish = [.. wanted.Except(present)], Unpublish = [.. present.Except(wanted)] });
             }
         }

@@ -75,7 +75,7 @@ internal static class VmRequests
                 ErrorCode.FailedPrecondition,
                 $"VM '{present.Name}' must be stopped and without high availability to be renamed to '{name}'",
                 [$"to keep its name, set name = \"{present.Name}\""],
-                present.Protect == true ? $"kctl set vm {present.Name} --protect=false" : $"kctl stop vm {present.Name}"));
+                present.Protect == true ? Remedy.Unprotect(present.Name) : Remedy.Stop(present.Name)));
         }
     }
 
@@ -86,7 +86,7 @@ internal static class VmRequests
             if (!before.IsNull && Disk["storage_name"].Changes(before, disk))
             {
                 throw ProblemException.Invalid(
-                    $"disk '{disk["name"].AsText}' of VM '{prior["name"].AsText}' cannot change its storage", $"kctl get disks {prior["name"].AsText}");
+                    $"disk '{disk["name"].AsText}' of VM '{prior["name"].AsText}' cannot change its storage", Remedy.ListDisksOf(prior["name"].AsText));
             }
         }
     }

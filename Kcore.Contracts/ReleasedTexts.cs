@@ -1,0 +1,78 @@
+using System.Text.RegularExpressions;
+using static Kcore.Contracts.Remedy;
+
+namespace Kcore.Contracts;
+
+/// <summary>Versions up to 0.2.0 send causes and remedies only as text. This is the only class that decides by Kcore's wording.</summary>
+public static partial class ReleasedTexts
+{
+    /// <summary>A detail of <see cref="Reasons.Busy"/>. Released clients recognise it by this text.</summary>
+    public const string Busy = "the command can be repeated afterwards";
+
+    /// <summary>The released provider repeats a request whose error ends with this text.</summary>
+    public const string Unchanged = "; nothing was changed";
+
+    private static readonly Remedy[] Constant =
+    [
+        ShowStatus, RunChecks, ShowVoters, ShowEvents, ShowUsage, ShowNodeUsage, ListVms, ListNodes, ListVersions, ListNetworks,
+        ListAllNetworks, ListNetworksWide, ListNics, ListNicsWide, ListGroups, ListDisks, ListImages, ListImagesWide, ListSchedules,
+        ListSchedules with { Command = "kctl get backups" }, ListTasks, ListAlerts, ListUsers, ListTokens, AddNode, RetryBridge,
+        FinalizeRecovery, ServeHttps,
+    ];
+
+    private static readonly Func<string, Remedy>[] WithName =
+    [
+        ShowVm, ShowState, ShowNode, ShowNetwork, ShowGroup, ShowSchedule, ListVmsOn, ListNicsOn, ListAddresses, ListDisksOf,
+        ListSnapshots, OpenConsole, OpenVnc, FailOver, Start, Stop, Restart, Eject, StartAtOnce, EnableDhcp, Reclaim, EndMaintenance,
+        MigrateBack, MigrateAway, SetPathMtu, RenewToken, Unprotect,
+    ];
+
+    private static readonly Func<string, string, Remedy>[] WithTwoNames =
+        [ShowNic, Restore, Migrate, MigrateOffline, DetachDisk, AttachNic, SetMachine];
+
+    /// <summary>Finds the remedy that is written exactly as a command. Any other command gets no button.</summary>
+    public static Remedy RemedyOf(string command)
+    {
+        string[] words = command.Split(' '), names = [.. words.Skip(3).Where(word => !word.StartsWith('-')).Take(2)];
+        IEnumerable<Remedy> candidates = Constant
+            .Concat(from make in WithName from name in names select make(name))
+            .Concat(names is [var first, var second] ? WithTwoNames.Select(make => make(first, second)) : []);
+        return candidates.FirstOrDefault(remedy => remedy.Command == command) ?? words switch
+        {
+            ["kctl", "create", ..] or [[.., ':'], ..] => Declare(command),
+            ["kctl", "set" or "failover", "vm", ..] or ["kctl", "cluster", "set", ..] => Run(command).Anywhere(),
+            _ => Run(command),
+        };
+    }
+
+    internal static (string? Reason, string? Object, string Retry) CauseOf(Problem problem)
+    {
+        string message = problem.Message ?? "";
+        Match named = Named().Match(message);
+        string? name = named.Success ? $"{(named.Groups["network"].Success ? "network" : "vm")}/{named.Groups["name"]}" : null;
+        return problem switch
+        {
+            { Code: ErrorCode.NotFound } when Says("no such resource") => (Reasons.NoSuchRoute, null, Retries.No),
+            { Code: ErrorCode.Unavailable } when Says(Unchanged) || Says(" no longer has ") => (Reasons.Undelivered, name, Retries.Safe),
+            { Details.IsDefault: false } when problem.Details.Contains(Busy) => (Reasons.Busy, name, Retries.Safe),
+            _ when problem.Next?.Split(' ') is ["kctl", "failover", ..] => (Reasons.HasReplica, name, problem.Retry),
+            _ => (null, name, problem.Retry),
+        };
+
+        bool Says(string words) => message.Contains(words, StringComparison.Ordinal);
+    }
+
+    /// <summary>Makes a network the object of a problem, also for released clients.</summary>
+    public static Problem AboutNetwork(Problem problem, string name) => problem with
+    {
+        Object = $"network/{name}",
+        Message = CauseOf(problem).Object == $"network/{name}" ? problem.Message : $"network '{name}': {problem.Message}",
+    };
+
+    /// <summary>Whether a released node has refused a parameter or a field that it does not know.</summary>
+    public static bool RefusesField(Problem problem, string field) =>
+        problem.Code == ErrorCode.InvalidArgument && problem.Message.Contains(field, StringComparison.Ordinal);
+
+    [GeneratedRegex(@"(^(?<network>network)|VM) '(?<name>[\w-]{1,64})'", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: -1)]
+    private static partial Regex Named();
+}
