@@ -74,7 +74,7 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
 /// <summary>The causes at which a program branches. They are texts, so that a client can read those of a later version.</summary>
 public static class Reasons
 {
-    public const string Undelivered = "undelivered", Busy = "busy", NoSuchRoute = "no-such-route", HasReplica = "has-replica";
+    public const string Undelivered = "undelivered", Busy = "busy", NoSuchRoute = "no-such-route";
 }
 
 /// <summary>Whether a client may send the same request again.</summary>

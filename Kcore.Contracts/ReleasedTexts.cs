@@ -41,6 +41,7 @@ public static partial class ReleasedTexts
         {
             ["kctl", "create", ..] or [[.., ':'], ..] => Declare(command),
             ["kctl", "set" or "failover", "vm", ..] or ["kctl", "cluster", "set", ..] => Run(command).Anywhere(),
+            ["kctl", "publish", var rule, "--network", var network] => Publish([rule], network),
             _ => Run(command),
         };
     }
@@ -55,7 +56,6 @@ public static partial class ReleasedTexts
             { Code: ErrorCode.NotFound } when Says("no such resource") => (Reasons.NoSuchRoute, null, Retries.No),
             { Code: ErrorCode.Unavailable } when Says(Unchanged) || Says(" no longer has ") => (Reasons.Undelivered, name, Retries.Safe),
             { Details.IsDefault: false } when problem.Details.Contains(Busy) => (Reasons.Busy, name, Retries.Safe),
-            _ when problem.Next?.Split(' ') is ["kctl", "failover", ..] => (Reasons.HasReplica, name, problem.Retry),
             _ => (null, name, problem.Retry),
         };
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 
 namespace Kcore.Contracts;
@@ -144,6 +145,12 @@ public sealed partial record Remedy
 
     public static Remedy RenewToken(string name) =>
         Kctl($"set token {name} --expires 90d").Button("Renew the token", "renewToken", ("name", name)).Sending();
+
+    /// <summary>It has no button, because it opens a port. A form can offer the rules.</summary>
+    public static Remedy Publish(string[] rules, string network) => new($"kctl publish {string.Join(' ', rules)} --network {network}")
+    {
+        Arguments = ImmutableSortedDictionary<string, string>.Empty.Add("publish", string.Join(' ', rules)),
+    };
 
     public static Remedy Unprotect(string vm) => Kctl($"set vm {vm} --protect=false").Anywhere();
 

@@ -31,7 +31,7 @@ public sealed partial record Remedy(string Command)
     /// <summary>A command without a button.</summary>
     public static Remedy Run(string command) => new(command);
 
-    /// <summary>A command of <c>kctl create</c>, or a line of a manifest.</summary>
+    /// <summary>A command that creates an object, or a line of a manifest.</summary>
     public static Remedy Declare(string text) => new(text) { Declares = true };
 
     public Remedy Anywhere() => this with { RunsAnywhere = true };

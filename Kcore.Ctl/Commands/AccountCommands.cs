@@ -72,7 +72,8 @@ internal sealed class AccountCommands(
         var command = new CommandWithExamples("token", "Renew a token. Its secret stays the same.", "kctl set token ci --expires 90d") { name, expires };
         return command.Does(open, (parsed, session) =>
         {
-            string token = parsed.Required(name), next = Remedy.RenewToken(token);
+            string token = parsed.Required(name);
+            Remedy next = Remedy.RenewToken(token);
             string text = GivenText.Of(parsed.GetValue(expires)) ?? throw CommandFailure.Invalid("--expires is required", next);
 
             // Other durations without a unit are seconds, which would lock the users of the token out.

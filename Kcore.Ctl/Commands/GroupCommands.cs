@@ -93,7 +93,7 @@ internal static class GroupCommands
     public static Command BuildGet(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("only this firewall group");
-        var command = new CommandWithExamples("groups", "List the firewall groups.", List, $"{List} -o yaml") { name };
+        var command = new CommandWithExamples("groups", "List the firewall groups.", List.Command, $"{List} -o yaml") { name };
         return command.Does(open, (parsed, session) =>
         {
             string? wanted = parsed.GetValue(name)?.Trim() is { Length: > 0 } text ? text : null;

@@ -75,13 +75,13 @@ internal static class NameCorrection
     private static IEnumerable<string> Numbers(string name) =>
         string.Concat(name.Select(c => char.IsAsciiDigit(c) ? c : ' ')).Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(number => number.TrimStart('0'));
 
-    private static string Corrected(ParseResult parsed, ImmutableArray<string> args, string old, string name)
+    private static Remedy Corrected(ParseResult parsed, ImmutableArray<string> args, string old, string name)
     {
         Correction.Line line = Correction.Line.Of(parsed, args);
-        return CommandText.Of(
+        return Remedy.Run(CommandText.Of(
         [
             .. line.Path.Select(command => command.Name),
             .. line.Rest.Select(word => word == old ? name : word.StartsWith("--", StringComparison.Ordinal) && word.EndsWith($"={old}", StringComparison.Ordinal) ? word[..^old.Length] + name : word),
-        ]);
+        ]));
     }
 }

@@ -46,7 +46,7 @@ internal static class NicCommands
             "kctl attach nic web --network private --netns web --ip 10.250.0.7") { name, vm, network, netns, ifname, ip, mac, target, spoofing, vlans };
         return command.Does(open, (parsed, session) =>
         {
-            if (VmIn(parsed, vm, "kctl attach nic --help", netns, ifname, target) is { } owner)
+            if (VmIn(parsed, vm, Remedy.Run("kctl attach nic --help"), netns, ifname, target) is { } owner)
             {
                 var added = new VmNicRequest
                 {

@@ -29,5 +29,5 @@ internal sealed class RollingOptions
 /// <param name="KeptFlags">The words that a suggested command repeats. Without them, the advice of a dry run would restart VMs.</param>
 internal sealed record RollingSettings(bool RestartsVms, bool IsDryRun, TimeSpan Timeout, ImmutableArray<string> KeptFlags)
 {
-    public string WithKeptFlags(Remedy next) => string.Join(' ', KeptFlags.Prepend(next));
+    public Remedy WithKeptFlags(Remedy next) => Remedy.Run(string.Join(' ', KeptFlags.Prepend(next.Command)));
 }

@@ -156,6 +156,6 @@ internal static class NameArgument
         };
 
     /// <summary>Returns a complete example of the command. Returns null if it has none.</summary>
-    public static string? Example(this ParseResult parsed) =>
-        parsed.CommandResult.Command is CommandWithExamples { Examples: [var first, ..] } ? first : null;
+    public static Remedy? Example(this ParseResult parsed) =>
+        parsed.CommandResult.Command is CommandWithExamples { Examples: [var first, ..] } ? Remedy.Run(first) : null;
 }

@@ -89,7 +89,7 @@ internal static class SetNetwork
         {
             return send();
         }
-        catch (ProblemException failure) when (failure.Problem.Next?.Split(' ') is not ["kctl", "publish" or "set", ..])
+        catch (ProblemException failure) when (failure.Problem.Remedy is null or { Declares: true } or { Operation: "listNetworks" })
         {
             // The daemon suggests how to create such a network.
             throw failure.With(failure.Problem with { Remedy = Remedy.ShowNetwork(request.Name) });

@@ -64,7 +64,7 @@ internal static class SeveralVms
                 ErrorCode.FailedPrecondition,
                 $"{failed.Count} of {names.Length} VMs failed: {string.Join(", ", failed.Select(f => f.Name))}",
                 [.. failed.Select(f => $"VM '{f.Name}': {f.Problem.Message}")],
-                failed is [_, _, ..] && failed.Select(f => f.Problem.Next).Distinct().ToArray() is [{ } next] ? next : Remedy.ListVms),
+                failed is [_, _, ..] && failed.Select(f => f.Problem.Remedy).Distinct().ToArray() is [{ } next] ? next : Remedy.ListVms),
             ExitCode.Partial);
     }
 }

@@ -23,7 +23,7 @@ internal static class UsageError
             string message = UnknownWords.IsOption(word) ? $"{spelling} has no option {word.Split('=')[0]}"
                 : isGroup ? $"there is no command '{Before(parsed.CommandResult, args, word)} {word}'"
                 : $"'{word}' is one word too many for {spelling}";
-            return Correction.Find(parsed.RootCommandResult.Command, args) is { } next ? CommandFailure.Suggest(message, next)
+            return Correction.Find(parsed.RootCommandResult.Command, args) is { } next ? CommandFailure.Suggest(message, Remedy.Run(next))
                 : isGroup ? Choice(message, command)
                 : CommandFailure.Invalid(message, Remedy.Run($"{spelling} --help"));
         }
@@ -47,7 +47,7 @@ internal static class UsageError
     {
         Command group = parsed.CommandResult.Command;
         return ForeignWords.Kind(group.Name) is not null && Correction.Find(parsed.RootCommandResult.Command, args) is { } next
-            ? CommandFailure.Suggest($"{Spelling(parsed.CommandResult)} needs one more word: {string.Join(", ", group.Subcommands.Select(c => c.Name))}", next)
+            ? CommandFailure.Suggest($"{Spelling(parsed.CommandResult)} needs one more word: {string.Join(", ", group.Subcommands.Select(c => c.Name))}", Remedy.Run(next))
             : null;
     }
 
@@ -62,7 +62,7 @@ internal static class UsageError
         int width = choices.Max(c => c.Name.Length);
 
         // An example can name an object that exists.
-        Remedy next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name) ? Remedy.Run($"kctl help {command.Name}") : CommandWithExamples.Of(command)[0];
+        Remedy next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name) ? Remedy.Run($"kctl help {command.Name}") : Remedy.Run(CommandWithExamples.Of(command)[0]);
         return CommandFailure.Invalid(message, next, [.. choices.Select(c => $"{c.Name.PadRight(width)}  {Overview.FirstSentence(c.Description ?? "")}")]);
     }
 

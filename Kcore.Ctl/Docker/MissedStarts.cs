@@ -13,7 +13,7 @@ internal sealed class MissedStarts
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     /// <summary>Parts of the errors of a start without kcored. The second one is that of a kcored that ended during the start.</summary>
-    private static readonly string[] Signs = [SocketEndpoint.StatusCommand(), ProblemException.WentAway().Problem.Message];
+    private static readonly string[] Signs = [SocketEndpoint.StatusCommand().Command, ProblemException.WentAway().Problem.Message];
 
     private readonly KcoreClient _kcored;
     private readonly DockerApi _docker;

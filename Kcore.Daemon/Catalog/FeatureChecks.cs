@@ -37,7 +37,7 @@ internal static class FeatureChecks
                 ErrorCode.FailedPrecondition,
                 (refused is null ? "" : $"{refused}, because ") + feature.LackOf(first.Name, first.Version),
                 instead is null ? [upgrade] : [upgrade, instead],
-                "kctl get nodes -o wide");
+                Remedy.ListVersions);
         }
     }
 }

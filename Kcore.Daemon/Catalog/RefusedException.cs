@@ -20,6 +20,9 @@ internal class RefusedException(Problem problem) : ObstacleException(ShownUrl.Of
     /// <summary>A request that needs a quorum has waited for it until its time was up.</summary>
     public override bool NeedsPause => Problem.Code != ErrorCode.Unavailable;
 
+    /// <summary>The name of the VM is the cause, and not the rest of the request.</summary>
+    public RefusedException AboutVm(string name) => new(Problem with { Object = $"vm/{name}" });
+
     public static RefusedException Stopped() => new(
         ErrorCode.Unavailable, "kcored stops before the request is complete", ["the command can be repeated when kcored runs again: nothing is done twice"]);
 }

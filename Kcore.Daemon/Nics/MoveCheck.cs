@@ -141,7 +141,7 @@ internal static class MoveCheck
     {
         if (network.Fault is { } conflict)
         {
-            throw Precondition($"network '{network.Name}' is in conflict: {conflict}", $"kctl describe network {network.Name}");
+            throw Precondition($"network '{network.Name}' is in conflict: {conflict}", Remedy.ShowNetwork(network.Name));
         }
 
         if (network.IsOverlay && vxlanDisabled)
@@ -165,7 +165,7 @@ internal static class MoveCheck
         {
             throw Precondition(
                 $"{lease.Address} of NIC '{nic.Fact.Name}' is orphaned: no node knows the NIC",
-                $"kctl attach nic {nic.Fact.Name} --network {network.Name} --target-node {now.NameOf(lease.Node)}",
+                Remedy.Run($"kctl attach nic {nic.Fact.Name} --network {network.Name} --target-node {now.NameOf(lease.Node)}"),
                 "attaching it under its name brings the address back",
                 $"kctl network release-orphans {network.Name} gives the address up");
         }
@@ -181,7 +181,7 @@ internal static class MoveCheck
 
     private static RefusedException NotReady(Network network, NodeId node, CatalogSnapshot now) => Precondition(
         $"network '{network.Name}' is not ready on node {now.NameOf(node)}{(now.View.PartOf(network.Uid, node)?.Reason is { } reason ? $": {reason}" : "")}",
-        $"kctl describe network {network.Name}");
+        Remedy.ShowNetwork(network.Name));
 
     private static Movable Bridged(HostedNic nic, NodeId to, Network here, CatalogSnapshot now)
     {
@@ -195,12 +195,12 @@ internal static class MoveCheck
         if (there.Spec.Type != NetworkType.Bridge || there.Conflict is not null)
         {
             throw Precondition(
-                $"network '{here.Name}' is of type {there.Spec.TypeName} on node {target}{(there.Conflict is { } conflict ? $", and in conflict: {conflict}" : "")}", $"kctl describe network {here.Name}");
+                $"network '{here.Name}' is of type {there.Spec.TypeName} on node {target}{(there.Conflict is { } conflict ? $", and in conflict: {conflict}" : "")}", Remedy.ShowNetwork(here.Name));
         }
 
         if (there.Spec.VlanId != here.Spec.VlanId)
         {
-            throw Precondition($"network '{here.Name}' has VLAN {here.Spec.VlanId} on node {now.NameOf(nic.Node)} and {there.Spec.VlanId} on node {target}: the guest would come to another network", $"kctl describe network {here.Name}");
+            throw Precondition($"network '{here.Name}' has VLAN {here.Spec.VlanId} on node {now.NameOf(nic.Node)} and {there.Spec.VlanId} on node {target}: the guest would come to another network", Remedy.ShowNetwork(here.Name));
         }
 
         HostedNic? rival = now.View.NicsOf(there.Uid).FirstOrDefault(n => n.Fact.Name == nic.Fact.Name || n.Fact.Mac.Equals(nic.Fact.Mac));

@@ -125,7 +125,7 @@ internal sealed class MoveService(
         {
             throw MoveCheck.Precondition(
                 $"NIC '{nic.Fact.Name}' is being moved to node {now.NameOf(begun.Nic.To)} already{(begun.Nic.To == to ? ", with other options" : "")}",
-                $"kctl move nic {nic.Fact.Name} --network {NetworkOf(begun, now)} --complete",
+                Remedy.Run($"kctl move nic {nic.Fact.Name} --network {NetworkOf(begun, now)} --complete"),
                 $"netns there: {begun.Nic.Netns ?? "(none)"}", "--abort instead of --complete keeps it where it is");
         }
 

@@ -37,7 +37,7 @@ internal sealed partial class NicService
             if (!identity.TakesGuests)
             {
                 throw identity.Departure != Departure.None
-                    ? MoveCheck.Precondition($"node {self.Name} is out of its cluster", "kctl node reset")
+                    ? MoveCheck.Precondition($"node {self.Name} is out of its cluster", Remedy.Run("kctl node reset"))
                     : MoveCheck.Precondition(
                         $"node {self.Name} is in maintenance mode and takes no new NICs", Remedy.EndMaintenance(self.Name), "other nodes take new NICs");
             }
@@ -165,7 +165,7 @@ internal sealed partial class NicService
         {
             throw MoveCheck.Precondition(
                 $"network '{network.Name}' sends its allowed port {allowed.Port}/{allowed.ProtocolName} to its only NIC, and has one",
-                $"kctl describe network {network.Name}",
+                Remedy.ShowNetwork(network.Name),
                 $"NIC {present[0].Name}", "a network whose ports are forwarded with --publish can have several NICs");
         }
 

@@ -136,7 +136,7 @@ internal sealed partial class NicService(
         {
             throw MoveCheck.Precondition(
                 $"NIC '{nic.Name}' is the device {nic.Device}, which another program has added to {DerivedNames.Bridge(nic.NetworkName)}",
-                $"kctl describe nic {nic.Name} --network {nic.NetworkName}",
+                Remedy.ShowNic(nic.Name, nic.NetworkName),
                 "shut the guest down first",
                 $"ip link set {ShellWord.Of(nic.Device)} nomaster on node {self.Name} removes only the device");
         }
@@ -345,7 +345,7 @@ internal sealed partial class NicService(
         NicInfo info = Describe(record, catalog.Current.Current, state);
         return info.State == nameof(ObjectState.Ready) ? info : throw MoveCheck.Precondition(
             record.Address is null ? $"the device of NIC '{record.Name}' is not ready" : $"NIC '{record.Name}' has {info.Address} but its device is not ready",
-            $"kctl describe nic {record.Name} --network {record.NetworkName}",
+            Remedy.ShowNic(record.Name, record.NetworkName),
             info.Reason ?? "the data plane has not processed it yet", $"kctl detach nic {record.Name} --network {record.NetworkName} removes it");
     }
 

@@ -16,7 +16,7 @@ internal static class RestoreAdvice
 
     /// <summary>As <see cref="CommandFor"/>, but the cluster does the work, so the command also works for operators and on other computers.</summary>
     public static Remedy? ScheduleCommandFor(VmFact vm, CatalogView view) =>
-        ScheduleOf(vm, view) is { } schedule ? $"kctl restore vm {vm.Name} --schedule {schedule.Name}" : null;
+        ScheduleOf(vm, view) is { } schedule ? Remedy.Restore(vm.Name, schedule.Name) : null;
 
     private static BackupSchedule? ScheduleOf(VmFact vm, CatalogView view) => (
         from backup in view.Backups

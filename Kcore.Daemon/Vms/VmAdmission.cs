@@ -222,7 +222,7 @@ internal sealed class VmAdmission(
                 ErrorCode.AlreadyExists,
                 $"network '{network.Name}' has a NIC '{name}' already, on node {now.NameOf(taken.Node)}",
                 ["another name for the VM is possible"],
-                Remedy.DetachNic(name, network.Name));
+                Remedy.DetachNic(name, network.Name)).AboutVm(name);
         }
 
         if (network.IsOverlay && network.Spec.EmergencyReserve == 0 && !quorum.Current.HasQuorum)
@@ -255,6 +255,6 @@ internal sealed class VmAdmission(
         }
     }
 
-    public static RefusedException Exists(string name, string node) => new(
-        ErrorCode.AlreadyExists, $"VM '{name}' exists on node {node}", ["another name is possible"], Remedy.ShowVm(name));
+    public static RefusedException Exists(string name, string node) => new RefusedException(
+        ErrorCode.AlreadyExists, $"VM '{name}' exists on node {node}", ["another name is possible"], Remedy.ShowVm(name)).AboutVm(name);
 }

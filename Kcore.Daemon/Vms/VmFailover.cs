@@ -136,7 +136,7 @@ internal sealed class VmFailover(
     /// <summary>Replaces the advice to restore a backup if the VM still has its disks.</summary>
     private RefusedException Unusable(VmRecord vm, RefusedException refusal) =>
         disks.ShortOf(vm) is { } disk
-            ? new RefusedException(refusal.Problem.Code, refusal.Message, [disk.Fault, disk.Advice], refusal.Problem.Next)
+            ? new RefusedException(refusal.Problem.Code, refusal.Message, [disk.Fault, disk.Advice], refusal.Problem.Remedy)
         : disks.FaultOf(vm) is not null ? refusal
         : new RefusedException(
             refusal.Problem.Code,

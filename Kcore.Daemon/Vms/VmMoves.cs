@@ -40,7 +40,7 @@ internal sealed class VmMoves(
         VmMoveEnd end = status.MoveEnd!;
         if (end.Problem is { } problem)
         {
-            throw new RefusedException(problem.Code, problem.Message, [.. problem.Details, $"VM '{vm.Name}' is still on node {self.Name}"], problem.Next);
+            throw new RefusedException(problem.Code, problem.Message, [.. problem.Details, $"VM '{vm.Name}' is still on node {self.Name}"], problem.Remedy);
         }
 
         await report(new VmProgress

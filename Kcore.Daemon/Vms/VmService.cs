@@ -75,7 +75,7 @@ internal sealed class VmService(
         if (status.Refusal is { } refusal)
         {
             await GoneAsync(vm, token);
-            throw new RefusedException(refusal.Code, refusal.Message, [.. refusal.Details, .. disks.Continues(vm.Name, vm.Image, vm.DiskBytes) ? [] : kept], refusal.Next);
+            throw new RefusedException(refusal.Code, refusal.Message, [.. refusal.Details, .. disks.Continues(vm.Name, vm.Image, vm.DiskBytes) ? [] : kept], refusal.Remedy);
         }
 
         VmRecord made = locals.Find(vm.Name);

@@ -227,7 +227,7 @@ internal sealed class AccessRules(Account account, VmDetail? present = null)
         string name = ObjectName.Check(text.Split('@')[0], "VM");
         if (!account.Covers(name))
         {
-            throw Denied($"use VM '{name}'", "a pattern that matches the VM");
+            throw Denied($"use VM '{name}'", "a pattern that matches the VM").AboutVm(name);
         }
     }
 

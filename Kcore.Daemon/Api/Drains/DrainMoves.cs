@@ -72,7 +72,7 @@ internal sealed class DrainMoves(string node, DrainRequest drain, ImmutableArray
                 ErrorCode.FailedPrecondition,
                 $"node {node} {(drain.Undo ? "did not get back" : "still has")} {left.Count} of {wanted.Length} VMs",
                 [.. left.Select(l => TextOf(l.Vm, l.Problem))],
-                first.Problem.Next ?? (drain.Undo ? Remedy.MigrateBack(node) : Remedy.MigrateAway(node)));
+                first.Problem.Remedy ?? (drain.Undo ? Remedy.MigrateBack(node) : Remedy.MigrateAway(node)));
         }
     }
 

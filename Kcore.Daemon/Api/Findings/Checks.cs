@@ -9,29 +9,29 @@ internal static class Checks
 {
     private static readonly ImmutableArray<Check> Known =
     [
-        new("cluster", "kctl status"),
-        new("members", "kctl get nodes", "UDP and TCP port 7946 must be open between all nodes in both directions"),
-        new("address", "ip address", "the setting node.advertise in /etc/kcore/kcored.yaml selects another address after a restart of kcored"),
+        new("cluster", Remedy.ShowStatus),
+        new("members", Remedy.ListNodes, "UDP and TCP port 7946 must be open between all nodes in both directions"),
+        new("address", Remedy.Run("ip address"), "the setting node.advertise in /etc/kcore/kcored.yaml selects another address after a restart of kcored"),
         new(
             "names",
-            "kctl get nodes",
+            Remedy.ListNodes,
             "the setting node.name in /etc/kcore/kcored.yaml gives a node another name after a restart of kcored",
             "kctl node remove accepts the id of a node that is gone"),
-        new("versions", "kctl get nodes -o wide", "these nodes need the newer package"),
-        new("quorum", "kctl cluster status"),
-        new("log", "kctl cluster status", "the log of a newer version can be read only by that version"),
-        new("catalog", "kctl status", "kctl status on the other nodes shows what they have"),
-        new("networks", "kctl plan"),
-        new("drift", "kctl plan"),
+        new("versions", Remedy.ListVersions, "these nodes need the newer package"),
+        new("quorum", Remedy.ShowVoters),
+        new("log", Remedy.ShowVoters, "the log of a newer version can be read only by that version"),
+        new("catalog", Remedy.ShowStatus, "kctl status on the other nodes shows what they have"),
+        new("networks", Remedy.Run("kctl plan")),
+        new("drift", Remedy.Run("kctl plan")),
         new("firewall", null),
         new("paths", null),
-        new("fights", "kctl events", "other programs must not change the devices kbr-*, kb-*, vxlan1*, tap-* and kv-* and the tables named kcore"),
-        new("spoofing", "kctl get nics -o wide", "a guest that may send such frames needs --allow-spoofing of kctl set vm or kctl attach nic")
+        new("fights", Remedy.ShowEvents, "other programs must not change the devices kbr-*, kb-*, vxlan1*, tap-* and kv-* and the tables named kcore"),
+        new("spoofing", Remedy.ListNicsWide, "a guest that may send such frames needs --allow-spoofing of kctl set vm or kctl attach nic")
             { IsAboutGuests = true },
-        new("groups", "kctl get groups") { IsAboutGuests = true },
-        new("vms", "kctl get vms"),
-        new("backups", "kctl get schedules"),
-        new("disk", "kctl get images", "an image that is not needed can be deleted"),
+        new("groups", Remedy.ListGroups) { IsAboutGuests = true },
+        new("vms", Remedy.ListVms),
+        new("backups", Remedy.ListSchedules),
+        new("disk", Remedy.ListImages, "an image that is not needed can be deleted"),
         new("host", null),
     ];
 

@@ -65,9 +65,9 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
             return successor.State switch
             {
                 _ when successor.Id != vm.Id =>
-                    ("restored", node, successor.State == VmState.Stopped && vm.State != VmState.Stopped ? $"kctl start vm {vm.Name}" : null),
+                    ("restored", node, successor.State == VmState.Stopped && vm.State != VmState.Stopped ? Remedy.Start(vm.Name) : null),
                 VmState.Starting => (FailingOver, node, null),
-                VmState.Failed or VmState.Paused => ("down", null, $"kctl describe vm {vm.Name}"),
+                VmState.Failed or VmState.Paused => ("down", null, Remedy.ShowVm(vm.Name)),
                 VmState.Stopped when vm.State == VmState.Stopped => ("moved", node, null),
                 _ => ("restarted", node, null),
             };

@@ -76,7 +76,7 @@ internal sealed class ClusterReports(
             PathMtu = PathMtu.Of(now.View),
             OlderNodes = OlderNodes.Of(now) is { IsEmpty: false } older ? older : null,
             Degraded = [.. Degraded(told, isQuorate, voters, problems)],
-            Next = problems.FirstOrDefault(f => f.Next is not null)?.Next,
+            Next = problems.FirstOrDefault(f => f.Next is not null)?.Next?.Command,
         };
     }
 

@@ -55,7 +55,7 @@ internal sealed class NodeReports(LocalNode self, CatalogHub catalog, Published<
             Warnings = isSelf
                 ? [.. findings.Current.Select(f => f.Text)]
                 : [.. WarningsOf(member, host), .. PathWarnings(member), .. advice is null ? Array.Empty<string>() : [advice.Text]],
-            Next = advice?.Next,
+            Next = advice?.Next?.Command,
         };
     }
 

@@ -139,7 +139,7 @@ internal static class PortChecks
 
     /// <summary>Returns the command that publishes what a request adds to an existing network.</summary>
     public static Remedy Command(CreateNetworkRequest request, PortRules present) =>
-        Remedy.Run($"kctl publish {string.Join(' ', Added(NetworkRequest.Check(request).Spec.Ports.Rules, present))} --network {request.Name.Trim()}");
+        Remedy.Publish([.. Added(NetworkRequest.Check(request).Spec.Ports.Rules, present).Select(rule => $"{rule}")], request.Name.Trim());
 
     private static IEnumerable<PublishRule> Added(IEnumerable<PublishRule> rules, PortRules present) => rules.ExceptBy(present.Rules.Select(r => r.ToString()), r => r.ToString());
 

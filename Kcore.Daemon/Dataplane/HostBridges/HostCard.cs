@@ -26,15 +26,15 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
         { IsNameTaken: true } => new(
             $"this host has a device {bridge} already",
             "the new bridge needs this name; a network with another name gets another bridge",
-            $"ip -details link show {bridge}"),
-        { CanBePort: false } => new($"{Name} is not a physical NIC that could become a port of {bridge}", "name another one with --uplink", "ip -brief link"),
+            Remedy.Run($"ip -details link show {bridge}")),
+        { CanBePort: false } => new($"{Name} is not a physical NIC that could become a port of {bridge}", "name another one with --uplink", Remedy.Run("ip -brief link")),
         { IsWireless: true } => new(
             $"{Name} is a Wi-Fi NIC, and an access point accepts no frames with the MACs of guests",
             "name a wired NIC with --uplink, or use a nat network with port forwarding",
-            "ip -brief link"),
+            Remedy.Run("ip -brief link")),
         { Client: CardClient.NetworkManager, IsLeased: true } => ByNetworkManager(),
         { Client: CardClient.None, IsLeased: true } => new(
-            $"the address of {Name} comes from a DHCP client that neither ifupdown nor systemd-networkd has started", OwnBridge, "ip -brief address"),
+            $"the address of {Name} comes from a DHCP client that neither ifupdown nor systemd-networkd has started", OwnBridge, Remedy.Run("ip -brief address")),
         _ => null,
     };
 

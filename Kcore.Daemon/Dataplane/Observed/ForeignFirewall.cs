@@ -289,7 +289,7 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
             string own = needed.Via ?? bridge;
             string devices = needed.IsOnLan ? $"-i {own} -o {own}" : packet.In == own ? $"-i {own}" : $"-o {own}";
             FirewallPermit permit = DockerRules.Accept(packet.V6, devices);
-            return ("Docker", permit.ToString(), Next: permit.ToString(), permit);
+            return ("Docker", permit.ToString(), Next: Remedy.Run(permit.ToString()), permit);
         }
 
         string owner = Array.Exists(names, n => n.StartsWith("ts-", StringComparison.Ordinal)) ? "Tailscale" : "owner unknown";

@@ -7,9 +7,9 @@ using Kcore.Daemon.Dataplane.Mesh;
 namespace Kcore.Daemon.Dataplane.Paths;
 
 /// <summary>A problem with the path to a peer and its remedy, as texts for users.</summary>
-/// <param name="Remedy">A description of what has to be changed.</param>
+/// <param name="Advice">A description of what has to be changed.</param>
 /// <param name="Next">A command that shows more about the problem.</param>
-internal sealed record PathFinding(string What, string Remedy, Remedy Next)
+internal sealed record PathFinding(string What, string Advice, Remedy Next)
 {
     /// <summary>Returns null if no problem is known.</summary>
     /// <param name="narrowest">The smallest limit of all known cards and paths, in bytes. With it, all findings of a node advise the same size.</param>
@@ -46,7 +46,7 @@ internal sealed record PathFinding(string What, string Remedy, Remedy Next)
         _ => null,
     };
 
-    public override string ToString() => $"{What}: {Remedy}";
+    public override string ToString() => $"{What}: {Advice}";
 
     private static PathFinding Translated(string what, string peer, PathObservation sight, Underlay local) => new(
         $"{what} and are dropped, because a router translates addresses (NAT)",

@@ -34,7 +34,7 @@ internal sealed class TransitRangeLoop(LocalNode self, CatalogHub catalog, Netwo
                 new("networks", "transit-range-taken"),
                 Severity.Failure,
                 $"this host is a VM, and its own hosts use the same range {taken} for routing ({router}), so they cannot reach it",
-                "kctl cluster set transit-range 172.30.0.0/18"),
+                Remedy.Run("kctl cluster set transit-range 172.30.0.0/18").Anywhere()),
         ];
         Volatile.Write(ref _findings, findings);
         read.Within(Interval);

@@ -97,7 +97,7 @@ internal sealed class VmArrivals(
     public HypervisorKind CheckHardware(VmRecord vm, bool hasTpm, HostCapabilities host)
     {
         HypervisorKind kind = HypervisorChoice.ForArrival(vm.Hypervisor, host);
-        HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, Remedy.SetMachine(vm.Name, host.Machines?.Newest));
+        HardwareChoice.CheckKnown(vm with { Hypervisor = kind }, host, Remedy.SetMachine(vm.Name, host.Machines?.Newest ?? ""));
         HardwareChoice.CheckRequested(vm, hasTpm, kind, self.Name, host);
         ProcessorChoice.CheckUsable(vm, self.Name, host);
         return kind;

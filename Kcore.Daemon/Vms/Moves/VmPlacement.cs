@@ -162,7 +162,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
 
         // The reason is the VM itself, or there is only one other node.
         [{ Problem: var only }] => new RefusedException(only),
-        [{ Problem.Next: var next }, ..] => new RefusedException(
+        [{ Problem.Remedy: var next }, ..] => new RefusedException(
             ErrorCode.FailedPrecondition, $"no node can take VM '{vm.Name}'", [.. refusing.Select(ReasonOf)], next),
     };
 

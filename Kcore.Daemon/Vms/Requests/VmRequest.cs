@@ -330,7 +330,7 @@ internal sealed record VmRequest
     {
         if (asked is not { IsDefaultOrEmpty: false } disks || string.IsNullOrWhiteSpace(disks[0].Image))
         {
-            throw Invalid("an image is required", $"kctl create vm {vm} --image debian-12", "kctl get images lists all images", "--iso installs a system from an ISO file");
+            throw Invalid("an image is required", Remedy.Declare($"kctl create vm {vm} --image debian-12"), "kctl get images lists all images", "--iso installs a system from an ISO file");
         }
 
         if (disks[0] is { Name: not null } or { SizeBytes: not null } or { StorageName: not null })

@@ -84,8 +84,8 @@ internal static class JobRules
         _ => Overlap.Allow,
     };
 
-    public static RefusedException Refusal(string vm, Job running, Job next) => new(
-        ErrorCode.FailedPrecondition,
+    public static RefusedException Refusal(string vm, Job running, Job next) => new(Problem.Busy(
+        vm,
         (running, next) switch
         {
             (Job.Resize, _) => $"a disk of VM '{vm}' is being resized",
@@ -95,6 +95,5 @@ internal static class JobRules
             (Job.Restore, _) => $"VM '{vm}' is being restored already",
             _ => $"another command is changing the disks or the node of VM '{vm}'",
         },
-        [Problem.Temporary],
-        running == Job.Snapshot ? Remedy.ListSnapshots(vm) : Remedy.ShowVm(vm));
+        running == Job.Snapshot ? Remedy.ListSnapshots(vm) : Remedy.ShowVm(vm)));
 }

@@ -189,7 +189,7 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
             _ = DryRun(standIn, update: false);
         }
         catch (ProblemException failure) when (failure.Problem.Code is ErrorCode.PermissionDenied or ErrorCode.AlreadyExists
-            && failure.Message.Contains($"'{standIn.Name}'", StringComparison.Ordinal))
+            && failure.Problem.Object == $"vm/{standIn.Name}")
         {
             warn($"the successor of VM '{NameOf(planned)}' is not checked, because the dry run needs another name: {failure.Message}");
         }

@@ -3,7 +3,11 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
 using Kcore.Ctl.Commands;
+using Kcore.TestKit;
+using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+using Command = System.CommandLine.Command;
 
 namespace Kcore.Ctl.Tests.Remedies;
 
@@ -15,27 +19,36 @@ public sealed partial class NextCommandTests
 {
     private const string Sample = "sample";
 
-    /// <summary>Methods that return a command. <see cref="The_daemon_writes_requests_with_options_that_exist"/> and the other tests check their results.</summary>
-    private static readonly string[] Composers =
-        ["KctlCommand.Of", "CommandWithExamples.Of", "Example", "Corrected", "Correction.Find", "ToString", "WithKeptFlags", "again", "instead"];
+    /// <summary>Stands for an interpolation.</summary>
+    private const char Hole = '\u0001';
 
     /// <summary>Other programs whose commands errors may suggest.</summary>
     private static readonly ImmutableHashSet<string> Programs =
     [
         "7z", "apt-get", "bunzip2", "cat", "df", "docker", "findmnt", "firewall-cmd", "ip", "ip6tables", "iptables", "journalctl", "kcored", "ls", "lscpu",
-        "mkdir", "mount", "mv", "nft", "nmcli", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar", "timedatectl", "ufw", "unzip",
+        "mkdir", "mount", "mv", "nft", "nmcli", "qemu-img", "ss", "ssh", "ssh-keygen", "sudo", "systemctl", "tar",
+        "timedatectl", "tofu", "ufw", "unzip",
     ];
 
     /// <summary>Values for interpolations whose place in the command does not accept every word.</summary>
     private static readonly Dictionary<string, string> Samples = new(StringComparer.Ordinal) { ["describe"] = "vm", ["help"] = "get", ["publish"] = "443:web-01:443", ["--memory"] = "4G", ["--disk"] = "40G" };
 
     [Fact]
-    public void Every_error_suggests_one_complete_command()
-    {
-        ImmutableArray<NextText> texts = NextText.In(Sources("Kcore.Client", "Kcore.Contracts", "Kcore.Ctl", "Kcore.Daemon", "Kcore.Transfers"), Composers);
-        string[] faults = [.. from text in texts let fault = text.Fault ?? FaultOf(text.Text) where fault is not null select $"{text.File}:{text.Line}: {fault}: {Shown(text.Text)}"];
+    public void Every_known_remedy_is_one_complete_command() => Assert.All(KnownRemedies.All, known => Assert.Null(FaultOf(known.Command)));
 
-        Assert.True(faults.Length == 0, string.Join('\n', faults));
+    [Fact]
+    public void Every_other_remedy_is_one_complete_command_that_could_have_no_button()
+    {
+        string[] texts =
+        [
+            .. from file in Sources("Kcore.Client", "Kcore.Ctl", "Kcore.Daemon", "Kcore.Tofu", "Kcore.Transfers")
+               from call in CSharpSyntaxTree.ParseText(file.Source).GetRoot().DescendantNodes().OfType<InvocationExpressionSyntax>()
+               where call.Expression is MemberAccessExpressionSyntax { Expression: IdentifierNameSyntax } name
+                   && $"{name}" is "Remedy.Run" or "Remedy.Declare"
+               select ContentOf(call.ArgumentList.Arguments[0].Expression) ?? "",
+        ];
+
+        Assert.All(texts.Distinct(), text => Assert.Null(FaultOf(text) ?? ReleasedTexts.RemedyOf(Filled(text)).Label));
         Assert.True(texts.Length > 200, $"only {texts.Length} texts were found");
     }
 
@@ -62,38 +75,12 @@ public sealed partial class NextCommandTests
     public void Everything_else_is_a_fault(string text) => Assert.NotNull(FaultOf(text));
 
     [Fact]
-    public void Texts_are_found_wherever_they_become_the_next_command()
-    {
-        const string Source = """"
-            #pragma warning disable X
-            internal sealed class RefusedException(ErrorCode code, string message, ImmutableArray<string> details = default, string? next = null);
-            internal static class Example
-            {
-                private const string Next = "constant";
-                private static RefusedException Named(string name) => new(ErrorCode.NotFound, "message", next: $"named {name} {(name == "x" ? 1 : 2)}");
-                private static RefusedException Positional(bool a) => new(ErrorCode.NotFound, "message", ["detail"], a ? "first" : (a is { X: "no" } ? """second""" : @"third ""quoted"""));
-                private static RefusedException Called(int x) => new(ErrorCode.NotFound, "message", [], Command(x)); // next: "comment"
-                private static string Command(int x) => x switch { 1 when "no" == "" => "one", _ => $"other {x:0.#}" };
-                private static void Throw(string message, string next) => throw new RefusedException(ErrorCode.NotFound, message, next: next);
-                private static void Caller(char c) => Throw(c == '"' ? "no" : "no", "passed" + c);
-            }
-            """";
-        string[] found = [.. NextText.In([("Example.cs", Source)]).Where(t => t.Text.Length > 0).Select(t => $"{t.Line} {Shown(t.Text)}{(t.Fault is null ? "" : $": {t.Fault}")}").Order(StringComparer.Ordinal)];
-
-        Assert.Equal(
-            [
-                "11 passed: write it as one string", "5 constant", "6 named … …: an interpolation contains a string", "7 first", "7 second", "7 third \"quoted\"", "9 one", "9 other …",
-            ],
-            found);
-    }
-
-    [Fact]
     public void The_daemon_writes_requests_with_options_that_exist()
     {
         using var kctl = new Kctl();
         RootCommand root = kctl.Commands();
         (_, string source) = Assert.Single(Sources("Kcore.Daemon/Catalog/Validation"), f => f.Path.EndsWith("/KctlCommand.cs", StringComparison.Ordinal));
-        string[] words = [.. CSharpSyntaxTree.ParseText(source).GetRoot().DescendantNodes().Select(NextText.ContentOf).OfType<string>()];
+        string[] words = [.. CSharpSyntaxTree.ParseText(source).GetRoot().DescendantNodes().Select(ContentOf).OfType<string>()];
         Command? command = null;
         int options = 0;
         for (int i = 0; i < words.Length; i++)
@@ -152,8 +139,8 @@ public sealed partial class NextCommandTests
         for (int i = 0; i < words.Length; i++)
         {
             string sample = i > 0 && Samples.TryGetValue(words[i - 1], out string? special) ? special : Sample;
-            words[i] = i == 0 && words.Length > 1 && words[i].Length == 1 ? words[i].Replace(NextText.Hole.ToString(), "kctl create", StringComparison.Ordinal)
-                : words[i].Replace(NextText.Hole.ToString(), sample, StringComparison.Ordinal);
+            words[i] = i == 0 && words.Length > 1 && words[i].Length == 1 ? words[i].Replace(Hole.ToString(), "kctl create", StringComparison.Ordinal)
+                : words[i].Replace(Hole.ToString(), sample, StringComparison.Ordinal);
         }
 
         return string.Join(' ', words);
@@ -181,7 +168,14 @@ public sealed partial class NextCommandTests
         return code is ExitCode.Usage or ExitCode.Internal ? error.Split('\n')[0] : null;
     }
 
-    private static string Shown(string text) => text.Replace(NextText.Hole, '…');
+    private static string? ContentOf(SyntaxNode node) => node switch
+    {
+        LiteralExpressionSyntax { Token.Value: string text } => text,
+        InterpolatedStringExpressionSyntax text =>
+            string.Concat(text.Contents.Select(part => part is InterpolatedStringTextSyntax t ? t.TextToken.ValueText : $"{Hole}"))
+                .Replace("{{", "{", StringComparison.Ordinal).Replace("}}", "}", StringComparison.Ordinal),
+        _ => null,
+    };
 
     private static IEnumerable<(string Path, string Source)> Sources(params string[] folders)
     {

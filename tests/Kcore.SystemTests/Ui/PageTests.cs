@@ -180,7 +180,7 @@ public sealed class PageTests : PageTest
         await OpenAsync("vms/web-01");
         Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "VM web-01 has an ISO file", [], "kctl set vm web-01 --eject")
         {
-            Action = new FindingAction("kctl set vm web-01 --eject")
+            Action = new Remedy("kctl set vm web-01 --eject")
             {
                 Label = "Eject the ISO file",
                 Operation = "setVm",

@@ -66,9 +66,9 @@ function Restore({ schedule, name, backup: preselected }: { schedule: string; na
   }
 
   // The other suggestions of the daemon are restores, which this dialog offers itself.
-  function remedy({ problem: { next = "" } }: Refusal) {
-    if (next.startsWith("kctl failover vm ") && may("failOverVm")) return { label: "Fail over to the replica", run: () => { close(); failOver(name); } };
-    return next.startsWith("kctl restore ") ? null : undefined;
+  function remedy({ problem: { action } }: Refusal) {
+    if (action?.operation !== "failOverVm" || !may("failOverVm")) return action?.declares ? null : undefined;
+    return { label: "Fail over to the replica", run: () => { close(); failOver(name); } };
   }
 
   return (

@@ -46,7 +46,7 @@ export function ForwardPort({ vm, only }: { vm?: Vm; only?: Forwarding }) {
   const forward = async () =>
     notify(`Port ${values.port} is forwarded to ${guest}`, (await call("setNetwork", { name, targetNode: home }, { publish: [rule] })).warnings);
   const otherPort = ({ problem }: Refusal) => {
-    const port = /^kctl publish (?:[^\s:]+:)?(\d+):[^\s:]+:\d+/.exec(problem.next ?? "")?.[1];
+    const port = /^(?:[^\s:]+:)?(\d+):[^\s:]+:\d+/.exec(problem.action?.arguments?.publish ?? "")?.[1];
     return port && port !== values.port ? { label: `Use port ${port}`, run: () => set({ port }) } : undefined;
   };
   return (

@@ -57,7 +57,7 @@ function Trouble({ vm }: { vm: Vm }) {
   return !vm.reason ? null : (
     <div class={`callout ${isTroubled(vm) ? toneOf(vm.state) : "warn"}`} id="reason">
       <Mark tone={isTroubled(vm) ? toneOf(vm.state) : "warn"} /><div>{vm.reason}</div>
-      {vm.reason.includes(" --memory") && <Button needs="setVm" href={href("vms", addressOf(vm), "hardware")}>Show its hardware</Button>}
+      {vm.state === "Failed" && <Button needs="setVm" href={href("vms", addressOf(vm), "hardware")}>Show its hardware</Button>}
       {action?.operation !== "getVm" && <RemedyButton action={action} isPrimary={!isOn(vm) && !isOff(vm)} />}
     </div>
   );
