@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Dataplane.Hosts;

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
+using Kcore.Contracts;
 using Kcore.Ctl.Commands;
 using Kcore.TestKit;
 using Microsoft.CodeAnalysis;

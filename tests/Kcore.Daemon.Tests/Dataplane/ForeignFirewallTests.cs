@@ -304,7 +304,7 @@ public sealed class ForeignFirewallTests
         ImmutableArray<FirewallBlock> blocks = ForeignFirewall.Review(ruleset, Tables, bridgedPasses: true).Blocks;
         Assert.Equal(dropped, string.Join(", ", blocks.Select(b => $"{b.Traffic} {b.Next!.Split(' ')[3]}")));
         Assert.All(blocks, b => Assert.Equal(("Docker", "FORWARD", "policy drop"), (b.Owner, b.Chain, b.Rule)));
-        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kbr-prod -j ACCEPT$", b.Next));
+        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kbr-prod -j ACCEPT$", b.Next.Command));
         Assert.True(ruleset.Translates);
     }
 

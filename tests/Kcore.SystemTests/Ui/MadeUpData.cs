@@ -280,7 +280,7 @@ internal static class MadeUpData
                 new
                 {
                     Id = "node-a-0d0e0f", Kind = "pull", Text = "pull image rocky-9", Node = "node-a", State = "failed", StartedAt = Ago(3),
-                    EndedAt = Ago(2.9), Problem = new Problem(ErrorCode.FailedPrecondition, "the checksum differs", [], "kctl get images"),
+                    EndedAt = Ago(2.9), Problem = new Problem(ErrorCode.FailedPrecondition, "the checksum differs", [], Remedy.ListImages),
                 },
             ],
         });

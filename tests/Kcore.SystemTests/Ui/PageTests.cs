@@ -178,7 +178,7 @@ public sealed class PageTests : PageTest
     public async Task A_refusal_has_its_remedy_as_a_button_and_long_work_continues_in_the_background()
     {
         await OpenAsync("vms/web-01");
-        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "VM web-01 has an ISO file", [], "kctl set vm web-01 --eject")
+        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "VM web-01 has an ISO file", [], Remedy.Run("kctl set vm web-01 --eject"))
         {
             Action = new Remedy("kctl set vm web-01 --eject")
             {

@@ -137,7 +137,7 @@ internal sealed class ClusterView(SimulatedNode node, SimulatedProcess daemon) :
     }
 
     public RefusedException NoQuorum(string what, string last, string? give = null) =>
-        new(ErrorCode.Unavailable, $"no quorum: {what}", next: "kctl cluster status");
+        new(ErrorCode.Unavailable, $"no quorum: {what}", next: Remedy.ShowVoters);
 
     private void Learn(NodeId origin, Publication facts)
     {

@@ -274,7 +274,7 @@ public sealed class ForwardingTests : IAsyncLifetime
             StopVmRequest? request = await context.Request.ReadFromJsonAsync(ApiJson.Default.StopVmRequest);
             if (request?.Force != true)
             {
-                throw new RefusedException(ErrorCode.FailedPrecondition, "no", ["because"], "kctl stop vm web-01 --force");
+                throw new RefusedException(ErrorCode.FailedPrecondition, "no", ["because"], Remedy.Run("kctl stop vm web-01 --force"));
             }
 
             await context.Response.WriteAsJsonAsync(new VersionInfo("1", "node-b"), ApiJson.Default.VersionInfo);

@@ -74,11 +74,11 @@ public sealed class HardwareChoiceTests
     public void Hardware_that_QEMU_no_longer_provides_is_not_replaced_silently()
     {
         VmRecord old = VmSample.Record with { Machine = "pc-q35-2.4" };
-        HardwareChoice.CheckKnown(VmSample.Record, Launches.Full, "");
-        HardwareChoice.CheckKnown(old with { Machine = "pc-q35-7.1" }, Launches.Full, "");
-        HardwareChoice.CheckKnown(old with { Hypervisor = HypervisorKind.CloudHypervisor }, Launches.Full, "");
+        HardwareChoice.CheckKnown(VmSample.Record, Launches.Full, Remedy.Run(""));
+        HardwareChoice.CheckKnown(old with { Machine = "pc-q35-7.1" }, Launches.Full, Remedy.Run(""));
+        HardwareChoice.CheckKnown(old with { Hypervisor = HypervisorKind.CloudHypervisor }, Launches.Full, Remedy.Run(""));
 
-        Problem problem = Refusal(() => HardwareChoice.CheckKnown(old, Launches.Full, "kctl set vm web-01 --machine newest"));
+        Problem problem = Refusal(() => HardwareChoice.CheckKnown(old, Launches.Full, Remedy.Run("kctl set vm web-01 --machine newest")));
         Assert.Equal("VM 'web-01' has the machine type pc-q35-2.4, which QEMU 7.2.22 does not provide", problem.Message);
         Assert.Equal("kctl set vm web-01 --machine newest", problem.Next);
     }

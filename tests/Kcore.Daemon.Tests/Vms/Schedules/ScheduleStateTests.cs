@@ -185,7 +185,7 @@ public sealed class ScheduleStateTests
         BackupFact made = ScheduledBackups.Made(_made, begun, ended, null)(before);
         Assert.Equal(new BackupFact("nightly", "web-01", "node-a") { Made = begun, Bytes = 5, Count = 3, TotalBytes = 9 }, made);
 
-        var problem = new Problem(ErrorCode.InvalidArgument, "/mnt/backup does not exist", [], "mkdir /mnt/backup");
+        var problem = new Problem(ErrorCode.InvalidArgument, "/mnt/backup does not exist", [], Remedy.Run("mkdir /mnt/backup"));
         BackupFact failed = ScheduledBackups.Failed(problem, ended)(before);
         Assert.Equal(before with { Failed = ended, Failure = "/mnt/backup does not exist", Remedy = "mkdir /mnt/backup" }, failed);
     }
@@ -198,7 +198,7 @@ public sealed class ScheduleStateTests
         VmBackupState vm = StateOf(careful, due).Vms.Single();
         Assert.Equal(100 << 20, ScheduledBackups.JobOf(careful, vm).Limit);
 
-        var check = new Problem(ErrorCode.FailedPrecondition, "it did not boot", [], "kctl get vms");
+        var check = new Problem(ErrorCode.FailedPrecondition, "it did not boot", [], Remedy.ListVms);
         BackupFact fact = ScheduledBackups.Made(_made, due, later, check)(new BackupFact("nightly", "web-01", "node-a"));
 
         ScheduleState state = StateOf(careful, later, fact);
