@@ -17,8 +17,11 @@ public sealed record Problem(ErrorCode Code, string Message, ImmutableArray<stri
     public Problem(
         ErrorCode code, string message, ImmutableArray<string> details, string? next,
         Remedy? action, string? reason, string? @object, string? retry)
-        : this(code, message, details, action ?? (next is null ? null : retry is null ? ReleasedTexts.RemedyOf(next) : Remedy.Run(next))) =>
+        : this(code, message, details, action)
+    {
+        Remedy ??= next is null ? null : retry is null ? ReleasedTexts.RemedyOf(next) : Remedy.Run(next);
         (Reason, Object, Retry) = retry is null ? ReleasedTexts.CauseOf(this) : (reason, @object, retry);
+    }
 
     /// <summary>One complete command that helps and can be pasted into a shell. Null if there is none.</summary>
     public string? Next => Remedy?.Command;

@@ -11,13 +11,13 @@ public sealed class ClusterTests
 
     [Fact]
     public void A_request_that_was_not_delivered_is_repeated() =>
-        Assert.Equal("node-b", _cluster.Forwarded(_ => FailOnce("node node-b cannot be reached; nothing was changed")).Node);
+        Assert.Equal("node-b", _cluster.Forwarded(_ => FailOnce(Problem.Undelivered("node node-b cannot be reached"))).Node);
 
     [Fact]
     public void A_request_whose_outcome_is_unknown_is_not_repeated() =>
-        Assert.Throws<ProblemException>(() => _cluster.Forwarded(_ => FailOnce(ProblemException.WentAway().Message)));
+        Assert.Throws<ProblemException>(() => _cluster.Forwarded(_ => FailOnce(ProblemException.WentAway().Problem)));
 
-    private Reply<VersionInfo> FailOnce(string message) => ++_attempts == 1
-        ? throw new ProblemException(new Problem(ErrorCode.Unavailable, message, [], null))
+    private Reply<VersionInfo> FailOnce(Problem problem) => ++_attempts == 1
+        ? throw new ProblemException(problem)
         : Reply.From(new VersionInfo("1", "node-b"), ApiJson.Default.VersionInfo);
 }

@@ -5,10 +5,10 @@ using System.Text.RegularExpressions;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands;
 using Kcore.TestKit;
-using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 using Command = System.CommandLine.Command;
+using SyntaxNode = Microsoft.CodeAnalysis.SyntaxNode;
 
 namespace Kcore.Ctl.Tests.Remedies;
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Firewalls;
 using Kcore.Daemon.Dataplane.Observed;
 

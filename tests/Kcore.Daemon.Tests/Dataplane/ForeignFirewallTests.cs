@@ -72,7 +72,7 @@ public sealed class ForeignFirewallTests
         Assert.All(blocks, b => Assert.Equal(owner, b.Owner));
 
         // What Kcore may run itself is the command that it suggests.
-        Assert.All(blocks.Where(b => b.Family != "bridge"), b => Assert.StartsWith(b.Next!, b.Permit!.ToString(), StringComparison.Ordinal));
+        Assert.All(blocks.Where(b => b.Family != "bridge"), b => Assert.StartsWith(b.Next!.Command, b.Permit!.ToString(), StringComparison.Ordinal));
     }
 
     [SkippableTheory]
@@ -93,7 +93,7 @@ public sealed class ForeignFirewallTests
 
         FirewallBlock block = (await BlocksAsync(zones, of: desired)).First(b => b.Traffic == "tunnel packets from other nodes (UDP 4789)");
 
-        Assert.Equal("firewall-cmd --zone=internal --add-port=4789/udp", block.Next);
+        Assert.Equal("firewall-cmd --zone=internal --add-port=4789/udp", block.Next?.Command);
     }
 
     [SkippableTheory]
@@ -116,7 +116,7 @@ public sealed class ForeignFirewallTests
         FirewallBlock[] blocks = await BlocksAsync(rules, bridged: true, moved);
 
         Assert.Contains(blocks, b => b.Bridge == "kbr-office");
-        Assert.Equal(expected, string.Join(", ", blocks.Select(b => b.Next ?? "")
+        Assert.Equal(expected, string.Join(", ", blocks.Select(b => b.Next?.Command ?? "")
             .Where(next => next.Contains("kb", StringComparison.Ordinal) && !next.Contains("kbr-prod", StringComparison.Ordinal))));
     }
 
@@ -302,9 +302,9 @@ public sealed class ForeignFirewallTests
         ForeignRuleset ruleset = ForeignRuleset.Read($$"""{"nftables":[{{Rules.Replace("USER-RULE,", accept, StringComparison.Ordinal).Replace("POLICY", policy, StringComparison.Ordinal)}}]}""");
 
         ImmutableArray<FirewallBlock> blocks = ForeignFirewall.Review(ruleset, Tables, bridgedPasses: true).Blocks;
-        Assert.Equal(dropped, string.Join(", ", blocks.Select(b => $"{b.Traffic} {b.Next!.Split(' ')[3]}")));
+        Assert.Equal(dropped, string.Join(", ", blocks.Select(b => $"{b.Traffic} {b.Next!.Command.Split(' ')[3]}")));
         Assert.All(blocks, b => Assert.Equal(("Docker", "FORWARD", "policy drop"), (b.Owner, b.Chain, b.Rule)));
-        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kbr-prod -j ACCEPT$", b.Next.Command));
+        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kbr-prod -j ACCEPT$", b.Next?.Command)?.Command);
         Assert.True(ruleset.Translates);
     }
 

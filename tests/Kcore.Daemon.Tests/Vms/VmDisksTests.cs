@@ -325,7 +325,7 @@ public sealed class VmDisksTests : IDisposable
         Assert.Contains("VM 'db'", Assert.Single(lost.Findings).Text, StringComparison.Ordinal);
         Directory.CreateDirectory(Files.Sockets);
         File.WriteAllText(Files.Control, "");
-        Assert.Equal("systemctl stop kcore-vm-db.service", Assert.Single(lost.Findings).Next);
+        Assert.Equal("systemctl stop kcore-vm-db.service", Assert.Single(lost.Findings).Next?.Command);
         table.Change(_ => _db);
         Assert.Empty(lost.Findings);
     }

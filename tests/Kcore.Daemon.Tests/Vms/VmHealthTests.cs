@@ -39,7 +39,7 @@ public sealed class VmHealthTests
         Finding? finding = VmHealth.Trouble(VmSample.Record, status, DateTimeOffset.UnixEpoch.AddSeconds(seconds));
 
         Assert.Equal(expected, finding?.Text);
-        Assert.Equal(expected is null ? null : "kctl describe vm web-01", finding?.Next);
+        Assert.Equal(expected is null ? null : "kctl describe vm web-01", finding?.Next?.Command);
     }
 
     [Fact]

@@ -178,16 +178,7 @@ public sealed class PageTests : PageTest
     public async Task A_refusal_has_its_remedy_as_a_button_and_long_work_continues_in_the_background()
     {
         await OpenAsync("vms/web-01");
-        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "VM web-01 has an ISO file", [], Remedy.Run("kctl set vm web-01 --eject"))
-        {
-            Action = new Remedy("kctl set vm web-01 --eject")
-            {
-                Label = "Eject the ISO file",
-                Operation = "setVm",
-                Arguments = ImmutableSortedDictionary<string, string>.Empty.Add("name", "web-01"),
-                Body = """{"isos":[]}""",
-            },
-        };
+        Cluster.Refusal = new Problem(ErrorCode.FailedPrecondition, "VM web-01 has an ISO file", [], Remedy.Eject("web-01"));
         await Page.PressAsync("More actions", "Live migration…", "Migrate");
         await Page.SeesAsync("has an ISO file", "dialog [role=alert]");
         Cluster.Refusal = null;

@@ -47,7 +47,7 @@ internal sealed class Operator(SimulatedCluster cluster, Promises promises)
                 from node in cluster.Nodes
                 where node.Hears(node)
                 from finding in node.Daemon!.Findings
-                where finding.Next?.StartsWith("kctl failover vm ", StringComparison.Ordinal) == true
+                where finding.Next?.Operation == "failOverVm"
                 select (Node: node, finding.Next);
             if (suggestions.ToArray() is [_, ..] all && Scheduler.Pick(all) is var (reporter, next))
             {

@@ -34,7 +34,7 @@ public sealed class ChecksTests
 
         Assert.Equal<string>(["node-a runs version 0.1.0", "these nodes need the newer package"], check.Findings);
         Assert.Equal("kctl get nodes -o wide", check.Next);
-        Assert.Equal("kctl get nodes -o wide", Checks.NextOf(finding));
+        Assert.Equal("kctl get nodes -o wide", Checks.NextOf(finding)?.Command);
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Api.Findings;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Reconciliation;
@@ -58,7 +59,7 @@ public sealed class FindingSlotsTests
     [Fact]
     public void A_long_text_is_cut_and_a_long_command_is_replaced()
     {
-        Lasting(Warning(new string('ü', 5000)) with { Next = "ls " + new string('x', 5000) });
+        Lasting(Warning(new string('ü', 5000)) with { Next = Remedy.Run("ls " + new string('x', 5000)) });
 
         FindingFact fact = Assert.Single(_published);
         Assert.True(FactCodec.TryDecode(TestFacts.Entry(TestFacts.A, "g0", FactKind.Finding, FactCodec.Encode(fact)), out FindingFact? read));

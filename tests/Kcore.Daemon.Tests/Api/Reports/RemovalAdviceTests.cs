@@ -15,8 +15,8 @@ public sealed class RemovalAdviceTests
     [Fact]
     public void Neither_node_of_a_VM_that_is_down_is_removed_even_if_the_replica_is_outdated() => Assert.All([B, C], node =>
     {
-        Assert.Equal("kctl get vms", RemovalAdvice.ForDead(node, With(Row)).Next);
-        Assert.Equal("kctl failover vm db", RemovalAdvice.ForRefusal(node, With(Row)).Next);
+        Assert.Equal("kctl get vms", RemovalAdvice.ForDead(node, With(Row)).Next?.Command);
+        Assert.Equal("kctl failover vm db", RemovalAdvice.ForRefusal(node, With(Row)).Next?.Command);
     });
 
     [Fact]
@@ -24,8 +24,8 @@ public sealed class RemovalAdviceTests
         [With(Row with { Owner = A, Copy = B }), With(Row with { Ending = CopyEnding.Deleted }), With(Row, Removed(C))],
         now =>
         {
-            Assert.Equal("kctl node remove node-b", RemovalAdvice.ForDead(B, now).Next);
-            Assert.Equal("kctl node remove node-b --force", RemovalAdvice.ForRefusal(B, now).Next);
+            Assert.Equal("kctl node remove node-b", RemovalAdvice.ForDead(B, now).Next?.Command);
+            Assert.Equal("kctl node remove node-b --force", RemovalAdvice.ForRefusal(B, now).Next?.Command);
         });
 
     [Fact]
@@ -51,8 +51,8 @@ public sealed class RemovalAdviceTests
             Setting(A, new BackupSchedule(spec, DateTimeOffset.UnixEpoch).Text, 1, BackupSchedule.SettingOf("nightly")),
             Entry(B, backup.Key, (FactKind)backup.Kind, backup.Value));
 
-        Assert.Equal(next, RemovalAdvice.ForDead(B, now).Next);
-        Assert.StartsWith(next, RemovalAdvice.ForRefusal(B, now).Next, StringComparison.Ordinal);
+        Assert.Equal(next, RemovalAdvice.ForDead(B, now).Next?.Command);
+        Assert.StartsWith(next, RemovalAdvice.ForRefusal(B, now).Next.Command, StringComparison.Ordinal);
     }
 
     private static CatalogSnapshot With(ProtectionFact row, params CatalogEntry[] more) => Snapshot(

@@ -23,7 +23,7 @@ public sealed class KctlCommandTests
 
         Assert.Equal(
             "kctl create network prod --type vxlan --gateway-ip 10.1.1.1/24 --no-outbound-nat --target-node 'node b' --exclude 10.1.1.5 --exclude 10.1.1.7-10.1.1.9 --emergency-reserve 4 --isolated",
-            KctlCommand.Of(request));
+            KctlCommand.Of(request)?.Command);
         Assert.Null(KctlCommand.Of(request with { AllowedTcpPorts = [80] }));
     }
 
@@ -41,7 +41,7 @@ public sealed class KctlCommandTests
             DesiredState = "stopped",
         };
 
-        Assert.Equal("kctl create vm web --network prod --ip 10.1.1.7 --image '/my images/it'\\''s.raw' --cpus 2 --memory 1536M --disk 40G --stopped", KctlCommand.Of(request));
+        Assert.Equal("kctl create vm web --network prod --ip 10.1.1.7 --image '/my images/it'\\''s.raw' --cpus 2 --memory 1536M --disk 40G --stopped", KctlCommand.Of(request)?.Command);
 
         // kctl reads user data from a file, and has one --ip for each network in their order.
         Assert.Null(KctlCommand.Of(request with { UserData = "#cloud-config" }));

@@ -23,8 +23,8 @@ public sealed class MtuDifferenceTests
     {
         PathObservation narrow = new(PathState.TooSmall, Peer, Full: 1500, Passes: 1420);
 
-        Assert.Equal("kctl cluster set path-mtu 1420", PathFinding.Of("b", narrow, Card(1500))?.Next);
-        Assert.Equal("kctl cluster set path-mtu 1420", MtuDifference.Of(Card(1420), [1500], narrowest: 1420)?.Next);
+        Assert.Equal("kctl cluster set path-mtu 1420", PathFinding.Of("b", narrow, Card(1500))?.Next?.Command);
+        Assert.Equal("kctl cluster set path-mtu 1420", MtuDifference.Of(Card(1420), [1500], narrowest: 1420)?.Next?.Command);
         Assert.Null(PathFinding.Of("b", narrow with { Full = 1420 }, Card(1500)));
         Assert.Null(MtuDifference.Of(Card(1420), [1420], narrowest: 1420));
     }
@@ -34,7 +34,7 @@ public sealed class MtuDifferenceTests
     [InlineData(true, 1360, null, "kctl cluster set path-mtu 1420")]
     [InlineData(false, 600, null, "kctl describe node b")]
     public void The_advice_is_a_valid_size_on_the_underlay_that_all_paths_carry(bool isEncrypted, int passes, int? narrowest, string next) => Assert.Equal(
-        next, PathFinding.Of("b", new PathObservation(PathState.TooSmall, Peer, 1440, passes) { IsEncrypted = isEncrypted }, Card(1500), narrowest)?.Next);
+        next, PathFinding.Of("b", new PathObservation(PathState.TooSmall, Peer, 1440, passes) { IsEncrypted = isEncrypted }, Card(1500), narrowest)?.Next?.Command);
 
     private static Underlay Card(int mtu) => new(new AdvertisedAddress.Chosen(IPAddress.Loopback, "eth0", "a test"), mtu);
 }

@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Ledger;
 using Kcore.Daemon.Ledger.Recovery;
@@ -22,12 +23,12 @@ public sealed class RecoveryAdviceTests
     [InlineData(false, null)]
     [InlineData(true, "kcored recover --lost node-b --lost node-c")]
     public void A_suspect_voter_counts_as_lost_only_on_an_isolated_node(bool isIsolated, string? next) => Assert.Equal(
-        next, LogFindings.NoQuorum(new QuorumView(false, null, [], null), RecoveryAdvice.Of(With(MemberStatus.Suspect), [A, B, C], []), isIsolated).Next);
+        next, LogFindings.NoQuorum(new QuorumView(false, null, [], null), RecoveryAdvice.Of(With(MemberStatus.Suspect), [A, B, C], []), isIsolated).Next?.Command);
 
     [Fact]
     public void A_node_without_the_log_names_a_node_that_has_it()
     {
-        Assert.Equal("ssh root@192.0.2.13 kcored recover --lost node-b --lost node-c", RecoveryAdvice.Of(With(MemberStatus.Dead), [B, C, D], [])!.Next);
+        Assert.Equal("ssh root@192.0.2.13 kcored recover --lost node-b --lost node-c", RecoveryAdvice.Of(With(MemberStatus.Dead), [B, C, D], [])!.Next?.Command);
         Assert.Null(RecoveryAdvice.Of(With(MemberStatus.Dead), [B], [])!.Next);
     }
 
@@ -36,8 +37,8 @@ public sealed class RecoveryAdviceTests
     {
         CatalogSnapshot alone = Snapshot([], Member(A));
 
-        Assert.Equal("kctl cluster recover-finalize", LogFindings.Recovered(alone).Next);
-        Assert.Equal("kctl get nodes", LogFindings.Recovered(alone with { Missing = [Member(B, MemberStatus.Suspect)] }).Next);
+        Assert.Equal("kctl cluster recover-finalize", LogFindings.Recovered(alone).Next?.Command);
+        Assert.Equal("kctl get nodes", LogFindings.Recovered(alone with { Missing = [Member(B, MemberStatus.Suspect)] }).Next?.Command);
     }
 
     private static CatalogSnapshot With(MemberStatus ofB) => Snapshot([], Member(A), Member(B, ofB), Member(C, MemberStatus.Dead), Member(D));

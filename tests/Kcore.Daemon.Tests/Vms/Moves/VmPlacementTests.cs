@@ -85,8 +85,8 @@ public sealed class VmPlacementTests
     public void A_VM_on_a_network_of_one_node_is_led_to_an_overlay_that_exists()
     {
         CatalogView view = Now([]).View;
-        Assert.Equal("kctl attach nic --vm web-01 --network private", view.OverlayFor("default", "web-01", ["default"]));
-        Assert.Equal("kctl detach nic --vm web-01 default", view.OverlayFor("default", "web-01", ["default", "private"]));
+        Assert.Equal("kctl attach nic --vm web-01 --network private", view.OverlayFor("default", "web-01", ["default"])?.Command);
+        Assert.Equal("kctl detach nic --vm web-01 default", view.OverlayFor("default", "web-01", ["default", "private"])?.Command);
     }
 
     [Fact]

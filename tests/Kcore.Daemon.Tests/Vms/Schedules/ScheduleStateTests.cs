@@ -162,12 +162,12 @@ public sealed class ScheduleStateTests
         var failed = new BackupFact("nightly", "web-01", "node-a") { Failed = due.AddMinutes(1), Failure = "/mnt/backup does not exist", Remedy = "mkdir /mnt/backup" };
         Finding there = Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(2), failed), "node-a", due.AddMinutes(2)));
         Assert.Equal("schedule 'nightly': the backup of VM 'web-01' failed on node node-a: /mnt/backup does not exist", there.Text);
-        Assert.Equal("mkdir /mnt/backup", there.Next);
+        Assert.Equal("mkdir /mnt/backup", there.Next?.Command);
 
         // Another node has made the backup. The failure of the first one remains until it works again.
         BackupFact made = new("nightly", "web-01", "node-b") { Made = due.AddMinutes(2), Count = 1 };
         Finding elsewhere = Assert.Single(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(3), failed, made), "node-b", due.AddMinutes(3)));
-        Assert.Equal("kctl describe schedule nightly", elsewhere.Next);
+        Assert.Equal("kctl describe schedule nightly", elsewhere.Next?.Command);
         Assert.Equal((Severity.Failure, Severity.Warning), (there.Severity, elsewhere.Severity));
         Assert.Empty(BackupReports.FindingsOf(StateOf(_nightly, due.AddMinutes(3), made), "node-b", due.AddMinutes(3)));
 
@@ -213,7 +213,7 @@ public sealed class ScheduleStateTests
         _live.Clear();
         ScheduleState state = StateOf(_nightly, _start);
 
-        Assert.Equal("kctl set schedule nightly --node node-d", Assert.Single(BackupReports.FindingsOf(state, "node-d", _start)).Next);
+        Assert.Equal("kctl set schedule nightly --node node-d", Assert.Single(BackupReports.FindingsOf(state, "node-d", _start)).Next?.Command);
         Assert.Equal("Failed", BackupReports.Summarise(state).State);
     }
 
