@@ -35,7 +35,9 @@ public sealed class HttpsEndpoint : ApiEndpoint
         (headers.Host, headers.Authorization) = (_address.Authority, new AuthenticationHeaderValue("Bearer", _token));
 
     public override ProblemException Lost(string what, params string[] details) => new(
-        new Problem(ErrorCode.Unavailable, what, ["KCORE_HOST names this host", .. details], Remedy.Run($"ssh {_address.IdnHost} kctl cluster status")),
+        new Problem(
+            ErrorCode.Unavailable, what, ["KCORE_HOST names this host", .. details],
+            Remedy.Run($"ssh {_address.IdnHost} kctl cluster status")),
         FailureKind.Unreachable);
 
     private async Task<ApiStream> ConnectAsync(CancellationToken interrupted)

@@ -40,7 +40,8 @@ public class ProblemException(Problem problem, FailureKind kind = FailureKind.Re
 
     /// <summary>The reply of the daemon is malformed, which is a bug in the client or in kcored.</summary>
     public static ProblemException BadReply(string message, params ImmutableArray<string> details) => new(new Problem(
-        ErrorCode.Internal, message, [.. details, "kctl and kcored may have different versions", "journalctl -u kcored can show more"], Remedy.Run("kctl version")));
+        ErrorCode.Internal, message, [.. details, "kctl and kcored may have different versions", "journalctl -u kcored can show more"],
+        Remedy.Run("kctl version")));
 
     /// <summary>The daemon was killed or restarted during the request. It is unknown whether the change was made.</summary>
     public static ProblemException WentAway() => new(

@@ -23,7 +23,8 @@ public sealed class SocketEndpoint(string path, string? credential = null) : Api
         catch (ArgumentException)
         {
             throw ProblemException.Invalid(
-                $"the socket path must have 1 to 107 bytes: '{path}'", Remedy.Run("kctl --help"), "--socket and KCORE_SOCKET select another one");
+                $"the socket path must have 1 to 107 bytes: '{path}'", Remedy.Run("kctl --help"),
+                "--socket and KCORE_SOCKET select another one");
         }
 
         var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);

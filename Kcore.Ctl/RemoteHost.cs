@@ -27,14 +27,17 @@ internal sealed class RemoteHost : IDisposable
         {
             _directory.Delete();
             throw CommandFailure.Invalid(
-                $"KCORE_HOST must be like ssh://root@node-a, not '{address}'", Remedy.Run("ssh root@node-a kctl status"), "with a token, https://node-a:8443 works too");
+                $"KCORE_HOST must be like ssh://root@node-a, not '{address}'", Remedy.Run("ssh root@node-a kctl status"),
+                "with a token, https://node-a:8443 works too");
         }
 
         // -f returns when the socket is ready.
         if (Ssh("-f", "-N", "-M", "-o", "ExitOnForwardFailure=yes", "-o", "ControlPersist=no", "-L", $"{Socket}:{Routes.DefaultSocket}") != 0)
         {
             _directory.Delete(recursive: true);
-            throw new CommandFailure(new Problem(ErrorCode.Unavailable, $"ssh cannot connect to the daemon on {Destination}", ["KCORE_HOST names this host"], Remedy.Run($"ssh {Destination} kctl status")), ExitCode.NotReachable);
+            throw new CommandFailure(new Problem(
+                ErrorCode.Unavailable, $"ssh cannot connect to the daemon on {Destination}", ["KCORE_HOST names this host"],
+                Remedy.Run($"ssh {Destination} kctl status")), ExitCode.NotReachable);
         }
     }
 

@@ -52,7 +52,8 @@ internal static class AlertCommands
     public static Command BuildGet(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("only this alert");
-        var command = new CommandWithExamples("alerts", "List the receivers of problems, and how many messages wait for each.", List.Command) { name };
+        var command = new CommandWithExamples(
+            "alerts", "List the receivers of problems, and how many messages wait for each.", List.Command) { name };
         return command.Does(open, (parsed, session) =>
         {
             Reply<ImmutableArray<AlertSummary>> all = session.Client.ListAlerts();

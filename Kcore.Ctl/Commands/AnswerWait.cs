@@ -37,7 +37,8 @@ internal static class AnswerWait
                 if (ping.State is "Failed" or "Stopped" or "Deleting")
                 {
                     throw new CommandFailure(new Problem(
-                        ErrorCode.FailedPrecondition, $"VM '{vm}' exists but does not run: {ping.Reason ?? ping.State}", [], Remedy.ShowVm(vm)));
+                        ErrorCode.FailedPrecondition, $"VM '{vm}' exists but does not run: {ping.Reason ?? ping.State}", [],
+                        Remedy.ShowVm(vm)));
                 }
 
                 waitingFor = ping.Address is { } address ? $"an answer from {address}" : "its address";
@@ -45,7 +46,10 @@ internal static class AnswerWait
                 if (unaddressed is { } since && surroundings.Time.GetElapsedTime(since) >= AddressMax)
                 {
                     throw new CommandFailure(
-                        new Problem(ErrorCode.Unavailable, $"VM '{vm}' runs, but its node cannot ping it: {ping.Reason ?? "its address is not known"}", [], Remedy.OpenConsole(vm)),
+                        new Problem(
+                            ErrorCode.Unavailable,
+                            $"VM '{vm}' runs, but its node cannot ping it: {ping.Reason ?? "its address is not known"}", [],
+                            Remedy.OpenConsole(vm)),
                         ExitCode.TimedOut);
                 }
             }

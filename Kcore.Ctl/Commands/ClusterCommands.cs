@@ -132,7 +132,9 @@ internal static class ClusterCommands
             string given = JoinTokenText.Read(session.Surroundings, parsed.GetValue(token) ?? []);
             if (given.Length == 0)
             {
-                throw CommandFailure.Invalid("a token is required", Remedy.Run("kctl cluster join --help"), "kctl cluster token prints one on a member of the cluster");
+                throw CommandFailure.Invalid(
+                    "a token is required", Remedy.Run("kctl cluster join --help"),
+                    "kctl cluster token prints one on a member of the cluster");
             }
 
             session.PrintReceipt(session.Client.JoinCluster(new JoinClusterRequest { Token = given }));

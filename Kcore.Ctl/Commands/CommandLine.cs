@@ -188,7 +188,9 @@ internal static class CommandLine
         }
         catch (Exception e) when (e is not IOException)
         {
-            var problem = new Problem(ErrorCode.Internal, $"kctl failed: {e.Message}", [$"{e.GetType().Name}", "this is a bug in kctl: please report the command and this text"], Remedy.Run("kctl version"));
+            var problem = new Problem(
+                ErrorCode.Internal, $"kctl failed: {e.Message}",
+                [$"{e.GetType().Name}", "this is a bug in kctl: please report the command and this text"], Remedy.Run("kctl version"));
             ErrorText.Write(surroundings.Error, new CommandFailure(problem), format, surroundings.ColourErrors);
             return ExitCode.Internal;
         }

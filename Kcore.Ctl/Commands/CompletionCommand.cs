@@ -14,7 +14,8 @@ internal static class CompletionCommand
         {
             string wanted = parsed.GetValue(shell) is "bash" or "zsh" or "fish"
                 ? parsed.GetValue(shell)!
-                : throw CommandFailure.Invalid("which shell? bash, zsh or fish", Remedy.Run("kctl completion bash > /etc/bash_completion.d/kctl"));
+                : throw CommandFailure.Invalid(
+                    "which shell? bash, zsh or fish", Remedy.Run("kctl completion bash > /etc/bash_completion.d/kctl"));
             using Stream script = typeof(CompletionCommand).Assembly.GetManifestResourceStream($"completion.{wanted}")!;
             using var reader = new StreamReader(script);
             open(parsed).Out.Write(reader.ReadToEnd());

@@ -46,7 +46,8 @@ internal static class ConsoleCommand
             }
 
             return parsed.GetValue(follow)
-                ? throw CommandFailure.Invalid("--follow goes with --log; the console follows anyway", Remedy.Run($"kctl console vm {vm} --log --follow"))
+                ? throw CommandFailure.Invalid(
+                    "--follow goes with --log; the console follows anyway", Remedy.Run($"kctl console vm {vm} --log --follow"))
                 : Attach(session, vm);
         });
     }
@@ -117,7 +118,8 @@ internal static class ConsoleCommand
             if (session.Surroundings.Time.GetElapsedTime(begun) > StatePatience)
             {
                 throw new CommandFailure(new Problem(
-                    ErrorCode.Unavailable, $"kcored closed the console of VM '{vm}', which runs on", ["kcored does so when it restarts, or when output is read too slowly"], Remedy.OpenConsole(vm)));
+                    ErrorCode.Unavailable, $"kcored closed the console of VM '{vm}', which runs on",
+                    ["kcored does so when it restarts, or when output is read too slowly"], Remedy.OpenConsole(vm)));
             }
 
             session.Surroundings.Pause(StatePause);

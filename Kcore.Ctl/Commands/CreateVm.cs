@@ -154,7 +154,9 @@ internal sealed class CreateVm
     {
         [var host, var guest] => $"{host}:{name}:{guest}",
         [_, var vm, _] when vm == name => ports,
-        _ => throw CommandFailure.Invalid($"--publish has the form HOSTPORT:GUESTPORT or HOSTPORT:GUESTPORT/udp, not '{ports}'", Remedy.Declare("kctl create vm --help")),
+        _ => throw CommandFailure.Invalid(
+            $"--publish has the form HOSTPORT:GUESTPORT or HOSTPORT:GUESTPORT/udp, not '{ports}'",
+            Remedy.Declare("kctl create vm --help")),
     };
 
     public static Reply<VmReceipt> Send(Session session, CreateVmRequest request, bool update) => LongRequest.Run(
@@ -170,7 +172,8 @@ internal sealed class CreateVm
         ImmutableArray<VmDiskRequest>? isos = IsoOptions.Read(session, parsed, _isos, _isoDigests);
         if (parsed.GetValue(_password) == "-" && parsed.GetValue(_userData) == "-")
         {
-            throw CommandFailure.Invalid("--password and --user-data cannot both read standard input", Remedy.Declare("kctl create vm --help"));
+            throw CommandFailure.Invalid(
+                "--password and --user-data cannot both read standard input", Remedy.Declare("kctl create vm --help"));
         }
 
         return new CreateVmRequest
@@ -184,7 +187,9 @@ internal sealed class CreateVm
             Nics = Nics(parsed),
             Disks = parsed.GetValue(_from) is not null ? null
                 : string.IsNullOrWhiteSpace(image) ? isos is not null || parsed.GetValue(_os) is not null ? null
-                    : throw CommandFailure.Invalid("--image is required; kctl get images lists the names", Remedy.Declare($"kctl create vm {name} --image debian-12"), "--iso installs a system from an ISO file")
+                    : throw CommandFailure.Invalid(
+                        "--image is required; kctl get images lists the names", Remedy.Declare($"kctl create vm {name} --image debian-12"),
+                        "--iso installs a system from an ISO file")
                 : [new VmDiskRequest { Image = image, Sha256 = parsed.GetValue(_sha256) }],
             Isos = isos,
             Os = parsed.GetValue(_os),

@@ -52,8 +52,12 @@ internal static class DeviceCommands
         {
             Reply<DeviceInfo> reply = send(
                 session.Client,
-                parsed.GetValue(vm)?.Trim() is { Length: > 0 } name ? name : throw CommandFailure.Invalid("a VM is required", Remedy.ListVms),
-                parsed.GetValue(id)?.Trim() is { Length: > 0 } text ? text : throw CommandFailure.Invalid("a device is required", Remedy.Run("kctl get devices")));
+                parsed.GetValue(vm)?.Trim() is { Length: > 0 } name
+                    ? name
+                    : throw CommandFailure.Invalid("a VM is required", Remedy.ListVms),
+                parsed.GetValue(id)?.Trim() is { Length: > 0 } text
+                    ? text
+                    : throw CommandFailure.Invalid("a device is required", Remedy.Run("kctl get devices")));
             session.Print(reply, DeviceText.WriteChanged, device => device.Id);
         });
     }

@@ -107,5 +107,7 @@ internal static class DiskCommands
     private static Argument<string?> Disk() => new("DISK") { Arity = ArgumentArity.ZeroOrOne, Description = "the disk, as kctl get disks shows it" };
 
     private static string Required(ParseResult parsed, Argument<string?> argument, string what) =>
-        parsed.GetValue(argument)?.Trim() is { Length: > 0 } name ? name : throw CommandFailure.Invalid($"a {what} is required", what == "VM" ? Remedy.ListVms : Remedy.ListDisks);
+        parsed.GetValue(argument)?.Trim() is { Length: > 0 } name
+            ? name
+            : throw CommandFailure.Invalid($"a {what} is required", what == "VM" ? Remedy.ListVms : Remedy.ListDisks);
 }

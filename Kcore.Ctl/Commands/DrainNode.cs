@@ -102,7 +102,8 @@ internal static class DrainNode
         catch (OperationCanceledException)
         {
             throw new CommandFailure(
-                new Problem(ErrorCode.Unavailable, "interrupted; the moves go on", [$"kctl cancel task {task} ends them"], Remedy.ListTasks),
+                new Problem(
+                    ErrorCode.Unavailable, "interrupted; the moves go on", [$"kctl cancel task {task} ends them"], Remedy.ListTasks),
                 ExitCode.Interrupted);
         }
 

@@ -106,7 +106,9 @@ internal static class EventsCommand
     {
         if (since is not null && IsSequence(since))
         {
-            throw CommandFailure.Invalid("each node counts its own events, so --all-nodes needs an age or a time", Remedy.Run("kctl events --all-nodes --since 1d"));
+            throw CommandFailure.Invalid(
+                "each node counts its own events, so --all-nodes needs an age or a time",
+                Remedy.Run("kctl events --all-nodes --since 1d"));
         }
 
         DateTimeOffset from = Begin(session, since, count);

@@ -37,14 +37,18 @@ internal static class ExportVm
             string vm = parsed.Required(name), path = Path.GetFullPath(parsed.Required(file));
             if (!_formats.TryGetValue(Path.GetExtension(path), out string? format))
             {
-                throw CommandFailure.Invalid($"the ending of '{Path.GetFileName(path)}' names no known format", Remedy.Run($"kctl export vm {vm} {Path.GetFileNameWithoutExtension(path)}.qcow2"), $"known: {string.Join(", ", _formats.Keys)}");
+                throw CommandFailure.Invalid(
+                    $"the ending of '{Path.GetFileName(path)}' names no known format",
+                    Remedy.Run($"kctl export vm {vm} {Path.GetFileNameWithoutExtension(path)}.qcow2"),
+                    $"known: {string.Join(", ", _formats.Keys)}");
             }
 
             string[] disks = [NbdClient.BootDisk, .. RemoteDisk.FurtherOf(session.Client, vm).Select(d => d.Name!)];
             string[] files = [.. disks.Select(d => d == NbdClient.BootDisk ? path : $"{Path.ChangeExtension(path, null)}-{d}{Path.GetExtension(path)}")];
             if (Array.Find(files, Path.Exists) is { } taken)
             {
-                throw CommandFailure.Invalid($"{taken} exists already", Remedy.Run($"kctl export vm {vm} {Path.GetFileNameWithoutExtension(path)}-2.qcow2"));
+                throw CommandFailure.Invalid(
+                    $"{taken} exists already", Remedy.Run($"kctl export vm {vm} {Path.GetFileNameWithoutExtension(path)}-2.qcow2"));
             }
 
             LocalJob.Run(session, context => Export(session, context, vm, disks, files, format));
@@ -79,7 +83,9 @@ internal static class ExportVm
                         Stream.Null));
                     if (code != 0)
                     {
-                        throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"the disk of VM '{vm}' was not copied: qemu-img ended with {code}", [], Remedy.ShowVm(vm)));
+                        throw new CommandFailure(new Problem(
+                            ErrorCode.FailedPrecondition, $"the disk of VM '{vm}' was not copied: qemu-img ended with {code}", [],
+                            Remedy.ShowVm(vm)));
                     }
                 });
             });

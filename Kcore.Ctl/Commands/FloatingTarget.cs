@@ -20,9 +20,11 @@ internal static class FloatingTarget
         string name = network ?? session.Client.ListNetworks(all: true).Value.Where(n => Contains(n, address)).ToArray() switch
         {
             [var only] => only.Name,
-            [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"no network has the address {address}", [], Remedy.ListNetworks)),
+            [] => throw new CommandFailure(new Problem(
+                ErrorCode.NotFound, $"no network has the address {address}", [], Remedy.ListNetworks)),
             var several => throw CommandFailure.Invalid(
-                $"{several.Length} networks have the address {address}: choose one with --network", Remedy.ListNetworks, [.. several.Select(n => n.Name)]),
+                $"{several.Length} networks have the address {address}: choose one with --network", Remedy.ListNetworks,
+                [.. several.Select(n => n.Name)]),
         };
         return (name, session.Client.GetNetwork(name).Value.FloatingAddresses.OrEmpty().FirstOrDefault(f => f.Address == target)?.Node);
     }

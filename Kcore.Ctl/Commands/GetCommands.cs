@@ -41,7 +41,8 @@ internal static class GetCommands
 
             if (session.Format == OutputFormat.Name)
             {
-                throw CommandFailure.Invalid("names of networks and VMs can be equal: -o name does not apply", Remedy.Run("kctl get vms -o name"));
+                throw CommandFailure.Invalid(
+                    "names of networks and VMs can be equal: -o name does not apply", Remedy.Run("kctl get vms -o name"));
             }
 
             JsonArray manifests = ManifestList.Networks(session.Client);
@@ -70,7 +71,8 @@ internal static class GetCommands
             Reply<ImmutableArray<NetworkSummary>> body = session.Client.ListNetworks(parsed.GetValue(all) || wanted is not null);
             if (wanted is not null)
             {
-                Reply<NetworkSummary> one = OneOf.Find(body, Replies.Json.NetworkSummary, "network", Remedy.ListNetworks, wanted, n => [n.Name]);
+                Reply<NetworkSummary> one =
+                    OneOf.Find(body, Replies.Json.NetworkSummary, "network", Remedy.ListNetworks, wanted, n => [n.Name]);
                 session.Print(one, (output, n) => NetworkText.WriteList(output, [n], session.IsWide), n => n.Name);
                 return ExitCode.Done;
             }

@@ -102,7 +102,8 @@ internal static class GroupCommands
                 JsonArray manifests = [];
                 ManifestList.AddGroups(session.Client, manifests, wanted);
                 session.PrintDocument(wanted is null ? manifests : manifests is [{ } only] ? only
-                    : throw new CommandFailure(new Problem(ErrorCode.NotFound, $"firewall group '{wanted}' does not exist", [], Remedy.ListGroups)));
+                    : throw new CommandFailure(new Problem(
+                        ErrorCode.NotFound, $"firewall group '{wanted}' does not exist", [], Remedy.ListGroups)));
             }
             else if (wanted is not null)
             {

@@ -56,7 +56,9 @@ internal static class InstallNode
             {
                 return parsed.GetValue(package) is not { } own
                     ? Here(session, parsed.GetValue(token), settings)
-                    : throw CommandFailure.Invalid("--package is for another host", Remedy.Run($"apt-get install {CommandText.Quoted(Path.GetFullPath(own))}"), "--ssh names the other host");
+                    : throw CommandFailure.Invalid(
+                        "--package is for another host", Remedy.Run($"apt-get install {CommandText.Quoted(Path.GetFullPath(own))}"),
+                        "--ssh names the other host");
             }
 
             if (target.Length == 0 || target[0] == '-')
@@ -145,7 +147,8 @@ internal static class InstallNode
         if (joined is null && status.Phase is "left" or "removed")
         {
             throw new CommandFailure(new Problem(
-                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins without a reset"], Remedy.Run("kctl node reset")));
+                ErrorCode.FailedPrecondition, $"node {status.Node} is out of its cluster", ["with --token, it joins without a reset"],
+                Remedy.Run("kctl node reset")));
         }
 
         if (status.Phase != "member" || (joined is not null && status.ClusterId != joined.Name))
@@ -233,7 +236,10 @@ internal static class InstallNode
             if (around.Time.GetElapsedTime(start) >= Patience || around.Interrupted.IsCancellationRequested)
             {
                 throw new CommandFailure(
-                    new Problem(ErrorCode.Unavailable, $"this host is not a member after {around.Time.GetElapsedTime(start).TotalSeconds:0} s: {obstacle}", [], Remedy.RunChecks),
+                    new Problem(
+                        ErrorCode.Unavailable,
+                        $"this host is not a member after {around.Time.GetElapsedTime(start).TotalSeconds:0} s: {obstacle}", [],
+                        Remedy.RunChecks),
                     around.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : ExitCode.TimedOut);
             }
 

@@ -35,7 +35,8 @@ internal static class InventoryCommand
             }
 
             session.PrintDocument(parsed.GetValue(host) is not { } name ? inventory : inventory["_meta"]!["hostvars"]![name]
-                ?? throw new CommandFailure(new Problem(ErrorCode.NotFound, $"the inventory has no host '{name}'", [], Remedy.Run("kctl inventory"))));
+                ?? throw new CommandFailure(new Problem(
+                    ErrorCode.NotFound, $"the inventory has no host '{name}'", [], Remedy.Run("kctl inventory"))));
         });
     }
 

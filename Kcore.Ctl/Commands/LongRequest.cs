@@ -10,7 +10,8 @@ internal static class LongRequest
     /// <param name="subject">Subject of progress messages without amounts, such as <c>VM 'web-01'</c>.</param>
     /// <param name="whenInterrupted">Text about the state of the work after Ctrl-C, and a command that shows this state.</param>
     /// <param name="send">Sends the request, and passes its progress to the action.</param>
-    public static Reply<T> Run<T>(Session session, string subject, (string Message, Remedy Next) whenInterrupted, Func<Action<VmProgress>, Reply<T>> send)
+    public static Reply<T> Run<T>(
+        Session session, string subject, (string Message, Remedy Next) whenInterrupted, Func<Action<VmProgress>, Reply<T>> send)
     {
         using var progress = new ProgressText(session.Surroundings);
         try

@@ -97,7 +97,8 @@ internal sealed class ManifestCheck(Session session, bool updates)
         {
             CreateVmRequest request = vm.From is null ? given : CloneJob.RequestFor(session.Client, vm.From, given);
             return LongRequest.Run(
-                session, $"VM '{vm.Name}'", ("nothing was changed", Remedy.ListVms), show => session.Client.CreateVm(request, dryRun, show)).Json;
+                session, $"VM '{vm.Name}'", ("nothing was changed", Remedy.ListVms),
+                show => session.Client.CreateVm(request, dryRun, show)).Json;
         }
         catch (ProblemException failure)
             when (failure.Problem.Code == ErrorCode.NotFound && planned.Any(n => failure.Problem.Object == $"network/{n}"))

@@ -46,7 +46,8 @@ internal static class ManifestCommands
             ImmutableArray<Manifest> manifests = Read(session, files);
             if (accepts is not null && manifests.FirstOrDefault(m => !accepts(m)) is { } other)
             {
-                throw CommandFailure.Invalid($"'{other.Name}' is of another kind", Remedy.Declare($"kctl create -f {CommandText.Quoted(files[0])}"));
+                throw CommandFailure.Invalid(
+                    $"'{other.Name}' is of another kind", Remedy.Declare($"kctl create -f {CommandText.Quoted(files[0])}"));
             }
 
             new ManifestRun(session).Create(manifests);
@@ -97,7 +98,9 @@ internal static class ManifestCommands
         }).FirstOrDefault(name => name is not null);
         if (other is not null)
         {
-            throw CommandFailure.Invalid($"{other} cannot be given beside -f, which takes everything from the file", Remedy.Run($"{UsageError.Spelling(parsed.CommandResult)} -f {CommandText.Quoted(file)}"));
+            throw CommandFailure.Invalid(
+                $"{other} cannot be given beside -f, which takes everything from the file",
+                Remedy.Run($"{UsageError.Spelling(parsed.CommandResult)} -f {CommandText.Quoted(file)}"));
         }
     }
 

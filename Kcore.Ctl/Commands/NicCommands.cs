@@ -97,7 +97,8 @@ internal static class NicCommands
             if (VmIn(parsed, vm, Remedy.Run("kctl detach nic --help"), keep) is { } owner)
             {
                 session.Print(
-                    session.Client.DetachVmNic(owner, NetworkIn(parsed, name, network, Remedy.Run("kctl detach nic --help"))), NicText.WriteDetached, n => n.Name);
+                    session.Client.DetachVmNic(owner, NetworkIn(parsed, name, network, Remedy.Run("kctl detach nic --help"))),
+                    NicText.WriteDetached, n => n.Name);
                 return ExitCode.Done;
             }
 
@@ -119,7 +120,8 @@ internal static class NicCommands
             : parsed.Required(vm);
 
     /// <summary>Returns the network of a VM's NIC. It can be given in the place of the name, because NICs of VMs have no names of their own.</summary>
-    private static string NetworkIn(ParseResult parsed, Argument<string?> name, Option<string?> network, Remedy next) => (parsed.GetValue(name)?.Trim(), parsed.GetValue(network)) switch
+    private static string NetworkIn(ParseResult parsed, Argument<string?> name, Option<string?> network, Remedy next) =>
+        (parsed.GetValue(name)?.Trim(), parsed.GetValue(network)) switch
     {
         ({ Length: > 0 } given, null) => given,
         ({ Length: > 0 } given, _) => throw CommandFailure.Invalid($"with --vm, the NIC has no other name, so '{given}' is not needed", next),

@@ -21,6 +21,7 @@ internal static class NoteOptions
     public static ImmutableSortedDictionary<string, string>? Read(ParseResult parsed, Option<string[]> option) =>
         parsed.GetValue(option) is not { Length: > 0 } given ? null
         : Array.Exists(given, text => LabelText.Parse(text).IsEmpty)
-            ? throw CommandFailure.Invalid($"{option.Name} needs a value", Remedy.Run($"{UsageError.Spelling(parsed.CommandResult)} --help"))
+            ? throw CommandFailure.Invalid(
+                $"{option.Name} needs a value", Remedy.Run($"{UsageError.Spelling(parsed.CommandResult)} --help"))
         : LabelText.Parse(string.Join(',', given));
 }

@@ -32,7 +32,8 @@ internal static class ObjectNames
     {
         if (name is not null && !Existing(client, kind).Contains(name))
         {
-            throw new CommandFailure(new Problem(ErrorCode.NotFound, $"{kind} '{name}' does not exist", [], kind == "node" ? Remedy.ListNodes : Remedy.ListNetworks));
+            throw new CommandFailure(new Problem(
+                ErrorCode.NotFound, $"{kind} '{name}' does not exist", [], kind == "node" ? Remedy.ListNodes : Remedy.ListNetworks));
         }
     }
 

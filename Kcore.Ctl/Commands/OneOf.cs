@@ -25,7 +25,8 @@ internal static class OneOf
     /// <param name="kind">For messages: network, node or NIC.</param>
     /// <param name="next">The command that lists all objects.</param>
     /// <param name="nameOf">Returns the names by which an object can be found.</param>
-    public static Reply<T> Find<T>(Reply<ImmutableArray<T>> list, JsonTypeInfo<T> type, string kind, Remedy next, string name, Func<T, string[]> nameOf)
+    public static Reply<T> Find<T>(
+        Reply<ImmutableArray<T>> list, JsonTypeInfo<T> type, string kind, Remedy next, string name, Func<T, string[]> nameOf)
     {
         Reply<T>[] found = [.. Each(list, type).Where(e => nameOf(e.Value).Contains(name, StringComparer.Ordinal))];
         return found switch

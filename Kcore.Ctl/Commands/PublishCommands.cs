@@ -33,7 +33,9 @@ internal static class PublishCommands
         };
         return command.Does(open, (parsed, session) =>
         {
-            string[] given = parsed.GetValue(rules) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port rule is required", Remedy.Run("kctl publish 443:web-01:443"));
+            string[] given = parsed.GetValue(rules) is { Length: > 0 } some
+                ? some
+                : throw CommandFailure.Invalid("a port rule is required", Remedy.Run("kctl publish 443:web-01:443"));
             foreach (IGrouping<string, string> guest in given.GroupBy(GuestOf))
             {
                 string? named = parsed.GetValue(network);
@@ -50,7 +52,9 @@ internal static class PublishCommands
         var command = new CommandWithExamples("unpublish", "Stop forwarding a port of the hosts to a guest.", "kctl unpublish 443", "kctl unpublish 53/udp --network private") { ports, network };
         return command.Does(open, (parsed, session) =>
         {
-            string[] given = parsed.GetValue(ports) is { Length: > 0 } some ? some : throw CommandFailure.Invalid("a port is required", Remedy.Run("kctl get networks -o yaml"));
+            string[] given = parsed.GetValue(ports) is { Length: > 0 } some
+                ? some
+                : throw CommandFailure.Invalid("a port is required", Remedy.Run("kctl get networks -o yaml"));
             foreach (string port in given)
             {
                 CreateNetworkRequest[] found =
@@ -61,10 +65,13 @@ internal static class PublishCommands
                 CreateNetworkRequest now = found switch
                 {
                     [var only] => only,
-                    [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"no network forwards port {port}", [], Remedy.Run("kctl get networks -o yaml"))),
+                    [] => throw new CommandFailure(new Problem(
+                        ErrorCode.NotFound, $"no network forwards port {port}", [], Remedy.Run("kctl get networks -o yaml"))),
                     [var first, ..] => throw CommandFailure.Invalid(
                         $"{found.Length} networks forward port {port}",
-                        first.TargetNode is { } node ? Remedy.Run($"kctl set network {first.Name} --unpublish {port} --target-node {node}") : Remedy.Run($"kctl set network {first.Name} --unpublish {port}"),
+                        first.TargetNode is { } node
+                            ? Remedy.Run($"kctl set network {first.Name} --unpublish {port} --target-node {node}")
+                            : Remedy.Run($"kctl set network {first.Name} --unpublish {port}"),
                         [.. found.Select(n => n.TargetNode is null ? n.Name : $"{n.Name} on node {n.TargetNode}")]),
                 };
                 session.PrintReceipt(SetNetwork.Send(
@@ -96,7 +103,11 @@ internal static class PublishCommands
 
     /// <summary>Returns the guest that a rule names.</summary>
     private static string GuestOf(string rule) =>
-        rule.Split(':') is [.., _, var nic, _] && nic.Trim().Length > 0 ? nic.Trim() : throw CommandFailure.Invalid($"'{rule}' is not a port rule", Remedy.Run("kctl publish 443:web-01:443"), "it has the form HOSTPORT:NIC:GUESTPORT or HOSTPORT:NIC:GUESTPORT/udp");
+        rule.Split(':') is [.., _, var nic, _] && nic.Trim().Length > 0
+            ? nic.Trim()
+            : throw CommandFailure.Invalid(
+                $"'{rule}' is not a port rule", Remedy.Run("kctl publish 443:web-01:443"),
+                "it has the form HOSTPORT:NIC:GUESTPORT or HOSTPORT:NIC:GUESTPORT/udp");
 
     private static string On(string? host, string rule) => host is null ? rule : $"{host}:{rule}";
 

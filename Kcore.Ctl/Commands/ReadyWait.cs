@@ -96,6 +96,7 @@ internal sealed class ReadyWait(Session session, string name, string? home, bool
     }
 
     private CommandFailure Interrupted() => new(
-        new Problem(ErrorCode.Unavailable, $"interrupted while waiting; network '{name}' was created and stays", [], Remedy.ShowNetwork(name)),
+        new Problem(
+            ErrorCode.Unavailable, $"interrupted while waiting; network '{name}' was created and stays", [], Remedy.ShowNetwork(name)),
         ExitCode.Interrupted);
 }

@@ -30,14 +30,17 @@ internal static class RebootCluster
             if (parsed.GetValue(finish))
             {
                 return settings.IsDryRun || settings.RestartsVms || !RollingChange.IsOnNode(session.Surroundings)
-                    ? throw CommandFailure.Invalid("--finish works only on the host itself, and only with --timeout", Remedy.Run("kctl help cluster reboot"))
+                    ? throw CommandFailure.Invalid(
+                        "--finish works only on the host itself, and only with --timeout", Remedy.Run("kctl help cluster reboot"))
                     : Finish(session, new UpgradeWait(session.Surroundings, settings.Timeout));
             }
 
             using var change = new RollingChange(session, settings);
             ImmutableArray<UpgradeHost> hosts = change.Inspect();
             var plan = UpgradePlan.OfReboot(hosts, change.ServingNode);
-            return change.Perform(plan, hosts, obstacles => obstacles with { Remedy = settings.WithKeptFlags(Remedy.Run("kctl cluster reboot --restart-vms")) });
+            return change.Perform(
+                plan, hosts,
+                obstacles => obstacles with { Remedy = settings.WithKeptFlags(Remedy.Run("kctl cluster reboot --restart-vms")) });
         });
     }
 

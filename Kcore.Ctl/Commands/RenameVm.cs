@@ -21,7 +21,8 @@ internal static class RenameVm
         return command.Does(open, (parsed, session) =>
         {
             string vm = parsed.Required(name);
-            string wanted = parsed.GetValue(newName) ?? throw CommandFailure.Invalid("the new name is required", Remedy.Run("kctl rename vm --help"));
+            string wanted =
+                parsed.GetValue(newName) ?? throw CommandFailure.Invalid("the new name is required", Remedy.Run("kctl rename vm --help"));
             VmReceipts.Print(session, Send(session, vm, wanted));
         });
     }

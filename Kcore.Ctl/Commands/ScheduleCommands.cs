@@ -40,7 +40,8 @@ internal static class ScheduleCommands
     public static Command BuildGet(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("only this schedule");
-        var command = new CommandWithExamples("schedules", "List backup schedules, and the latest backup of each VM.", List.Command, $"{List} -o yaml") { name };
+        var command = new CommandWithExamples(
+            "schedules", "List backup schedules, and the latest backup of each VM.", List.Command, $"{List} -o yaml") { name };
         return command.Does(open, (parsed, session) =>
         {
             string? wanted = GivenText.Of(parsed.GetValue(name));

@@ -28,7 +28,8 @@ internal static class ScheduleRestore
     {
         if (networks is { Length: > 1 } || (request.As is not null && names is { Length: > 1 }))
         {
-            throw CommandFailure.Invalid("with --schedule, --network can be given once, and --as needs a single VM", Remedy.Run("kctl help restore vm"));
+            throw CommandFailure.Invalid(
+                "with --schedule, --network can be given once, and --as needs a single VM", Remedy.Run("kctl help restore vm"));
         }
 
         request = request with { Network = networks?.FirstOrDefault()?.Trim() };

@@ -48,7 +48,8 @@ internal static class SetNetwork
             ImmutableArray<string> ports = now.Publish ?? [];
             if (Array.Find(removed, r => !ports.Any(p => IsPort(p, r))) is { } unknown)
             {
-                throw CommandFailure.Invalid($"network '{network}' does not forward port {unknown}", Remedy.ShowNetwork(network), [.. ports]);
+                throw CommandFailure.Invalid(
+                    $"network '{network}' does not forward port {unknown}", Remedy.ShowNetwork(network), [.. ports]);
             }
 
             ChangeNetworkRequest change = new()
@@ -105,7 +106,9 @@ internal static class SetNetwork
         {
             [var only] => only,
             [] => throw new CommandFailure(new Problem(ErrorCode.NotFound, $"network '{name}' does not exist", [], Remedy.ListNetworks)),
-            _ => throw CommandFailure.Invalid($"{found.Length} nodes have a network '{name}'", Remedy.Run($"kctl set network {name} --target-node {found[0].TargetNode}")),
+            _ => throw CommandFailure.Invalid(
+                $"{found.Length} nodes have a network '{name}'",
+                Remedy.Run($"kctl set network {name} --target-node {found[0].TargetNode}")),
         };
     }
 

@@ -76,5 +76,7 @@ internal static class SnapshotCommands
 
     private static (string Vm, string Snapshot) Split(string name) => name.Split('/', 2) is [{ Length: > 0 } vm, { Length: > 0 } snapshot]
         ? (vm, snapshot)
-        : throw CommandFailure.Invalid(name.Length == 0 ? "a snapshot is required, as VM/SNAPSHOT" : $"'{name}' is no snapshot, which is written as VM/SNAPSHOT", name.Split('/')[0] is [_, ..] owner ? Remedy.ListSnapshots(owner) : Remedy.Run("kctl get snapshots"));
+        : throw CommandFailure.Invalid(
+            name.Length == 0 ? "a snapshot is required, as VM/SNAPSHOT" : $"'{name}' is no snapshot, which is written as VM/SNAPSHOT",
+            name.Split('/')[0] is [_, ..] owner ? Remedy.ListSnapshots(owner) : Remedy.Run("kctl get snapshots"));
 }

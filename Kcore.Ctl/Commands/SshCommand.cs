@@ -21,11 +21,13 @@ internal static class SshCommand
             VmDetail detail = session.Client.GetVm(vm).Value;
             if (detail.Summary.State is "Stopped" or "Failed")
             {
-                throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"VM '{vm}' does not run: its state is {detail.Summary.State}", [], Remedy.Start(vm)));
+                throw new CommandFailure(new Problem(
+                    ErrorCode.FailedPrecondition, $"VM '{vm}' does not run: its state is {detail.Summary.State}", [], Remedy.Start(vm)));
             }
 
             string address = detail.Nics.OrEmpty().Select(n => n.Address).FirstOrDefault(a => a is not null)?.Split('/')[0]
-                ?? throw CommandFailure.Invalid($"Kcore knows no address of VM '{vm}'; in a LAN, the DHCP server has it", Remedy.ShowVm(vm));
+                ?? throw CommandFailure.Invalid(
+                    $"Kcore knows no address of VM '{vm}'; in a LAN, the DHCP server has it", Remedy.ShowVm(vm));
             string? login = parsed.GetValue(user) ?? UserOf(detail.Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
             return session.Surroundings.Run(new ProgramCall(
                 "ssh",

@@ -28,7 +28,8 @@ internal static class TrunkCommands
                 ([_], [var only]) => only,
                 ([var named, _], _) when networks.Contains(named, StringComparer.Ordinal) => named,
                 _ => throw CommandFailure.Invalid(
-                    $"{Name} must name one of the networks of the VM", Remedy.Declare("kctl create vm --help"), $"for example: {Name} {networks[^1]}={parts[^1]}"),
+                    $"{Name} must name one of the networks of the VM", Remedy.Declare("kctl create vm --help"),
+                    $"for example: {Name} {networks[^1]}={parts[^1]}"),
             },
             parts => parts[^1],
             StringComparer.Ordinal);
@@ -50,7 +51,8 @@ internal static class TrunkCommands
             string nic = parsed.Required(name);
             var request = new SetNicRequest
             {
-                Vlans = Read(parsed, vlans) ?? throw CommandFailure.Invalid($"nothing to change was given: {Name}", Remedy.Run("kctl set nic --help")),
+                Vlans = Read(parsed, vlans)
+                    ?? throw CommandFailure.Invalid($"nothing to change was given: {Name}", Remedy.Run("kctl set nic --help")),
             };
             string on = parsed.GetValue(network) ?? NicCommands.Find(session, nic, null).Value.Network;
             session.Print(session.Client.SetNic(on, nic, request), NicText.WriteDetail, n => n.Name);

@@ -32,9 +32,11 @@ internal static class UpgradeCluster
             RollingSettings settings = flags.Read(parsed);
             ImmutableArray<string> files = [.. (parsed.GetValue(package) ?? []).Select(file => UserFiles.Expand(session, file))];
             string? version = GivenText.Of(parsed.GetValue(to))?.TrimStart('v');
-            return !files.IsEmpty && version is not null ? throw CommandFailure.Invalid("--package and --to exclude each other", Remedy.Run("kctl help cluster upgrade"))
+            return !files.IsEmpty && version is not null
+                ? throw CommandFailure.Invalid("--package and --to exclude each other", Remedy.Run("kctl help cluster upgrade"))
                 : settings.RestartsVms && !parsed.GetValue(reboot)
-                    ? throw CommandFailure.Invalid("--restart-vms needs --reboot", Remedy.Run("kctl help cluster upgrade"), "an upgrade alone interrupts no VM")
+                    ? throw CommandFailure.Invalid(
+                        "--restart-vms needs --reboot", Remedy.Run("kctl help cluster upgrade"), "an upgrade alone interrupts no VM")
                     : Run(session, settings, files, version, parsed.GetValue(reboot));
         });
     }
@@ -46,7 +48,8 @@ internal static class UpgradeCluster
         {
             Repair(session, settings, facts, !files.IsEmpty ? Read(session, files)
                 : facts["hasRepository"] is not null ? [repository.Download(HostShell.Local(session.Surroundings), facts["architecture"] ?? "", version)]
-                : throw CommandFailure.Invalid("--package is required, because this host has no daemon and no repository", Remedy.Run("kctl help cluster upgrade")));
+                : throw CommandFailure.Invalid(
+                    "--package is required, because this host has no daemon and no repository", Remedy.Run("kctl help cluster upgrade")));
             if (settings.IsDryRun)
             {
                 return ExitCode.Done;

@@ -39,7 +39,9 @@ internal static class UsageError
                 Remedy.Run($"{spelling} --help"));
         }
 
-        return !isGroup ? CommandFailure.Invalid(error.Message, Remedy.Run($"{spelling} --help")) : WithKind(parsed, args) ?? MissingWord(parsed);
+        return !isGroup
+            ? CommandFailure.Invalid(error.Message, Remedy.Run($"{spelling} --help"))
+            : WithKind(parsed, args) ?? MissingWord(parsed);
     }
 
     /// <summary>Creates the error for an object without a verb, such as <c>kctl network</c>. Null if the group is no kind of object.</summary>
@@ -47,7 +49,9 @@ internal static class UsageError
     {
         Command group = parsed.CommandResult.Command;
         return ForeignWords.Kind(group.Name) is not null && Correction.Find(parsed.RootCommandResult.Command, args) is { } next
-            ? CommandFailure.Suggest($"{Spelling(parsed.CommandResult)} needs one more word: {string.Join(", ", group.Subcommands.Select(c => c.Name))}", Remedy.Run(next))
+            ? CommandFailure.Suggest(
+                $"{Spelling(parsed.CommandResult)} needs one more word: {string.Join(", ", group.Subcommands.Select(c => c.Name))}",
+                Remedy.Run(next))
             : null;
     }
 
@@ -62,7 +66,9 @@ internal static class UsageError
         int width = choices.Max(c => c.Name.Length);
 
         // An example can name an object that exists.
-        Remedy next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name) ? Remedy.Run($"kctl help {command.Name}") : Remedy.Run(CommandWithExamples.Of(command)[0]);
+        Remedy next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name)
+            ? Remedy.Run($"kctl help {command.Name}")
+            : Remedy.Run(CommandWithExamples.Of(command)[0]);
         return CommandFailure.Invalid(message, next, [.. choices.Select(c => $"{c.Name.PadRight(width)}  {Overview.FirstSentence(c.Description ?? "")}")]);
     }
 

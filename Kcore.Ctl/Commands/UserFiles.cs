@@ -40,7 +40,11 @@ internal static class UserFiles
     /// Returns the text of <c>--user-data</c>. Line endings of Windows and old Macs are converted, because a guest could not run a script that contains them.
     /// </summary>
     public static string? UserData(Session session, string? path) =>
-        path is null ? null : Read(session, "--user-data", Expand(session, path), Remedy.Declare("kctl create vm --help")).Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n');
+        path is null
+            ? null
+            : Read(
+                session, "--user-data", Expand(session, path), Remedy.Declare("kctl create vm --help")).Replace("\r\n", "\n",
+                StringComparison.Ordinal).Replace('\r', '\n');
 
     /// <summary>
     /// Makes a relative path of an image absolute, because the daemon has another working directory. Also expands <c>~/</c>, because shells do not expand it in

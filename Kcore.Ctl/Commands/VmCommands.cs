@@ -103,14 +103,16 @@ internal static class VmCommands
             ImmutableArray<VmDiskRequest>? inserted = IsoOptions.Read(session, parsed, isos, isoDigests);
             if (inserted is not null && parsed.GetValue(eject))
             {
-                throw CommandFailure.Invalid("--iso and --eject exclude each other: --iso also ejects what was in the drives", Remedy.Eject(vm));
+                throw CommandFailure.Invalid(
+                    "--iso and --eject exclude each other: --iso also ejects what was in the drives", Remedy.Eject(vm));
             }
 
             ImmutableSortedDictionary<string, string>? added = NoteOptions.Read(parsed, labels);
             if (added?.FirstOrDefault(l => l is { Key: [_, .., '-'], Value: "" }) is { Key: { } dashed })
             {
                 // kubectl removes a label in this way.
-                throw CommandFailure.Invalid($"the key of a label cannot end with '-': {dashed}", Remedy.Run($"kctl set vm {vm} --remove-label {dashed[..^1]}"));
+                throw CommandFailure.Invalid(
+                    $"the key of a label cannot end with '-': {dashed}", Remedy.Run($"kctl set vm {vm} --remove-label {dashed[..^1]}"));
             }
 
             SetVmRequest request = hardware.Read(parsed) with
@@ -198,7 +200,8 @@ internal static class VmCommands
             // Released daemons ignore an unknown parameter, and would move the VM.
             if (session.Client.Nodes().FirstOrDefault(n => n is { Status: "alive", FeatureLevel: < DryMoveLevel }) is { } older)
             {
-                throw CommandFailure.Invalid($"node {older.Name} runs version {older.Version}, which has no dry run of a move", Remedy.ListVersions);
+                throw CommandFailure.Invalid(
+                    $"node {older.Name} runs version {older.Version}, which has no dry run of a move", Remedy.ListVersions);
             }
 
             session.Print(
@@ -230,7 +233,8 @@ internal static class VmCommands
 
     /// <summary>Moves a VM and shows the progress.</summary>
     public static Reply<VmReceipt> Move(Session session, string vm, MoveVmRequest request) => LongRequest.Run(
-        session, $"VM '{vm}'", ($"the move of VM '{vm}' may go on", Next: Remedy.ShowState(vm)), show => session.Client.MoveVm(vm, request, show));
+        session, $"VM '{vm}'", ($"the move of VM '{vm}' may go on", Next: Remedy.ShowState(vm)),
+        show => session.Client.MoveVm(vm, request, show));
 
     private static Command Stop(
         Func<ParseResult, Session> open, Func<KcoreClient, string, StopVmRequest, Reply<VmReceipt>> send, string description, params string[] examples)

@@ -50,6 +50,8 @@ internal static class VmReceipts
     /// Returns the error if a VM exists but does not run, for example because the host has too little memory. Returns null if there is no error.
     /// </summary>
     public static CommandFailure? FailureOf(VmReceipt receipt) => receipt.Vm is { State: "Failed" } vm
-        ? new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' exists but does not run: {vm.Reason ?? "its hypervisor failed"}", [], Remedy.ShowVm(vm.Name)))
+        ? new CommandFailure(new Problem(
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' exists but does not run: {vm.Reason ?? "its hypervisor failed"}", [],
+            Remedy.ShowVm(vm.Name)))
         : null;
 }

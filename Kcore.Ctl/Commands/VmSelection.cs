@@ -83,7 +83,8 @@ internal sealed class VmSelection
         (string key, string? value) = (parts[0], parts.ElementAtOrDefault(1));
         bool isWanted = !text.Contains("!=", StringComparison.Ordinal);
         return LabelText.FaultOf(LabelText.None.Add(key, value ?? "")) is { } fault
-            ? throw CommandFailure.Invalid($"--label: {fault}", Remedy.Run("kctl get vms -o wide"), "the forms are env=prod, env!=prod and env")
+            ? throw CommandFailure.Invalid(
+                $"--label: {fault}", Remedy.Run("kctl get vms -o wide"), "the forms are env=prod, env!=prod and env")
             : vm => (vm.Labels?.GetValueOrDefault(key) is { } present && (value ?? present) == present) == isWanted;
     }
 

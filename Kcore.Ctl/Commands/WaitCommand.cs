@@ -41,7 +41,8 @@ internal static class WaitCommand
             string wanted = parsed.Required(name), goal = parsed.GetValue(state)?.Trim() is { Length: > 0 } given ? given : known[0];
             if (!known.Append(Deleted).Contains(goal, StringComparer.OrdinalIgnoreCase))
             {
-                throw CommandFailure.Invalid($"a {kind} is never {goal}", Remedy.Run("kctl help wait"), $"the states are {string.Join(", ", known)} and {Deleted}");
+                throw CommandFailure.Invalid(
+                    $"a {kind} is never {goal}", Remedy.Run("kctl help wait"), $"the states are {string.Join(", ", known)} and {Deleted}");
             }
 
             TimeSpan patience = parsed.GetValue(timeout) is { } text ? Durations.Parse(text) : TimeSpan.FromSeconds(60);

@@ -93,7 +93,8 @@ internal sealed class NetavarkPlugin(KcoreClient client, PublishedPorts ports)
         if (detail.Type is "routed" or "bridge")
         {
             throw CommandFailure.Invalid(
-                $"network '{detail.Name}' is of type {detail.Type}, which podman cannot use", Remedy.ListNetworks, "possible types: vxlan and nat");
+                $"network '{detail.Name}' is of type {detail.Type}, which podman cannot use", Remedy.ListNetworks,
+                "possible types: vxlan and nat");
         }
 
         foreach (JsonObject subnet in (network["subnets"] as JsonArray ?? []).OfType<JsonObject>())

@@ -68,7 +68,8 @@ internal sealed class UiServer : IDisposable
                 listener.Close();
                 if (port != 0 || attempt == PortAttempts)
                 {
-                    throw new CommandFailure(new Problem(ErrorCode.FailedPrecondition, $"port {chosen} cannot be used: {e.Message}", [], Remedy.Run("kctl ui")));
+                    throw new CommandFailure(new Problem(
+                        ErrorCode.FailedPrecondition, $"port {chosen} cannot be used: {e.Message}", [], Remedy.Run("kctl ui")));
                 }
             }
         }

@@ -15,7 +15,8 @@ internal sealed class AptRepository(Surroundings around) : IDisposable
     public ImmutableArray<DebianPackage> Download(ClusterHosts cluster, ImmutableArray<UpgradeHost> hosts, string? version)
     {
         UpgradeHost source = hosts.FirstOrDefault(h => h.HasRepository) ?? throw CommandFailure.Invalid(
-            "--package is required, because no host has the apt source /etc/apt/sources.list.d/kcore.sources", Remedy.Run("kctl help cluster upgrade"));
+            "--package is required, because no host has the apt source /etc/apt/sources.list.d/kcore.sources",
+            Remedy.Run("kctl help cluster upgrade"));
         List<DebianPackage> packages = [];
         foreach (string architecture in hosts.Select(h => h.Architecture).Distinct(StringComparer.Ordinal))
         {

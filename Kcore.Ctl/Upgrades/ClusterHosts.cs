@@ -33,7 +33,9 @@ internal sealed class ClusterHosts(Surroundings around, string? localNode)
     public CommandFailure Unreachable(NodeSummary node) => new(
         IsLocal(node) ? new Problem(ErrorCode.PermissionDenied, $"this command must run as root on node {node.Name}, or with KCORE_HOST", [], null)
         : node.Status == "alive"
-            ? new Problem(ErrorCode.FailedPrecondition, $"ssh does not reach node {node.Name} as root", [], Remedy.Run($"ssh root@{node.Address} kctl status"))
+            ? new Problem(
+                ErrorCode.FailedPrecondition, $"ssh does not reach node {node.Name} as root", [],
+                Remedy.Run($"ssh root@{node.Address} kctl status"))
             : new Problem(
                 ErrorCode.FailedPrecondition,
                 $"node {node.Name} is {node.Status}, ssh does not reach it, and this command needs all nodes",

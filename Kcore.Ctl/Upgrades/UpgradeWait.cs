@@ -16,7 +16,8 @@ internal sealed record UpgradeWait(Surroundings Around, TimeSpan Limit)
     {
         if (Try(look) is { } obstacle)
         {
-            throw new CommandFailure(new Problem(ErrorCode.Unavailable, obstacle, ["--timeout sets this limit"], Remedy.ShowStatus), ExitCode.TimedOut);
+            throw new CommandFailure(new Problem(
+                ErrorCode.Unavailable, obstacle, ["--timeout sets this limit"], Remedy.ShowStatus), ExitCode.TimedOut);
         }
     }
 

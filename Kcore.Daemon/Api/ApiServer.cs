@@ -82,7 +82,11 @@ internal static partial class ApiServer
         catch (StorageException e)
         {
             Log.NotStored(logger, context.Request.Method, context.Request.Path.ToUriComponent(), e.Message);
-            await WriteAsync(context, new Problem(ErrorCode.Internal, "the change could not be stored and may be gone after a restart", [e.Message, "the command can be repeated when the disk has space"], Remedy.Run("df")));
+            await WriteAsync(
+                context,
+                new Problem(
+                    ErrorCode.Internal, "the change could not be stored and may be gone after a restart",
+                    [e.Message, "the command can be repeated when the disk has space"], Remedy.Run("df")));
         }
         catch (Exception e) when (e is JsonException or BadHttpRequestException)
         {
@@ -91,7 +95,8 @@ internal static partial class ApiServer
         catch (Exception e) when (e is not OperationCanceledException)
         {
             Log.Failed(logger, context.Request.Method, context.Request.Path.ToUriComponent(), e);
-            await WriteAsync(context, new Problem(ErrorCode.Internal, "an internal error in kcored", [e.Message], Remedy.Run("journalctl -u kcored")));
+            await WriteAsync(
+                context, new Problem(ErrorCode.Internal, "an internal error in kcored", [e.Message], Remedy.Run("journalctl -u kcored")));
         }
     }
 

@@ -73,7 +73,8 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         bool isMixed = OlderNodes.Below(FeatureLevel.Current, now) is not null;
         foreach (string missing in (isMixed ? now.View.AllNetworks : []).SelectMany(n => OlderNodes.Ignoring(n.Spec, n.Home, now)).Distinct(StringComparer.Ordinal))
         {
-            yield return new Finding(FindingKey.OfSubject("networks", "older-node", missing), Severity.Warning, missing, Remedy.ListVersions);
+            yield return new Finding(
+                FindingKey.OfSubject("networks", "older-node", missing), Severity.Warning, missing, Remedy.ListVersions);
         }
 
         foreach ((NodeId node, NodeFact fact) in now.View.Nodes.Where(n => n.Value.DivergedAt != 0).OrderBy(n => n.Key))

@@ -47,7 +47,8 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                         new(Check, "floating-unreserved", $"network/{network.Name}"),
                         Severity.Warning,
                         $"{text}; reserve it, or choose another one if it was assigned before",
-                        Remedy.Run($"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}"));
+                        Remedy.Run(
+                            $"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}"));
             }
 
             NodeFact? older =

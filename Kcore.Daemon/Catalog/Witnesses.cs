@@ -28,5 +28,7 @@ internal static class Witnesses
     }
 
     private static RefusedException Refusal(string node, string wanted, string flag) =>
-        new(ErrorCode.FailedPrecondition, $"node {node} is a witness and takes no {wanted}", [$"{flag} can name another node"], Remedy.ListNodes);
+        new(
+            ErrorCode.FailedPrecondition, $"node {node} is a witness and takes no {wanted}", [$"{flag} can name another node"],
+            Remedy.ListNodes);
 }

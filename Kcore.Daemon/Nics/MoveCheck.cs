@@ -34,7 +34,8 @@ internal static class MoveCheck
         ];
         return found switch
         {
-            [] => throw new RefusedException(ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: Remedy.ListNics),
+            [] => throw new RefusedException(
+                ErrorCode.NotFound, $"NIC '{name}' does not exist on network '{network}'", next: Remedy.ListNics),
             [var only] => only,
             [var here, ..] when here.Node == self => here,
             _ => throw new RefusedException(
@@ -46,8 +47,11 @@ internal static class MoveCheck
     }
 
     public static NodeId FindNode(string? nameOrId, CatalogSnapshot now) =>
-        string.IsNullOrWhiteSpace(nameOrId) ? throw new RefusedException(ErrorCode.InvalidArgument, "to is required: the node the NIC goes to", ["--to names it"], Remedy.ListNodes)
-        : now.FindNode(nameOrId.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId.Trim()}' does not exist", next: Remedy.ListNodes);
+        string.IsNullOrWhiteSpace(nameOrId)
+            ? throw new RefusedException(
+                ErrorCode.InvalidArgument, "to is required: the node the NIC goes to", ["--to names it"], Remedy.ListNodes)
+        : now.FindNode(nameOrId.Trim())
+            ?? throw new RefusedException(ErrorCode.NotFound, $"node '{nameOrId.Trim()}' does not exist", next: Remedy.ListNodes);
 
     /// <param name="nic">The NIC on its present node.</param>
     /// <param name="to">The target node, which is not the present one.</param>
@@ -77,7 +81,8 @@ internal static class MoveCheck
             throw new RefusedException(
                 ErrorCode.InvalidArgument,
                 $"NIC '{nic.Fact.Name}' leads into {nic.Fact.Netns}; name the namespace on node {now.NameOf(to)}",
-                next: Remedy.Run($"kctl move nic {nic.Fact.Name} --network {here.Name} --to {now.NameOf(to)} --netns {ShellWord.Of(nic.Fact.Netns)}"));
+                next: Remedy.Run(
+                    $"kctl move nic {nic.Fact.Name} --network {here.Name} --to {now.NameOf(to)} --netns {ShellWord.Of(nic.Fact.Netns)}"));
         }
 
         return here.IsOverlay ? Leased(nic, to, here, now) : here.Spec.AllNodes ? InLan(nic, to, here, force, now) : Bridged(nic, to, here, now);
@@ -107,7 +112,8 @@ internal static class MoveCheck
         if (member is not { Status: MemberStatus.Alive } || !now.View.Nodes.ContainsKey(to))
         {
             throw new RefusedException(
-                ErrorCode.Unavailable, $"node {now.NameOf(to)} is not heard: it cannot take the NIC", [$"node {now.NameOf(to)}: {StatusOf(member)}", "--to can name another node"], Remedy.ListNodes);
+                ErrorCode.Unavailable, $"node {now.NameOf(to)} is not heard: it cannot take the NIC",
+                [$"node {now.NameOf(to)}: {StatusOf(member)}", "--to can name another node"], Remedy.ListNodes);
         }
     }
 
@@ -118,7 +124,8 @@ internal static class MoveCheck
         if (nics > 1 && OlderNodes.Below(LevelForSeveral, now) is { } older)
         {
             throw Precondition(
-                $"node {older.Name} runs version {older.Version}, which does not know moves of running VMs with several NICs", Remedy.ListVersions, $"the VM can move after an upgrade of kcored on {older.Name}");
+                $"node {older.Name} runs version {older.Version}, which does not know moves of running VMs with several NICs",
+                Remedy.ListVersions, $"the VM can move after an upgrade of kcored on {older.Name}");
         }
     }
 
@@ -130,7 +137,8 @@ internal static class MoveCheck
         if (node.Drained && !now.View.NeedsNicsOf(nic, to))
         {
             throw Precondition(
-                $"node {node.Name} is in maintenance mode and takes no NICs", Remedy.EndMaintenance(node.Name), "--to can name another node");
+                $"node {node.Name} is in maintenance mode and takes no NICs", Remedy.EndMaintenance(node.Name),
+                "--to can name another node");
         }
 
         CheckNetwork(network, to, node.Name, node.VxlanDisabled);
@@ -146,7 +154,9 @@ internal static class MoveCheck
 
         if (network.IsOverlay && vxlanDisabled)
         {
-            throw Precondition($"VXLAN is disabled on node {name} ({node}); network '{network.Name}' is not there", Remedy.ListVersions, "other nodes have the network");
+            throw Precondition(
+                $"VXLAN is disabled on node {name} ({node}); network '{network.Name}' is not there", Remedy.ListVersions,
+                "other nodes have the network");
         }
     }
 
@@ -195,12 +205,15 @@ internal static class MoveCheck
         if (there.Spec.Type != NetworkType.Bridge || there.Conflict is not null)
         {
             throw Precondition(
-                $"network '{here.Name}' is of type {there.Spec.TypeName} on node {target}{(there.Conflict is { } conflict ? $", and in conflict: {conflict}" : "")}", Remedy.ShowNetwork(here.Name));
+                $"network '{here.Name}' is of type {there.Spec.TypeName} on node {target}{(there.Conflict is { } conflict ? $", and in conflict: {conflict}" : "")}",
+                Remedy.ShowNetwork(here.Name));
         }
 
         if (there.Spec.VlanId != here.Spec.VlanId)
         {
-            throw Precondition($"network '{here.Name}' has VLAN {here.Spec.VlanId} on node {now.NameOf(nic.Node)} and {there.Spec.VlanId} on node {target}: the guest would come to another network", Remedy.ShowNetwork(here.Name));
+            throw Precondition(
+                $"network '{here.Name}' has VLAN {here.Spec.VlanId} on node {now.NameOf(nic.Node)} and {there.Spec.VlanId} on node {target}: the guest would come to another network",
+                Remedy.ShowNetwork(here.Name));
         }
 
         HostedNic? rival = now.View.NicsOf(there.Uid).FirstOrDefault(n => n.Fact.Name == nic.Fact.Name || n.Fact.Mac.Equals(nic.Fact.Mac));
@@ -212,5 +225,6 @@ internal static class MoveCheck
 
     private static string StatusOf(Member? member) => member is null ? "unknown" : member.Status.ToString();
 
-    public static RefusedException Precondition(string message, Remedy? next, params ImmutableArray<string> details) => new(ErrorCode.FailedPrecondition, message, details, next);
+    public static RefusedException Precondition(string message, Remedy? next, params ImmutableArray<string> details) =>
+        new(ErrorCode.FailedPrecondition, message, details, next);
 }

@@ -46,7 +46,9 @@ internal sealed class MoveService(
                     ? await AbortAsync(unwanted, token)
                     : throw NotMoving(name, network);
             default:
-                throw new RefusedException(ErrorCode.InvalidArgument, $"'{request.Step}' is no step of a move", ["the steps are prepare, complete and abort"], Remedy.Run("kctl move nic --help"));
+                throw new RefusedException(
+                    ErrorCode.InvalidArgument, $"'{request.Step}' is no step of a move", ["the steps are prepare, complete and abort"],
+                    Remedy.Run("kctl move nic --help"));
         }
     }
 
@@ -185,9 +187,11 @@ internal sealed class MoveService(
         {
             { Fact.State: ObjectState.Prepared } => arriving,
             { Fact.State: ObjectState.Failed } => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {target} cannot make the device of NIC '{movable.Nic.Fact.Name}'", [arriving.Fact.Reason ?? "no reason given", "the NIC stays where it is"], Remedy.ShowNode(target)),
+                ErrorCode.FailedPrecondition, $"node {target} cannot make the device of NIC '{movable.Nic.Fact.Name}'",
+                [arriving.Fact.Reason ?? "no reason given", "the NIC stays where it is"], Remedy.ShowNode(target)),
             _ when wasSeen && now.View.Moves.All(m => m.Move != move) => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"the move of NIC '{movable.Nic.Fact.Name}' was aborted meanwhile, or the NIC was detached", next: Remedy.ListNics),
+                ErrorCode.FailedPrecondition, $"the move of NIC '{movable.Nic.Fact.Name}' was aborted meanwhile, or the NIC was detached",
+                next: Remedy.ListNics),
             _ => throw new RefusedException(
                 ErrorCode.Unavailable,
                 $"node {target} has not made the device of NIC '{movable.Nic.Fact.Name}' within {DevicePatience.TotalSeconds:0} s",
@@ -225,7 +229,9 @@ internal sealed class MoveService(
         CatalogSnapshot then = await WaitAsync(s => IsDone(move, s), DevicePatience, token);
         HostedNic? nic = Stated(move, move.Nic.To, then);
         return nic is not null ? Report("moved", nic, move.Nic.From, move.Nic.To, then) : throw new RefusedException(
-            ErrorCode.Unavailable, $"NIC '{move.Nic.Name}' was handed over to node {then.NameOf(move.Nic.To)}, which has not reported it yet", ["the move completes by itself"], Remedy.Run($"kctl wait nic {move.Nic.Name}"));
+            ErrorCode.Unavailable,
+            $"NIC '{move.Nic.Name}' was handed over to node {then.NameOf(move.Nic.To)}, which has not reported it yet",
+            ["the move completes by itself"], Remedy.Run($"kctl wait nic {move.Nic.Name}"));
     }
 
     private async Task<MovedNic> AbortAsync(MoveFact move, CancellationToken token)
@@ -289,7 +295,8 @@ internal sealed class MoveService(
     }
 
     private static RefusedException NotMoving(string name, string network) => new(
-        ErrorCode.FailedPrecondition, $"NIC '{name}' of network '{network}' is not being moved", ["--prepare begins a move"], Remedy.ShowNic(name, network));
+        ErrorCode.FailedPrecondition, $"NIC '{name}' of network '{network}' is not being moved", ["--prepare begins a move"],
+        Remedy.ShowNic(name, network));
 
     private MoveFact Found(MoveId move, string name, string network) =>
         catalog.Current.Current.View.Moves.FirstOrDefault(m => m.Move == move) ?? throw NotMoving(name, network);

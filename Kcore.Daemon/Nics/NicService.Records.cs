@@ -39,13 +39,17 @@ internal sealed partial class NicService
                 throw identity.Departure != Departure.None
                     ? MoveCheck.Precondition($"node {self.Name} is out of its cluster", Remedy.Run("kctl node reset"))
                     : MoveCheck.Precondition(
-                        $"node {self.Name} is in maintenance mode and takes no new NICs", Remedy.EndMaintenance(self.Name), "other nodes take new NICs");
+                        $"node {self.Name} is in maintenance mode and takes no new NICs", Remedy.EndMaintenance(self.Name),
+                        "other nodes take new NICs");
             }
 
             HostedNic[] named = [.. now.View.Named(network.Uid, request.Name)];
             if (named.FirstOrDefault(n => n.Fact.Name == request.Name && n.Node != self.Id) is { } elsewhere)
             {
-                throw new RefusedException(ErrorCode.AlreadyExists, $"NIC '{request.Name}' exists on network '{network.Name}', on node {now.NameOf(elsewhere.Node)}", next: Remedy.ShowNic(request.Name, network.Name));
+                throw new RefusedException(
+                    ErrorCode.AlreadyExists,
+                    $"NIC '{request.Name}' exists on network '{network.Name}', on node {now.NameOf(elsewhere.Node)}",
+                    next: Remedy.ShowNic(request.Name, network.Name));
             }
 
             if (named.Select(n => n.Fact.Name).Concat(set.Named(request.Name).Where(r => !r.Releasing && r.Network == network.Uid).Select(r => r.Name))
@@ -56,7 +60,9 @@ internal sealed partial class NicService
 
             if (set.Records.Count >= MaxNicsPerNode)
             {
-                throw new RefusedException(ErrorCode.ResourceExhausted, $"node {self.Name} has {MaxNicsPerNode:N0} NICs, the most one node can have", ["--target-node can name another node"], Remedy.ListNodes);
+                throw new RefusedException(
+                    ErrorCode.ResourceExhausted, $"node {self.Name} has {MaxNicsPerNode:N0} NICs, the most one node can have",
+                    ["--target-node can name another node"], Remedy.ListNodes);
             }
 
             // The tunnel or the card of the host is a port as well.

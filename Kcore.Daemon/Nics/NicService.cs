@@ -237,7 +237,8 @@ internal sealed partial class NicService(
         if (network.Spec.IsTranslated && address is { } inRange && GuestRange.Of(network.Spec) is var range && !range.Contains(inRange))
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"ip {inRange} is outside the range of network '{network.Name}'", [$"range: {range.First} to {range.Last}"], Remedy.ShowNetwork(network.Name));
+                ErrorCode.InvalidArgument, $"ip {inRange} is outside the range of network '{network.Name}'",
+                [$"range: {range.First} to {range.Last}"], Remedy.ShowNetwork(network.Name));
         }
     }
 
@@ -255,7 +256,8 @@ internal sealed partial class NicService(
         }
         catch (NetlinkException e)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"{path} is not a network namespace", [e.Message], Remedy.Run("ip netns list"));
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"{path} is not a network namespace", [e.Message], Remedy.Run("ip netns list"));
         }
     }
 
@@ -286,7 +288,9 @@ internal sealed partial class NicService(
                     refusal.Code,
                     refusal.Text,
                     refusal.Code == ErrorCode.ResourceExhausted ? [$"network: {record.NetworkName}", "addresses that were released can be made available again"] : [$"network: {record.NetworkName}"],
-                    refusal.Code == ErrorCode.ResourceExhausted ? Remedy.Reclaim(record.NetworkName) : Remedy.ListAddresses(record.NetworkName));
+                    refusal.Code == ErrorCode.ResourceExhausted
+                        ? Remedy.Reclaim(record.NetworkName)
+                        : Remedy.ListAddresses(record.NetworkName));
             }
 
             TimeSpan waited = time.GetElapsedTime(began);

@@ -14,7 +14,8 @@ internal sealed class DataDisk(string directory) : IFindingSource
     /// <summary>Space for a snapshot and a few segments of the log, in bytes.</summary>
     private const long Needed = 16 * Mebibyte;
 
-    public IEnumerable<Finding> Findings => Problem() is { } problem ? [new Finding(new("log", "disk-full"), Severity.Failure, problem, Remedy.Run("df"))] : [];
+    public IEnumerable<Finding> Findings =>
+        Problem() is { } problem ? [new Finding(new("log", "disk-full"), Severity.Failure, problem, Remedy.Run("df"))] : [];
 
     private string? Problem()
     {

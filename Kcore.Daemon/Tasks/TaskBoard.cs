@@ -67,7 +67,8 @@ internal sealed partial class TaskBoard(
 
             if (running.Count >= RunningMax)
             {
-                throw new RefusedException(ErrorCode.ResourceExhausted, $"node {node} runs {RunningMax} tasks already", next: Remedy.ListTasks);
+                throw new RefusedException(
+                    ErrorCode.ResourceExhausted, $"node {node} runs {RunningMax} tasks already", next: Remedy.ListTasks);
             }
 
             var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -39,13 +39,16 @@ internal sealed class DiskService(
         string? storage = string.IsNullOrWhiteSpace(request.StorageName) ? kept?.Storage : request.StorageName.Trim().ToLowerInvariant();
         if (bytes == 0)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "a new disk needs a size", [], Remedy.Run($"kctl attach disk {name} --size 100G"));
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, "a new disk needs a size", [], Remedy.Run($"kctl attach disk {name} --size 100G"));
         }
 
         if (kept is not null && storage != kept.Storage)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"disk '{kept.Name}' is in {(kept.Storage is null ? "the usual directory" : $"storage '{kept.Storage}'")} and stays there", [], Remedy.Run($"kctl attach disk {name} --from {kept.Name}"));
+                ErrorCode.InvalidArgument,
+                $"disk '{kept.Name}' is in {(kept.Storage is null ? "the usual directory" : $"storage '{kept.Storage}'")} and stays there",
+                [], Remedy.Run($"kctl attach disk {name} --from {kept.Name}"));
         }
 
         disks.CheckMounted(table.Current.Current);
@@ -109,10 +112,12 @@ internal sealed class DiskService(
         VmRecord vm = locals.FindReady(name);
         VmDisk found = Find(vm, disk);
         long bytes = VmDisk.SizeFor(VmRequest.CheckDisk(request.SizeBytes, next: Remedy.ListDisksOf(name)), found.Bytes)
-            ?? throw new RefusedException(ErrorCode.InvalidArgument, "the new size is missing", next: Remedy.Run($"kctl set disk {name} {disk} --size 200G"));
+            ?? throw new RefusedException(
+                ErrorCode.InvalidArgument, "the new size is missing", next: Remedy.Run($"kctl set disk {name} {disk} --size 200G"));
         if (found.IsReadOnly)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"disk '{disk}' of VM '{name}' is read-only", next: Remedy.ListDisksOf(name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"disk '{disk}' of VM '{name}' is read-only", next: Remedy.ListDisksOf(name));
         }
 
         using RunningJob job = await jobs.BeginAsync(name, Job.Resize, token);
@@ -196,7 +201,8 @@ internal sealed class DiskService(
         vm.Disks.FirstOrDefault(d => d.Name == disk)
         ?? throw (disk == VmDisk.Boot
             ? new RefusedException(
-                ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk resizes it"], Remedy.ShowVm(vm.Name))
+                ErrorCode.InvalidArgument, $"VM '{vm.Name}' boots from its disk '{disk}'", ["kctl set vm --disk resizes it"],
+                Remedy.ShowVm(vm.Name))
             : new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no disk '{disk}'", next: Remedy.ListDisksOf(vm.Name)));
 
     /// <param name="tell">Tells the guest about the change. Null if <see cref="GuestDisks"/> does this.</param>

@@ -141,7 +141,9 @@ internal sealed class ReplicaFailover(
             if (!row.IsComplete && AnsweringAddress(row.Owner) is { } address)
             {
                 string text = $"VM {vm.Name} is not protected: the host {owner} answers, but its kcored does not";
-                return new Finding(FindingKey.OfVm("unprotected", vm.Name), Severity.Warning, text, Remedy.Run($"ssh root@{address} systemctl start kcored"));
+                return new Finding(
+                    FindingKey.OfVm("unprotected", vm.Name), Severity.Warning, text,
+                    Remedy.Run($"ssh root@{address} systemctl start kcored"));
             }
 
             // A daemon that stops in order leaves its guests running.

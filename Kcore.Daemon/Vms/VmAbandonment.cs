@@ -70,7 +70,8 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
             VmHolding? there = node == self.Id ? ownership.HoldingOf(vm.Fact.Id) : await ownership.AskAsync(node, vm.Fact.Id, token);
             if (now.View.Protections[vm.Fact.Id].Owner == node && there is not { Phase: null })
             {
-                throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{name}' has failed over to node {now.NameOf(node)}", next: Remedy.ListVms);
+                throw new RefusedException(
+                    ErrorCode.FailedPrecondition, $"VM '{name}' has failed over to node {now.NameOf(node)}", next: Remedy.ListVms);
             }
 
             if (there is not { FlushedAt: null })

@@ -131,7 +131,8 @@ internal sealed class VmChanges(
         if (vm.Hardware?.Tpm is null && wanted.Hardware?.Tpm is not null && (await hypervisors.CapabilitiesAsync(token)).Tpm is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get a TPM, because swtpm is not installed", next: Remedy.Run("apt-get install swtpm"));
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot get a TPM, because swtpm is not installed",
+                next: Remedy.Run("apt-get install swtpm"));
         }
 
         CheckStopped(vm, difference);
@@ -259,7 +260,8 @@ internal sealed class VmChanges(
     /// <exception cref="RefusedException">A file cannot be used, or the VM cannot have CD drives.</exception>
     private async Task<ImmutableArray<VmImage>> FetchAsync(VmRecord vm, ImmutableArray<VmImage> isos, CancellationToken token)
     {
-        GuestHardware.CheckDevices(locals.CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: Remedy.ShowVm(vm.Name));
+        GuestHardware.CheckDevices(
+            locals.CheckReady(vm).Name, vm.Hypervisor, await hypervisors.CapabilitiesAsync(token), next: Remedy.ShowVm(vm.Name));
         var fetched = ImmutableArray.CreateBuilder<VmImage>(isos.Length);
         foreach (VmImage iso in isos)
         {

@@ -59,7 +59,9 @@ internal sealed class VmFailover(
         Remedy.Run("kctl restore vm --help"));
 
     private static RefusedException WithoutCopy(string vm, Remedy? next = null) =>
-        new(ErrorCode.FailedPrecondition, $"VM '{vm}' has no replica on another node", ["a backup can replace its disks"], next ?? Remedy.Run("kctl restore vm --help"));
+        new(
+            ErrorCode.FailedPrecondition, $"VM '{vm}' has no replica on another node", ["a backup can replace its disks"],
+            next ?? Remedy.Run("kctl restore vm --help"));
 
     private async Task<VmReceipt> RunAsync(VmRecord vm, FailoverConsent consent)
     {
@@ -123,7 +125,8 @@ internal sealed class VmFailover(
         if (locals.Edit(vm, v => v.Protection is { } p ? v with { Protection = p with { IsAlone = false } } : v).Protection is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"another command has switched off the high availability of VM '{vm.Name}'", next: Remedy.ShowState(vm.Name));
+                ErrorCode.FailedPrecondition, $"another command has switched off the high availability of VM '{vm.Name}'",
+                next: Remedy.ShowState(vm.Name));
         }
 
         LocalVm local = locals.Of(vm);

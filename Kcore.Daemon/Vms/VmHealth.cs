@@ -33,7 +33,9 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
                    let space = Space(storage, vms)
                    where space is not null
                    select new Finding(new("disk", "nearly-full", storage is null ? "" : $"storage/{storage}"), Severity.Warning, space),
-                .. Memory() is { } memory ? [new Finding(new("memory", "overcommitted"), Severity.Warning, memory, Remedy.ShowUsage)] : Array.Empty<Finding>(),
+                .. Memory() is { } memory
+                    ? [new Finding(new("memory", "overcommitted"), Severity.Warning, memory, Remedy.ShowUsage)]
+                    : Array.Empty<Finding>(),
             ];
         }
     }
@@ -80,7 +82,8 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
         }
 
         string text = $"{vm.Name} is {status.State}: {status.Reason ?? "it should run"}";
-        return new Finding(FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", Remedy.ShowVm(vm.Name)) { TextInCheck = text };
+        return new Finding(
+            FindingKey.OfVm("not-running", vm.Name), Severity.Failure, $"VM {text}", Remedy.ShowVm(vm.Name)) { TextInCheck = text };
     }
 
     /// <summary>Warns if the disks of the VMs may soon fill a disk of the host.</summary>

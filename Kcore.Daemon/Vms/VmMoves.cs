@@ -40,7 +40,8 @@ internal sealed class VmMoves(
         VmMoveEnd end = status.MoveEnd!;
         if (end.Problem is { } problem)
         {
-            throw new RefusedException(problem.Code, problem.Message, [.. problem.Details, $"VM '{vm.Name}' is still on node {self.Name}"], problem.Remedy);
+            throw new RefusedException(
+                problem.Code, problem.Message, [.. problem.Details, $"VM '{vm.Name}' is still on node {self.Name}"], problem.Remedy);
         }
 
         await report(new VmProgress
@@ -111,7 +112,9 @@ internal sealed class VmMoves(
         bool isLive = request.Offline != true && status.Process is not null;
         if (vm.Phase != VmPhase.Ready || !(vm.IsWanted ? status.State is VmState.Running or VmState.Paused or VmState.Failed : status.State == VmState.Stopped))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {status.State}", ["the command can be repeated when it runs or is off"], Remedy.ShowVm(vm.Name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is {status.State}", ["the command can be repeated when it runs or is off"],
+                Remedy.ShowVm(vm.Name));
         }
 
         if (isLive)
@@ -133,7 +136,8 @@ internal sealed class VmMoves(
     {
         VmRecord leaving = locals.BeginPhase(vm, v => v.IsWanted == vm.IsWanted && v.Disks == vm.Disks && v.Isos.IsEmpty && v.Nics.SequenceEqual(vm.Nics) ? v with { Phase = VmPhase.Leaving, Move = move } : v);
         return leaving.Move == move ? move.Attempt : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"another command has changed VM '{vm.Name}' before its move began", next: Remedy.ShowState(vm.Name));
+            ErrorCode.FailedPrecondition, $"another command has changed VM '{vm.Name}' before its move began",
+            next: Remedy.ShowState(vm.Name));
     }
 
     /// <summary>Refuses what only stopped VMs can do.</summary>

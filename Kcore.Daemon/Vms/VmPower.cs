@@ -78,7 +78,8 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
         catch (IOException e)
         {
             string name = local.First.Name;
-            throw new RefusedException(ErrorCode.Unavailable, $"the hypervisor of VM '{name}' does not answer", [e.Message], Remedy.ShowVm(name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"the hypervisor of VM '{name}' does not answer", [e.Message], Remedy.ShowVm(name));
         }
 
         await local.WithinAsync(t => local.Status.WhenAsync(s => s.State != VmState.Paused, t), Grace, token);
@@ -97,7 +98,8 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
             VmState.Starting => reports.Receipt(verb, locals.Find(vm.Name), []) with { Warnings = [$"VM '{vm.Name}' does not run yet: {status.Reason}"] },
             VmState.Failed => throw Failed(vm, status),
             VmState.Stopped => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was stopped again, by another command or by its guest", next: Remedy.Start(vm.Name)),
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was stopped again, by another command or by its guest",
+                next: Remedy.Start(vm.Name)),
             _ => reports.Receipt(verb, locals.Find(vm.Name), []),
         };
 

@@ -77,7 +77,8 @@ internal sealed class VmRename(
         admission.CheckRename(vm, newName);
         if (vm.IsWanted || status.State != VmState.Stopped)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to be renamed", next: Remedy.Stop(vm.Name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' must be stopped to be renamed", next: Remedy.Stop(vm.Name));
         }
 
         if (vm.Protection is not null)

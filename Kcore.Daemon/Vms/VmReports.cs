@@ -232,7 +232,10 @@ internal sealed class VmReports(
     {
         CatalogSnapshot now = catalog.Current.Current;
         (string name, string? node) = text.Split('@', 2) is [var before, var after] ? (before, after) : (text, null);
-        NodeId? wanted = node is null ? null : now.FindNode(node) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{node}' does not exist", next: Remedy.ListNodes);
+        NodeId? wanted = node is null
+            ? null
+            : now.FindNode(node)
+                ?? throw new RefusedException(ErrorCode.NotFound, $"node '{node}' does not exist", next: Remedy.ListNodes);
         (NodeId Node, UInt128 Id)[] places = [.. Places(name).Where(p => wanted is null || p.Node == wanted)];
         NodeId[] meant = [.. places.Select(p => p.Node)];
         if (places.DistinctBy(p => p.Id).Count() == 1 && OwnerOf(name, meant, now.View) is { } owner)

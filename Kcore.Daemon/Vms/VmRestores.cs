@@ -114,7 +114,8 @@ internal sealed class VmRestores(LocalVms locals, VmJobs jobs, VmSnapshots snaps
         VmFiles files = directories.Of(ObjectName.Check(name, "VM"));
         if (Host.Files.Exists(files.Disk) || DiskLabel.Read(files.Label) is not { IsRestored: false } label || label.Vm != id)
         {
-            throw new RefusedException(ErrorCode.NotFound, $"this node has received no disk for VM '{name}' with this id", next: Remedy.ShowState(name));
+            throw new RefusedException(
+                ErrorCode.NotFound, $"this node has received no disk for VM '{name}' with this id", next: Remedy.ShowState(name));
         }
 
         Unpack(state, files.Tpm);

@@ -75,7 +75,9 @@ internal sealed class VmService(
         if (status.Refusal is { } refusal)
         {
             await GoneAsync(vm, token);
-            throw new RefusedException(refusal.Code, refusal.Message, [.. refusal.Details, .. disks.Continues(vm.Name, vm.Image, vm.DiskBytes) ? [] : kept], refusal.Remedy);
+            throw new RefusedException(
+                refusal.Code, refusal.Message, [.. refusal.Details, .. disks.Continues(vm.Name, vm.Image, vm.DiskBytes) ? [] : kept],
+                refusal.Remedy);
         }
 
         VmRecord made = locals.Find(vm.Name);
@@ -92,7 +94,9 @@ internal sealed class VmService(
             : local.Status.Current.State is VmState.Running or VmState.Starting or VmState.Paused or VmState.Stopping;
         if (!force && runs)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force deletes it nevertheless"], isUnreadable ? Remedy.Run($"systemctl stop {VmUnits.NameOf(name)}") : Remedy.Stop(name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force deletes it nevertheless"],
+                isUnreadable ? Remedy.Run($"systemctl stop {VmUnits.NameOf(name)}") : Remedy.Stop(name));
         }
 
         int snapshots = SnapshotFiles.Of(directories.Of(name)).Length;
@@ -106,7 +110,9 @@ internal sealed class VmService(
         locals.EditUnlessLeaving(vm, v => v with { Phase = VmPhase.Deleting, IsWanted = false, KeepDisk = keepDisk });
         if (!await GoneAsync(vm, token))
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"VM '{name}' is not removed yet; its deletion goes on by itself", [local.Status.Current.Reason ?? "it takes longer than usual"], Remedy.ListVms);
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"VM '{name}' is not removed yet; its deletion goes on by itself",
+                [local.Status.Current.Reason ?? "it takes longer than usual"], Remedy.ListVms);
         }
 
         return receipt;

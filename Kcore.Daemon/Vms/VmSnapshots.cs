@@ -46,7 +46,9 @@ internal sealed class VmSnapshots(
         SnapshotFiles snapshot = string.IsNullOrWhiteSpace(request.Name) ? SnapshotFiles.New(files, "", now) : new SnapshotFiles(files, ObjectName.CheckNew(request.Name, "snapshot"));
         if (Host.Files.Exists(snapshot.Disk))
         {
-            throw new RefusedException(ErrorCode.AlreadyExists, $"VM '{name}' has a snapshot '{snapshot.Name}' already", ["another name is possible (--name)"], Remedy.ListSnapshots(name));
+            throw new RefusedException(
+                ErrorCode.AlreadyExists, $"VM '{name}' has a snapshot '{snapshot.Name}' already", ["another name is possible (--name)"],
+                Remedy.ListSnapshots(name));
         }
 
         return await AloneAsync(vm, async (local, ended) =>
@@ -92,7 +94,8 @@ internal sealed class VmSnapshots(
         if (!force && locals.Of(vm).Status.Current.State is not (VmState.Stopped or VmState.Failed))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force stops it first and starts it again afterwards"], Remedy.Run($"kctl rollback vm {name}/{snapshot} --force"));
+                ErrorCode.FailedPrecondition, $"VM '{name}' runs", ["--force stops it first and starts it again afterwards"],
+                Remedy.Run($"kctl rollback vm {name}/{snapshot} --force"));
         }
 
         if (!Host.Files.Exists(files.Disk))
@@ -134,7 +137,8 @@ internal sealed class VmSnapshots(
             locals.BeginPhase(vm, v => v.Disks == present.Disks && v.FreePorts.SequenceEqual(present.FreePorts)
                 ? v with { Phase = VmPhase.RollingBack, RollbackSnapshot = kept.Name }
                 : throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile", ["the command can be repeated"], Remedy.ShowVm(name)));
+                    ErrorCode.FailedPrecondition, $"the disks or NICs of VM '{name}' were changed meanwhile",
+                    ["the command can be repeated"], Remedy.ShowVm(name)));
             return (kept.Name, boot.AddRange(disks.Warnings));
         }, cancelled);
         VmReceipt receipt = await vms.RolledBackAsync(vm, token);
@@ -159,7 +163,8 @@ internal sealed class VmSnapshots(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"the snapshots of VM '{vm.Name}' were not changed: {e.Message}", next: Remedy.ShowVm(vm.Name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"the snapshots of VM '{vm.Name}' were not changed: {e.Message}", next: Remedy.ShowVm(vm.Name));
         }
         finally
         {

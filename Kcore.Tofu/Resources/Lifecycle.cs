@@ -43,7 +43,8 @@ internal sealed class Lifecycle(Block schema, IResource resource)
 
     public Snapshot Import(string id) => resource.Import(id) is { IsNull: false } found
         ? Snapshot.Of(found)
-        : throw new ProblemException(new Problem(ErrorCode.NotFound, $"{resource.Noun} '{id}' does not exist", [], Remedy.Run("kctl get all")));
+        : throw new ProblemException(new Problem(
+            ErrorCode.NotFound, $"{resource.Noun} '{id}' does not exist", [], Remedy.Run("kctl get all")));
 
     /// <summary>Plans a resource, and has the daemon check the change. If values are unknown, tofu asks again during the apply.</summary>
     /// <param name="prior">For a replacement, tofu asks a second time, with the baseline but without the state.</param>

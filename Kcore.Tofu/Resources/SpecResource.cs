@@ -46,7 +46,8 @@ internal abstract class SpecResource<TRequest>(Cluster cluster, string noun, Blo
 
     public virtual Value Complete(Value planned, Warn warn) => Find(planned) is { IsNull: false } found
         ? found
-        : throw new ProblemException(new Problem(ErrorCode.NotFound, $"{noun} '{planned["name"].AsText}' was deleted meanwhile", [], Remedy.ShowEvents));
+        : throw new ProblemException(new Problem(
+            ErrorCode.NotFound, $"{noun} '{planned["name"].AsText}' was deleted meanwhile", [], Remedy.ShowEvents));
 
     public void CheckUpdate(Value prior, Value planned, Warn warn) => Send(planned, update: true, dryRun: true, warn);
 

@@ -34,7 +34,8 @@ internal sealed class Appliance
         {
             null => null,
             { Parts: [var part] } file when part.Length == file.Length => new FilePart(name, archive.Name, part.Source, part.Length),
-            _ => throw ProblemException.Invalid($"{name} is sparse in the archive; import the unpacked OVF", Remedy.Run($"tar -xf {ShellWord.Of(path)}")),
+            _ => throw ProblemException.Invalid(
+                $"{name} is sparse in the archive; import the unpacked OVF", Remedy.Run($"tar -xf {ShellWord.Of(path)}")),
         };
 
         // Programs of macOS add files that begin with "._".
@@ -42,7 +43,8 @@ internal sealed class Appliance
             [.. files.Select(f => Path.GetFileName(f.Name)).Where(n => n is not ['.', '_', ..] && n.EndsWith(".ovf", StringComparison.OrdinalIgnoreCase))];
         return descriptors is [var only]
             ? new Appliance(only, Member)
-            : throw ProblemException.Invalid($"the archive has {descriptors.Length} files that end in .ovf, and an OVA has one", Remedy.Run("kctl help import vm"));
+            : throw ProblemException.Invalid(
+                $"the archive has {descriptors.Length} files that end in .ovf, and an OVA has one", Remedy.Run("kctl help import vm"));
     }
 
     /// <summary>Finds the line of a file in a manifest, such as <c>SHA256(disk.vmdk)= 2f0c…</c>.</summary>
@@ -62,7 +64,8 @@ internal sealed class Appliance
 
     /// <exception cref="ProblemException">The appliance lacks the file.</exception>
     public FilePart Find(string name) => _find(name) ?? throw ProblemException.Invalid(
-        $"the appliance lacks the file {name}", Remedy.Run("kctl help import vm"), "it must be a regular file beside the OVF, and not a link", "--file names another one");
+        $"the appliance lacks the file {name}", Remedy.Run("kctl help import vm"),
+        "it must be a regular file beside the OVF, and not a link", "--file names another one");
 
     /// <summary>Compares a file with the manifest, if there is one.</summary>
     /// <exception cref="ProblemException">They differ.</exception>

@@ -69,7 +69,11 @@ internal sealed class DeviceMapping
     {
         DeviceInfo[] found = [.. (_present ?? []).Where(d => d.IsNamed(id))];
         string? obstacle = _present is null ? "the node does not list its devices" : ObstacleOf(found, isSingle: true);
-        Map(device, obstacle is null ? found : throw ProblemException.Invalid($"{device.Key} cannot be '{id}': {obstacle}", Remedy.Run("kctl get devices")));
+        Map(
+            device,
+            obstacle is null
+                ? found
+                : throw ProblemException.Invalid($"{device.Key} cannot be '{id}': {obstacle}", Remedy.Run("kctl get devices")));
     }
 
     /// <returns>The reason why the device is not mapped, or null.</returns>

@@ -120,7 +120,8 @@ internal sealed class FileSource : IImportSource
         var nearby = new EnumerationOptions { RecurseSubdirectories = true, MaxRecursionDepth = 1 };
         string path = !Directory.Exists(found.Path) ? found.Path
             : Directory.GetFiles(found.Path, "tpm*.permall", nearby) is [var only] ? only
-            : throw ProblemException.Invalid($"{found.Path} does not have the state of one TPM, or only root may read it", Remedy.Run("kctl help import vm"));
+            : throw ProblemException.Invalid(
+                $"{found.Path} does not have the state of one TPM, or only root may read it", Remedy.Run("kctl help import vm"));
         return Path.GetExtension(path) == ".permall" ? FirmwareState.TpmVolumeOf(new FilePart(path, path).Head(NbdClient.PieceMax)) : ReadVolume(file, found);
     }
 }

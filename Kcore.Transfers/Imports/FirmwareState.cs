@@ -82,7 +82,9 @@ internal sealed record FirmwareState(byte[] Variables, byte[] Tpm)
         volume.Length > SignatureAt && volume[SignatureAt..].StartsWith("_FVH"u8)
         && BinaryPrimitives.ReadInt64LittleEndian(volume[LengthAt..]) is (SmallVariables or LargeVariables) and var length && length <= volume.Length
             ? (int)length
-            : throw ProblemException.Invalid("the UEFI variables are damaged, or are not those of OVMF", Remedy.Run("kctl help import vm"), "--file can leave them out");
+            : throw ProblemException.Invalid(
+                "the UEFI variables are damaged, or are not those of OVMF", Remedy.Run("kctl help import vm"),
+                "--file can leave them out");
 
     private static int LengthOfTpm(ReadOnlySpan<byte> volume)
     {
@@ -96,5 +98,6 @@ internal sealed record FirmwareState(byte[] Variables, byte[] Tpm)
     }
 
     private static ProblemException DamagedTpm() =>
-        ProblemException.Invalid("the state of the TPM is damaged, or is not that of swtpm", Remedy.Run("kctl help import vm"), "--file can leave it out");
+        ProblemException.Invalid(
+            "the state of the TPM is damaged, or is not that of swtpm", Remedy.Run("kctl help import vm"), "--file can leave it out");
 }

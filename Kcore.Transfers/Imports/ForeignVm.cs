@@ -129,7 +129,8 @@ internal sealed class ForeignVm
             "" => new ProxmoxVm(root).Read(),
             "domain" => new LibvirtVm(root).Read(),
             "Envelope" => new OvfVm(root).Read(),
-            _ => throw ProblemException.Invalid($"the XML begins with <{root.Name}>, so it is neither a domain of libvirt nor OVF", Remedy.Run("kctl help import vm")),
+            _ => throw ProblemException.Invalid(
+                $"the XML begins with <{root.Name}>, so it is neither a domain of libvirt nor OVF", Remedy.Run("kctl help import vm")),
         };
         foreach (Setting setting in root.Unread())
         {

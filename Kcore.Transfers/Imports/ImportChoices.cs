@@ -51,7 +51,8 @@ public sealed record ImportChoices
             string key = parts.Length == 2 ? parts[0] : Others;
             return parts[^1].Length > 0 && !pairs.ContainsKey(key)
                 ? pairs.Add(key, parts[^1])
-                : throw ProblemException.Invalid($"{option} needs OLD=NEW, once for each OLD: '{text}'", Remedy.Run("kctl help import vm"));
+                : throw ProblemException.Invalid(
+                    $"{option} needs OLD=NEW, once for each OLD: '{text}'", Remedy.Run("kctl help import vm"));
         });
 
     /// <summary>Removes the files and NICs that the user does not want, chooses the boot disk, and turns whole disks into devices.</summary>
@@ -96,7 +97,8 @@ public sealed record ImportChoices
         if (given.Except(known, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } unknown)
         {
             throw ProblemException.Invalid(
-                $"{option} names '{unknown}', which the VM does not have", Remedy.Run("kctl help import vm"), $"it has {string.Join(", ", known.DefaultIfEmpty("none"))}");
+                $"{option} names '{unknown}', which the VM does not have", Remedy.Run("kctl help import vm"),
+                $"it has {string.Join(", ", known.DefaultIfEmpty("none"))}");
         }
     }
 }

@@ -71,7 +71,9 @@ internal sealed class ImportInput : IDisposable
         catch (Win32Exception)
         {
             throw new ProblemException(
-                new Problem(ErrorCode.FailedPrecondition, $"the file is compressed with {program}, which is not installed", [], Remedy.Run($"apt-get install {package}")));
+                new Problem(
+                    ErrorCode.FailedPrecondition, $"the file is compressed with {program}, which is not installed", [],
+                    Remedy.Run($"apt-get install {package}")));
         }
     }
 

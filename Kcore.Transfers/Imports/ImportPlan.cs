@@ -82,7 +82,10 @@ internal sealed class ImportPlan
         string plain = string.Concat((_vm.Name ?? "").Select(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '-' ? c : ' '));
         string name = string.Join('-', plain.Split(' ', StringSplitOptions.RemoveEmptyEntries)).TrimStart('-');
         Note(name == _vm.Name, $"name: {name}", $"name: {name} replaces '{_vm.Name}'");
-        return name.Length > 0 ? name : throw ProblemException.Invalid("the VM has no name that Kcore can use; --as gives it one", Remedy.Run("kctl help import vm"));
+        return name.Length > 0
+            ? name
+            : throw ProblemException.Invalid(
+                "the VM has no name that Kcore can use; --as gives it one", Remedy.Run("kctl help import vm"));
     }
 
     private long Memory()
@@ -175,7 +178,8 @@ internal sealed class ImportPlan
         Changed.AddRange(_vm.Nics.Where(n => n.Nic.PciAddress is null || n.Names is not null).Select(n => $"{n.Key}: it gets a new PCI address"));
         if (choices.Macs.Length > nics.Count)
         {
-            throw ProblemException.Invalid($"--mac is given {choices.Macs.Length} times, which is more than the VM has NICs", Remedy.Run("kctl help import vm"));
+            throw ProblemException.Invalid(
+                $"--mac is given {choices.Macs.Length} times, which is more than the VM has NICs", Remedy.Run("kctl help import vm"));
         }
 
         if (nics.Count == 0)
@@ -189,7 +193,8 @@ internal sealed class ImportPlan
 
         return choices.Addresses.Length <= nics.Count
             ? [.. nics.Select((nic, i) => nic with { Ip = choices.Addresses.ElementAtOrDefault(i) is { Length: > 0 } ip ? ip : null })]
-            : throw ProblemException.Invalid($"--ip is given {choices.Addresses.Length} times, which is more than the VM has NICs", Remedy.Run("kctl help import vm"));
+            : throw ProblemException.Invalid(
+                $"--ip is given {choices.Addresses.Length} times, which is more than the VM has NICs", Remedy.Run("kctl help import vm"));
     }
 
     private string? MacOf(ForeignNic nic, string? chosen)

@@ -26,7 +26,8 @@ internal sealed class ImportSources(TransferContext context, ImportChoices choic
         string name = path == "-" ? "standard input" : path;
         if (path == "-" ? input is null : Directory.Exists(path))
         {
-            throw ProblemException.Invalid($"{name} is {(path == "-" ? "a terminal" : "a directory")}, and not a file", Remedy.Run("kctl help import vm"));
+            throw ProblemException.Invalid(
+                $"{name} is {(path == "-" ? "a terminal" : "a directory")}, and not a file", Remedy.Run("kctl help import vm"));
         }
 
         try

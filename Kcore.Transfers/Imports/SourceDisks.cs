@@ -60,7 +60,8 @@ internal sealed class SourceDisks(TransferContext context) : IDisposable
         return head.NeedsOthers ? throw ProblemException.Invalid(
                 $"{file.Name} needs other files, which could be any file of the host", null, "qemu-img convert makes a complete copy of a disk that you trust")
             : ImportInput.UnpackerOf(beginning) is var (program, _) ? throw ProblemException.Invalid(
-                $"{file.Name} is compressed with {program}", Remedy.Run("kctl help import vm"), "unpack it, and name the result with --file")
+                $"{file.Name} is compressed with {program}", Remedy.Run("kctl help import vm"),
+                "unpack it, and name the result with --file")
             : head.Format;
     }
 

@@ -56,5 +56,6 @@ internal sealed class SourceFiles(string description, Appliance? appliance, Impo
     private string Beside(string location) => Path.Join(Path.GetDirectoryName(description), Path.GetFileName(location));
 
     private static ProblemException Missing(ForeignFile file, string cause) => ProblemException.Invalid(
-        $"{file.Key} {cause}", Remedy.Run("kctl help import vm"), $"--file {file.Key}=PATH names a copy of it", $"--file {file.Key}=none imports the VM without it");
+        $"{file.Key} {cause}", Remedy.Run("kctl help import vm"), $"--file {file.Key}=PATH names a copy of it",
+        $"--file {file.Key}=none imports the VM without it");
 }

@@ -25,7 +25,8 @@ internal sealed class VmaSource : IImportSource
             : throw ProblemException.Invalid($"the backup has no {Configuration}");
         if (choices.Files.Values.Any(path => path != ImportChoices.None))
         {
-            throw ProblemException.Invalid("a backup contains its disks, so --file can only leave one out", Remedy.Run("kctl help import vm"));
+            throw ProblemException.Invalid(
+                "a backup contains its disks, so --file can only leave one out", Remedy.Run("kctl help import vm"));
         }
 
         Vm.Lost.AddRange(

@@ -80,7 +80,9 @@ internal sealed class Fields
     {
         null => null,
         YamlScalarNode { Value: { } text } when BooleanText.Parse(text) is { } value => value,
-        { } other => throw Failure(other, $"{At(name)} must be true or false{(other is YamlScalarNode { Value: { } text } ? $", not '{text}'" : "")}", Remedy.Declare($"{name}: true")),
+        { } other => throw Failure(
+            other, $"{At(name)} must be true or false{(other is YamlScalarNode { Value: { } text } ? $", not '{text}'" : "")}",
+            Remedy.Declare($"{name}: true")),
     };
 
     public ImmutableArray<string>? Texts(string name) => List(name, ListOfWords, node =>

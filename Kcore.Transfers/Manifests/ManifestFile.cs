@@ -61,7 +61,9 @@ public static class ManifestFile
         {
             // VirtualMachine is the kind of other systems.
             string? near = WordDistance.Nearest([.. _kinds, "VirtualMachine"], kind) is { } word ? (word == "VirtualMachine" ? "VM" : word) : null;
-            throw manifest.WrongAt("kind", $"is unknown: '{kind}'", near is null ? null : Remedy.Declare($"kind: {near}"), $"the kinds are {string.Join(", ", _kinds)}");
+            throw manifest.WrongAt(
+                "kind", $"is unknown: '{kind}'", near is null ? null : Remedy.Declare($"kind: {near}"),
+                $"the kinds are {string.Join(", ", _kinds)}");
         }
 
         Fields metadata = manifest.Under("metadata"), spec = manifest.Under("spec");

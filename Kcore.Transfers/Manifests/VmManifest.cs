@@ -50,8 +50,11 @@ internal static class VmManifest
             AnyNode = spec.Flag("anyNode"),
         };
         spec.Refuse("dc", "has no meaning: Kcore has nodes, but no data centres", Remedy.ListNodes, "targetNode chooses the node");
-        spec.Refuse("password", "would be readable for everybody who has the file", Remedy.Declare("passwordHash:"), "openssl passwd -6 prints the hash of a password");
-        spec.Refuse("labels", "belongs into metadata", Remedy.Declare("metadata:"), "for example: metadata: {name: web-01, labels: {env: prod}}");
+        spec.Refuse(
+            "password", "would be readable for everybody who has the file", Remedy.Declare("passwordHash:"),
+            "openssl passwd -6 prints the hash of a password");
+        spec.Refuse(
+            "labels", "belongs into metadata", Remedy.Declare("metadata:"), "for example: metadata: {name: web-01, labels: {env: prod}}");
         spec.Instead("memory", "memoryBytes", size => WithUnit(size, 'M'));
         spec.Instead("disk", "storageSizeBytes", size => ByteSize.Read(size, ByteSize.GiB).Bytes is null ? null : WithUnit(size, 'G'));
         spec.Instead("disk", "disks", image => $"[{{image: {image}}}]");
@@ -76,7 +79,8 @@ internal static class VmManifest
     /// <summary>A number without a unit means bytes in a manifest. People who write it for another field mean the unit of the flag.</summary>
     private static string WithUnit(string size, char unit) => size.All(char.IsAsciiDigit) ? $"{size}{unit}" : size;
 
-    private static VmDeviceRequest Device(Fields device) => new(device.Text("id") ?? throw device.Wrong("a device needs an id", Remedy.Run("kctl get devices")));
+    private static VmDeviceRequest Device(Fields device) =>
+        new(device.Text("id") ?? throw device.Wrong("a device needs an id", Remedy.Run("kctl get devices")));
 
     private static VmNicRequest Nic(Fields nic) => new()
     {
@@ -104,7 +108,9 @@ internal static class VmManifest
 
         if (disks is not [var disk, .. var further])
         {
-            throw spec.WrongAt(sha256 is null ? "imageFormat" : "imageSha256", "needs one disk that it is about", Remedy.Declare("disks: [{image: debian-12}]"));
+            throw spec.WrongAt(
+                sha256 is null ? "imageFormat" : "imageSha256", "needs one disk that it is about",
+                Remedy.Declare("disks: [{image: debian-12}]"));
         }
 
         return (sha256 is null || disk.Sha256 is null) && (format is null || disk.Format is null)
@@ -121,8 +127,12 @@ internal static class VmManifest
             Name = disk.Text("name"),
             SizeBytes = size,
             StorageName = disk.Text("storageName"),
-            Image = image is null ? (size is not null ? null : throw disk.Wrong("a disk needs an image", Remedy.Declare("image: debian-12")))
-                : IsPlaceholder(image) ? throw disk.WrongAt("image", $"is a placeholder: '{image}'", Remedy.Declare("image: debian-12"), "the https address of a disk image needs its sha256, too")
+            Image =
+                image is null ? (size is not null ? null : throw disk.Wrong("a disk needs an image", Remedy.Declare("image: debian-12")))
+                : IsPlaceholder(image)
+                    ? throw disk.WrongAt(
+                        "image", $"is a placeholder: '{image}'", Remedy.Declare("image: debian-12"),
+                        "the https address of a disk image needs its sha256, too")
                 : image,
             Sha256 = Sha256(disk, "sha256"),
             Format = disk.Text("format"),

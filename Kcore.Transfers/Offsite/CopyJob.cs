@@ -46,13 +46,15 @@ public sealed record CopyJob(string Directory, ImmutableArray<VmIdentity> Vms, R
             string? latest = BackupFolder.All(Directory, name).Values.LastOrDefault();
             if (latest is null || BackupRecord.Of(latest) is var record && !vm.IsSameAs(new VmIdentity(vm.Name, record.Instance)))
             {
-                throw ProblemException.Invalid($"{Directory} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {Directory}"));
+                throw ProblemException.Invalid(
+                    $"{Directory} has no backup of VM '{vm.Name}'", Remedy.Run($"kctl backup list --from {Directory}"));
             }
 
             // A restore takes the latest copy, so a damaged one would hide an intact one.
             if (new BackupDamage(heedsNotes: true).OfBackup(latest) is { } damage)
             {
-                throw ProblemException.Invalid($"the latest backup of VM '{vm.Name}' is damaged: {damage}", Remedy.Run($"kctl backup vm {vm.Name} --to {Directory}"));
+                throw ProblemException.Invalid(
+                    $"the latest backup of VM '{vm.Name}' is damaged: {damage}", Remedy.Run($"kctl backup vm {vm.Name} --to {Directory}"));
             }
 
             long bytes = new DirectoryInfo(folder).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);

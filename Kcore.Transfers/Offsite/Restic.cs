@@ -45,7 +45,9 @@ internal sealed class Restic(TransferContext context, ResticRepository repositor
 
         if (repository.Address.Split(':', 2) is ["local", var path] && !Directory.Exists(Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(path))))
         {
-            throw ProblemException.Invalid($"the directory above {path} does not exist. If it is on a disk, check that it is mounted", Remedy.Run($"mkdir -p {path}"));
+            throw ProblemException.Invalid(
+                $"the directory above {path} does not exist. If it is on a disk, check that it is mounted",
+                Remedy.Run($"mkdir -p {path}"));
         }
 
         Run(["init"], "cannot be opened or created");

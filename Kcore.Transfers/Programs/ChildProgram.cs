@@ -131,7 +131,9 @@ internal sealed class ChildProgram : IDisposable
         ErrorCode.FailedPrecondition,
         $"{name} is not installed",
         [],
-        name == "restic" ? Remedy.Run("apt-get install restic") : name.StartsWith("qemu", StringComparison.Ordinal) ? Remedy.Run("apt-get install qemu-utils") : null));
+        name == "restic"
+            ? Remedy.Run("apt-get install restic")
+            : name.StartsWith("qemu", StringComparison.Ordinal) ? Remedy.Run("apt-get install qemu-utils") : null));
 
     private static void Keep(ConcurrentQueue<string> lines, string? line, int max)
     {

@@ -92,7 +92,8 @@ internal sealed class BackupPlace : IDisposable
             return ((string?[])[only, own.Name]).Contains(vm.Name, StringComparer.OrdinalIgnoreCase)
                 || (vm.Instance is not null && vm.Instance == own.Instance)
                 ? only
-                : throw ProblemException.Invalid($"{Name} is a backup of VM '{only}'", Remedy.Run($"kctl restore vm {only} --from {From} --as {clone ?? vm.Name}"));
+                : throw ProblemException.Invalid(
+                    $"{Name} is a backup of VM '{only}'", Remedy.Run($"kctl restore vm {only} --from {From} --as {clone ?? vm.Name}"));
         }
 
         string[] similar = [.. Folders().Where(name => name.Equals(vm.Name, StringComparison.OrdinalIgnoreCase))];
@@ -114,7 +115,9 @@ internal sealed class BackupPlace : IDisposable
             ErrorCode.NotFound,
             $"{Name} has no backup {name} of VM '{folder}'",
             [],
-            _schedule is null ? Remedy.Run($"kctl backup list {folder} --from {From}") : Remedy.Run($"kctl backup list {folder} --schedule {_schedule}")));
+            _schedule is null
+                ? Remedy.Run($"kctl backup list {folder} --from {From}")
+                : Remedy.Run($"kctl backup list {folder} --schedule {_schedule}")));
 
     public string DirectoryOf(string folder) => _folder ?? System.IO.Path.Combine(Path, folder);
 

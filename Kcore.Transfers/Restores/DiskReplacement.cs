@@ -25,7 +25,8 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
         if (job.TargetNode is not null || !job.Networks.IsEmpty)
         {
             throw ProblemException.Invalid(
-                $"VM '{vm.Name}' exists, and --replace changes only its disks", Remedy.ShowVm(vm.Name), "leave out --target-node and --network");
+                $"VM '{vm.Name}' exists, and --replace changes only its disks", Remedy.ShowVm(vm.Name),
+                "leave out --target-node and --network");
         }
 
         // With --as, the user has named both machines.

@@ -30,7 +30,8 @@ public sealed record DiskRestoreJob(BackupOrigin Origin, string? Vm)
         VmIdentity[] present = [.. context.Client.ListVms().Value.Select(vm => new VmIdentity(vm.Name, vm.InstanceId))];
         string folder = place.Find(Array.Find(present, vm => vm.Name == name) ?? new VmIdentity(name, null));
         using IDisposable? held = place.Hold(folder);
-        var stored = StoredVm.Open(place, folder, place.Choose(folder, Backup), from => Remedy.Declare($"kctl restore disk {name} {from}"));
+        var stored =
+            StoredVm.Open(place, folder, place.Choose(folder, Backup), from => Remedy.Declare($"kctl restore disk {name} {from}"));
         string disk = stored.Disks.FirstOrDefault(d => Disk is null ? BackupFolder.DiskOf(stored.Backup, d) == place.Path : d == Disk)
             ?? stored.Disks.FirstOrDefault(d => d.Equals(Disk ?? NbdClient.BootDisk, StringComparison.OrdinalIgnoreCase))
             ?? throw ProblemException.Instead($"the backup has no disk '{Disk}'", Disk!, stored.Disks[^1], $"it has {string.Join(", ", stored.Disks)}");

@@ -28,7 +28,8 @@ public sealed class Restoration : IDisposable
             if (Vms.Length > 1 && (job.As ?? job.Backup) is not null)
             {
                 throw ProblemException.Invalid(
-                    $"{(job.As is null ? "--backup names one backup" : "--as names one clone")}, but {Vms.Length} VMs were given", Remedy.Run("kctl help restore vm"));
+                    $"{(job.As is null ? "--backup names one backup" : "--as names one clone")}, but {Vms.Length} VMs were given",
+                    Remedy.Run("kctl help restore vm"));
             }
 
             _cluster?.Begin();

@@ -37,7 +37,9 @@ internal sealed record StoredVm(string Backup, CreateVmRequest Request, Immutabl
     public static StoredVm Open(BackupPlace place, string folder, string backup, Func<string, Remedy> instead)
     {
         RefuseDamaged(place, folder, backup, instead);
-        StoredVm stored = place.IsRemote ? Read(backup) with { CheckCommand = Remedy.Run($"kctl backup check {folder} --from {place.From}") } : Read(backup);
+        StoredVm stored = place.IsRemote
+            ? Read(backup) with { CheckCommand = Remedy.Run($"kctl backup check {folder} --from {place.From}") }
+            : Read(backup);
         return stored.Disks.FirstOrDefault(d => !File.Exists(BackupFolder.DiskOf(backup, d))) is not { } missing ? stored : throw ProblemException.Invalid(
             $"the backup lacks disk '{missing}' of VM '{folder}': {BackupFolder.DiskOf(backup, missing)} does not exist", stored.CheckCommand);
     }

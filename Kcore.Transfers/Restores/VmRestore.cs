@@ -27,7 +27,8 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         string? instance = place.Readable(() => BackupRecord.Of(chosen)).Instance;
         string name = plan?.Vm.Name ?? (instance is not null && instance == named?.InstanceId ? named.Name : place.NameOf(chosen) ?? typed);
         var machine = new VmIdentity(name, instance);
-        Remedy Again(RestoreJob other) => Remedy.Declare($"kctl restore vm {typed} {(job.Backup is null ? place.Source : place.SourceOf(chosen))}{other.Options()}");
+        Remedy Again(RestoreJob other) =>
+            Remedy.Declare($"kctl restore vm {typed} {(job.Backup is null ? place.Source : place.SourceOf(chosen))}{other.Options()}");
         VmSummary? present = job.As is { } clone ? Named(vms, clone) : Occupant(vms, machine);
         var replacement = new DiskReplacement(context, job, Again);
         bool replaces = job.Replaces && present is not null && !IsLost(present) && (plan is not null || job.As is not null || present == named);
@@ -45,7 +46,8 @@ internal sealed class VmRestore(TransferContext context, ReceiptWarnings notes, 
         }
 
         using IDisposable? held = place.Hold(folder);
-        var stored = StoredVm.Open(place, folder, place.Choose(folder, job.Backup), from => Remedy.Declare($"kctl restore vm {typed} {from}{job.Options()}"));
+        var stored = StoredVm.Open(
+            place, folder, place.Choose(folder, job.Backup), from => Remedy.Declare($"kctl restore vm {typed} {from}{job.Options()}"));
         stored = (plan?.Newest is { } newest ? stored.In(newest) : stored) with { Request = stored.Request with { Name = machine.Name } };
         return replaces
             ? notes.AddTo(replacement.Run(stored, present!.Name), verb: "restored")

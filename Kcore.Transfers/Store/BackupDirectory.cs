@@ -26,7 +26,8 @@ public static class BackupDirectory
         if (!Directory.Exists(directory))
         {
             throw ProblemException.Invalid(
-                $"{directory} does not exist. If it is on a share, check that the share is mounted", Remedy.Run($"mkdir -p {ShellWord.Of(directory)}"));
+                $"{directory} does not exist. If it is on a share, check that the share is mounted",
+                Remedy.Run($"mkdir -p {ShellWord.Of(directory)}"));
         }
 
         if (!File.Exists(mark))
@@ -36,7 +37,9 @@ public static class BackupDirectory
                 case (var reason, true, var unmounted):
                     throw ProblemException.Invalid(
                         $"{directory} {reason}, and has no backups yet",
-                        unmounted is null ? Remedy.Run($"findmnt --target {ShellWord.Of(directory)}") : Remedy.Run($"mount {ShellWord.Of(unmounted)}"),
+                        unmounted is null
+                            ? Remedy.Run($"findmnt --target {ShellWord.Of(directory)}")
+                            : Remedy.Run($"mount {ShellWord.Of(unmounted)}"),
                         "if a share belongs there, it is not mounted",
                         "--new makes the first backup there nevertheless");
                 case (var reason, false, _):

@@ -11,5 +11,6 @@ public static class KnownRemedies
         where method.ReturnType == typeof(Remedy) && method.Name is not (nameof(Remedy.Run) or nameof(Remedy.Declare))
         select (Remedy)method.Invoke(null, [.. method.GetParameters().Select(ValueOf)])!;
 
-    private static object? ValueOf(ParameterInfo parameter) => parameter.ParameterType.IsArray ? (string[])["443:web:443"] : parameter.Name;
+    private static object? ValueOf(ParameterInfo parameter) =>
+        parameter.ParameterType.IsArray ? (string[])["443:web:443"] : parameter.Name;
 }

@@ -87,7 +87,9 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
                 ErrorCode.AlreadyExists,
                 $"{Word(KindOf(present))} '{present.Name}' exists already, as {RightsOf(present)}",
                 ["to change it, delete it and create it again", "a user gets another link if the command has no options"],
-                KindOf(present) == AccountKind.User ? Remedy.Run($"kctl delete user {present.Name}") : Remedy.Run($"kctl delete token {present.Name}"));
+                KindOf(present) == AccountKind.User
+                    ? Remedy.Run($"kctl delete user {present.Name}")
+                    : Remedy.Run($"kctl delete token {present.Name}"));
 
     private static IEnumerable<string> Listed(string text, IEnumerable<Account> tokens, string end = "") =>
         string.Join(", ", tokens.Select(t => t.Name)) is { Length: > 0 } names ? [$"{text}: {names}{end}"] : [];
@@ -158,7 +160,8 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
     }
 
     private Account Find(AccountKind kind, string name) => Stored.Find(name.Trim()) is { } found && KindOf(found) == kind ? found : throw new RefusedException(
-        ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist", next: kind == AccountKind.User ? Remedy.ListUsers : Remedy.ListTokens);
+        ErrorCode.NotFound, $"{Word(kind)} '{name}' does not exist",
+        next: kind == AccountKind.User ? Remedy.ListUsers : Remedy.ListTokens);
 
     private async Task<ChangeReceipt> RemoveUserAsync(string name, bool withTokens)
     {

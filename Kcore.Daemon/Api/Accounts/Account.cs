@@ -96,7 +96,8 @@ internal sealed record Account(
             : patterns;
     }
 
-    private static RefusedException Invalid(string message) => new(ErrorCode.InvalidArgument, message, next: Remedy.Declare("kctl create user --help"));
+    private static RefusedException Invalid(string message) =>
+        new(ErrorCode.InvalidArgument, message, next: Remedy.Declare("kctl create user --help"));
 }
 
 /// <param name="Slot">Selects the setting with the <see cref="LoginSession"/>. Slots are reused, so that the catalog does not grow.</param>

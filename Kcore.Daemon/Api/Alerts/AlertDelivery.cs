@@ -103,7 +103,8 @@ internal sealed class AlertDelivery(LocalNode self, AlertStore store, Webhook we
         if (AlertRequest.RecipientsOf(alert.Spec.To) is not null && !Sendmail.IsInstalled)
         {
             string text = $"{Sendmail.Missing}, so it could not send alert '{alert.Spec.Name}'";
-            yield return new Finding(alert.Undeliverable() with { Kind = "no-sendmail" }, Severity.Warning, text, Remedy.Run("apt-get install msmtp-mta"));
+            yield return new Finding(
+                alert.Undeliverable() with { Kind = "no-sendmail" }, Severity.Warning, text, Remedy.Run("apt-get install msmtp-mta"));
         }
     }
 

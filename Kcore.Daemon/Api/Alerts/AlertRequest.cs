@@ -70,5 +70,6 @@ internal static class AlertRequest
         && text.All(c => char.IsAsciiLetterOrDigit(c) || c is '@' or '.' or '_' or '-' or '+' or '=' or '\'')
         && (!text.Contains('@', StringComparison.Ordinal) || MailAddress.TryCreate(text, out _));
 
-    private static RefusedException Invalid(string message) => new(ErrorCode.InvalidArgument, message, next: Remedy.Run("kctl help create alert"));
+    private static RefusedException Invalid(string message) =>
+        new(ErrorCode.InvalidArgument, message, next: Remedy.Run("kctl help create alert"));
 }

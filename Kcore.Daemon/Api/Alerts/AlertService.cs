@@ -43,12 +43,15 @@ internal sealed class AlertService(
 
         if (present is not null && present.Spec != alert.Spec)
         {
-            throw new RefusedException(ErrorCode.AlreadyExists, $"alert '{name}' exists already, with other settings", next: Remedy.Run($"kctl delete alert {name}"));
+            throw new RefusedException(
+                ErrorCode.AlreadyExists, $"alert '{name}' exists already, with other settings",
+                next: Remedy.Run($"kctl delete alert {name}"));
         }
 
         if (present is null && store.Current.Alerts.Length >= AlertsMax)
         {
-            throw new RefusedException(ErrorCode.ResourceExhausted, $"a cluster can have at most {AlertsMax} alerts", next: Remedy.ListAlerts);
+            throw new RefusedException(
+                ErrorCode.ResourceExhausted, $"a cluster can have at most {AlertsMax} alerts", next: Remedy.ListAlerts);
         }
 
         if (alert.Spec.Format is { } format && OlderNodes.Below(AlertFormat.Level, catalog.Current.Current) is { } older)
@@ -112,7 +115,8 @@ internal sealed class AlertService(
     }
 
     private Alert Existing(string name) =>
-        Find(name.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{name.Trim()}' does not exist", next: Remedy.ListAlerts);
+        Find(name.Trim())
+            ?? throw new RefusedException(ErrorCode.NotFound, $"alert '{name.Trim()}' does not exist", next: Remedy.ListAlerts);
 
     private Alert? Find(string name) => store.Current.Alerts.FirstOrDefault(a => a.Spec.Name == name);
 }

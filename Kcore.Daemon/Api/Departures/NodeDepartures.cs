@@ -86,7 +86,8 @@ internal sealed class NodeDepartures(
         if (!catalog.Current.Current.View.Admissions.Any(a => a.Node != self.Id))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to", ["kctl node reset begins a new one; what the cluster knows is lost"], Remedy.Run("kctl node reset"));
+                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster, so there is nobody to leave it to",
+                ["kctl node reset begins a new one; what the cluster knows is lost"], Remedy.Run("kctl node reset"));
         }
 
         Duty before = identity.Duty;
@@ -114,7 +115,8 @@ internal sealed class NodeDepartures(
             if (!await KernelIsEmptyAsync(token) && !request.Force)
             {
                 throw new RefusedException(
-                    ErrorCode.Unavailable, $"the devices of node {self.Name} could not all be taken away", [kernel.Status.Current.Error ?? "see kctl plan"], Remedy.Run("kctl plan"));
+                    ErrorCode.Unavailable, $"the devices of node {self.Name} could not all be taken away",
+                    [kernel.Status.Current.Error ?? "see kctl plan"], Remedy.Run("kctl plan"));
             }
 
             identity.AskForReset(request.ForgetKey ? ResetScope.WithKey : ResetScope.KeepKey);
@@ -179,7 +181,8 @@ internal sealed class NodeDepartures(
             if (!await TryAsync(t => catalog.Current.WhenAsync(s => !s.View.Leases.Values.Any(l => l.Node == self.Id && SubnetRules.IsSubnet(l)), t), ReleasePatience, token) && !force)
             {
                 throw new RefusedException(
-                    ErrorCode.FailedPrecondition, $"containers on node {self.Name} use its subnet of a routed network", ["stop them first, or repeat the command with --force, which cuts them off"], Remedy.ListNetworks);
+                    ErrorCode.FailedPrecondition, $"containers on node {self.Name} use its subnet of a routed network",
+                    ["stop them first, or repeat the command with --force, which cuts them off"], Remedy.ListNetworks);
             }
 
             // If some of the reserve cannot be returned in time, continue: the cluster assigns the rest to nobody, as it does for a node that is gone.
@@ -237,7 +240,8 @@ internal sealed class NodeDepartures(
         if (!networks.IsEmpty)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster: its networks would be lost", [.. networks, "--force deletes them"], Remedy.Run($"kctl delete network {now.View.Networks.Keys.First()}"));
+                ErrorCode.FailedPrecondition, $"node {self.Name} is all there is of its cluster: its networks would be lost",
+                [.. networks, "--force deletes them"], Remedy.Run($"kctl delete network {now.View.Networks.Keys.First()}"));
         }
     }
 
@@ -277,7 +281,8 @@ internal sealed class NodeDepartures(
     {
         if (identity.Departure != Departure.None)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} is out of its cluster", next: Remedy.Run("kctl node reset"));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {self.Name} is out of its cluster", next: Remedy.Run("kctl node reset"));
         }
     }
 

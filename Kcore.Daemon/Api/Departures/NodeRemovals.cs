@@ -46,7 +46,9 @@ internal sealed class NodeRemovals(LocalNode self, CatalogHub catalog, ProposalC
     {
         if (node == self.Id)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node '{name}' is the one that serves this call; it does not remove itself", next: Remedy.Run("kctl node leave"));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node '{name}' is the one that serves this call; it does not remove itself",
+                next: Remedy.Run("kctl node leave"));
         }
 
         bool isAlive = now.Gossip.Members.Find(node) is { IsActive: true };

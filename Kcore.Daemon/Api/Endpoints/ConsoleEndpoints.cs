@@ -44,12 +44,15 @@ internal sealed class ConsoleEndpoints(
     {
         if (context.Features.Get<IHttpUpgradeFeature>() is not { IsUpgradableRequest: true } upgrade || context.Request.Headers.Upgrade != Routes.ConsoleProtocol)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"the console needs a connection that changes to '{Routes.ConsoleProtocol}'", next: Remedy.OpenConsole(vm));
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"the console needs a connection that changes to '{Routes.ConsoleProtocol}'",
+                next: Remedy.OpenConsole(vm));
         }
 
         ConsoleConnection line = consoles.Find(vm)
             ?? throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' does not run, so it has no console", [$"what it wrote before: kctl console vm {vm} --log"], Remedy.Start(vm));
+                ErrorCode.FailedPrecondition, $"VM '{vm}' does not run, so it has no console",
+                [$"what it wrote before: kctl console vm {vm} --log"], Remedy.Start(vm));
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, daemon.ApplicationStopping);
         context.Response.Headers.Upgrade = Routes.ConsoleProtocol;
         await using Stream user = await upgrade.UpgradeAsync();
@@ -128,7 +131,8 @@ internal sealed class ConsoleEndpoints(
                 ? new RefusedException(
                     ErrorCode.FailedPrecondition, $"VM '{vm.Name}' does not run, so its VNC console is off", next: Remedy.Start(vm.Name))
                 : new RefusedException(
-                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' gets its VNC console when it starts the next time", next: Remedy.Restart(vm.Name));
+                    ErrorCode.FailedPrecondition, $"VM '{vm.Name}' gets its VNC console when it starts the next time",
+                    next: Remedy.Restart(vm.Name));
         }
     }
 

@@ -11,7 +11,9 @@ internal static class Checks
     [
         new("cluster", Remedy.ShowStatus),
         new("members", Remedy.ListNodes, "UDP and TCP port 7946 must be open between all nodes in both directions"),
-        new("address", Remedy.Run("ip address"), "the setting node.advertise in /etc/kcore/kcored.yaml selects another address after a restart of kcored"),
+        new(
+            "address", Remedy.Run("ip address"),
+            "the setting node.advertise in /etc/kcore/kcored.yaml selects another address after a restart of kcored"),
         new(
             "names",
             Remedy.ListNodes,
@@ -25,7 +27,9 @@ internal static class Checks
         new("drift", Remedy.Run("kctl plan")),
         new("firewall", null),
         new("paths", null),
-        new("fights", Remedy.ShowEvents, "other programs must not change the devices kbr-*, kb-*, vxlan1*, tap-* and kv-* and the tables named kcore"),
+        new(
+            "fights", Remedy.ShowEvents,
+            "other programs must not change the devices kbr-*, kb-*, vxlan1*, tap-* and kv-* and the tables named kcore"),
         new("spoofing", Remedy.ListNicsWide, "a guest that may send such frames needs --allow-spoofing of kctl set vm or kctl attach nic")
             { IsAboutGuests = true },
         new("groups", Remedy.ListGroups) { IsAboutGuests = true },

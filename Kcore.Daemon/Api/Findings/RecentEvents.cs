@@ -62,7 +62,8 @@ internal sealed class RecentEvents : IFindingSource
         string times = same.Length == 1 ? $"at {at}" : $"{same.Length} times within an hour, last at {at}";
         (string text, Remedy next) = key.Kind switch
         {
-            "failed-over" => ($"failover from node {last.Details["from"]} at {at}: {string.Join(", ", vms.Select(vm => $"VM {vm}"))}", Remedy.ListVms),
+            "failed-over" =>
+                ($"failover from node {last.Details["from"]} at {at}: {string.Join(", ", vms.Select(vm => $"VM {vm}"))}", Remedy.ListVms),
             "crashed" => ($"{last.Message} ({times})", Remedy.ShowVm(vms[0])),
             "interrupted" => ($"{last.Message} ({times})", Remedy.ListTasks),
             _ => ($"{last.Message} ({times})", Remedy.ListVms),

@@ -110,7 +110,9 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
         await using (answer)
         {
             await ReadAsync(answer, ApiJson.Default.ChangeReceipt, token);
-            throw new RefusedException(ErrorCode.Unavailable, $"node {answer.Node.Name} does not use the protocol '{protocol}'", next: Remedy.ShowNode(answer.Node.Name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"node {answer.Node.Name} does not use the protocol '{protocol}'",
+                next: Remedy.ShowNode(answer.Node.Name));
         }
     }
 
@@ -143,22 +145,29 @@ internal sealed class NodeProxy(string self, NodeStreams streams, CancellationTo
     {
         try
         {
-            if (answer.Response.IsSuccessStatusCode && await JsonSerializer.DeserializeAsync(answer.Body, Lenient(answerType), token) is { } value)
+            if (
+                answer.Response.IsSuccessStatusCode
+                    && await JsonSerializer.DeserializeAsync(answer.Body, Lenient(answerType), token) is { } value)
             {
                 return value;
             }
 
-            if (!answer.Response.IsSuccessStatusCode && await JsonSerializer.DeserializeAsync(answer.Body, Replies.Json.Problem, token) is { } problem)
+            if (
+                !answer.Response.IsSuccessStatusCode
+                    && await JsonSerializer.DeserializeAsync(answer.Body, Replies.Json.Problem, token) is { } problem)
             {
                 throw new RefusedException(problem);
             }
         }
         catch (Exception e) when (e is JsonException or IOException or HttpRequestException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} cannot be read", [e.Message], Remedy.ShowNode(answer.Node.Name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} cannot be read", [e.Message],
+                Remedy.ShowNode(answer.Node.Name));
         }
 
-        throw new RefusedException(ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} is empty", next: Remedy.ShowNode(answer.Node.Name));
+        throw new RefusedException(
+            ErrorCode.Unavailable, $"the answer of node {answer.Node.Name} is empty", next: Remedy.ShowNode(answer.Node.Name));
     }
 
     /// <summary>A newer node can send members that this one does not know. Only <see cref="ApiJson"/> refuses those.</summary>

@@ -92,7 +92,10 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         if (places?.TryEnter(target) == false)
         {
             throw new RefusedException(
-                Problem.Undelivered($"too many requests to node {node.Name} are in progress", null, $"at most {ForwardedRequests.MaxPerNode} at a time, open consoles and followed logs included", "the command can be repeated when some have ended, or run on that node"));
+                Problem.Undelivered(
+                    $"too many requests to node {node.Name} are in progress", null,
+                    $"at most {ForwardedRequests.MaxPerNode} at a time, open consoles and followed logs included",
+                    "the command can be repeated when some have ended, or run on that node"));
         }
 
         PeerStream? stream = null;
@@ -147,7 +150,8 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
 
         if (ForwardReply.Decode(frame.Body).Refusal is { } refusal)
         {
-            throw new RefusedException(Problem.Undelivered($"node {node.Name} does not take the request: {refusal}", null, "the command can be repeated"));
+            throw new RefusedException(Problem.Undelivered(
+                $"node {node.Name} does not take the request: {refusal}", null, "the command can be repeated"));
         }
     }
 

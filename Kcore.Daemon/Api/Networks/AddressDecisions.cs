@@ -73,7 +73,8 @@ internal sealed class AddressDecisions(LocalNode self, CatalogHub catalog, Confi
         }
 
         LeaseFact lease = Array.Find(leases, l => l.Address.Equals(address))
-            ?? throw new RefusedException(ErrorCode.NotFound, $"nobody holds {address} on network '{network.Name}'", next: Remedy.ListAddresses(network.Name));
+            ?? throw new RefusedException(
+                ErrorCode.NotFound, $"nobody holds {address} on network '{network.Name}'", next: Remedy.ListAddresses(network.Name));
         return lease.Orphaned ? lease : throw new RefusedException(
             ErrorCode.FailedPrecondition,
             $"{address} is held by NIC '{lease.NicName}' on node {now.NameOf(lease.Node)}, not orphaned",

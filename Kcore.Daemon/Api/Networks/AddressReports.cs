@@ -30,7 +30,9 @@ internal static class AddressReports
         Network network = Named(networkName, now, self);
         if (network.Fault is { } conflict)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {conflict}", next: Remedy.ShowNetwork(network.Name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {conflict}",
+                next: Remedy.ShowNetwork(network.Name));
         }
 
         return network.Spec switch
@@ -51,7 +53,8 @@ internal static class AddressReports
         if (!now.View.Pools.TryGetValue(network.Uid, out PoolFact? pool))
         {
             throw new RefusedException(
-                ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", next: Remedy.ShowStatus);
+                ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters",
+                next: Remedy.ShowStatus);
         }
 
         LeaseFact[] leases = [.. now.View.LeasesOf(network.Uid)];

@@ -63,7 +63,8 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         string name = ObjectName.Check(nicName, "NIC");
         Network network = Overlay(ObjectName.Check(networkName, "network"), next: Remedy.ListNicsOn(networkName.Trim()));
         LeaseFact lease = catalog.Current.Current.View.ReservationOf(network.Uid, name) ?? throw new RefusedException(
-            ErrorCode.NotFound, $"no address of network '{network.Name}' is reserved for NIC '{name}'", next: Remedy.ListAddresses(network.Name));
+            ErrorCode.NotFound, $"no address of network '{network.Name}' is reserved for NIC '{name}'",
+            next: Remedy.ListAddresses(network.Name));
         await ProposeAsync(new LedgerCommand.Release(lease.AttachmentId, default, network.Uid), network, token);
         _ = await SeenAsync(s => !s.View.Leases.ContainsKey(lease.AttachmentId), token);
         events.Add("AddressReleased", $"{lease.Address} of network {network.Name} is no longer reserved for NIC {name}", self.Id.ToString(), network.Name);
@@ -84,7 +85,8 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
                 ["on other networks, --ip of kctl attach nic chooses the address"],
                 next)
             : network.Fault is { } fault
-            ? throw new RefusedException(ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {fault}", next: Remedy.ShowNetwork(network.Name))
+            ? throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"network '{network.Name}' is in conflict: {fault}", next: Remedy.ShowNetwork(network.Name))
             : network;
     }
 
@@ -94,7 +96,9 @@ internal sealed class AddressReservations(LocalNode self, CatalogHub catalog, Cl
         CatalogSnapshot now = await SeenAsync(s => s.View.Pools.ContainsKey(network.Uid), token);
         return now.View.Pools.ContainsKey(network.Uid)
             ? now
-            : throw new RefusedException(ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters", next: Remedy.ShowStatus);
+            : throw new RefusedException(
+                ErrorCode.Unavailable, $"network '{network.Name}' has no addresses yet: its pool waits for a quorum of the voters",
+                next: Remedy.ShowStatus);
     }
 
     private async Task ProposeAsync(LedgerCommand command, Network network, CancellationToken token)

@@ -40,7 +40,8 @@ internal sealed class ClusterAddressSetting(
             && prefixLength is not (null or 32) && prefixLength != lan.PrefixLength)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the LAN of {address} is {lan}, not a /{prefixLength}", next: Remedy.Run($"kctl set cluster --address {address}"));
+                ErrorCode.InvalidArgument, $"the LAN of {address} is {lan}, not a /{prefixLength}",
+                next: Remedy.Run($"kctl set cluster --address {address}"));
         }
 
         IPAddress? before = ClusterAddress.Of(catalog.Current.Current.View);

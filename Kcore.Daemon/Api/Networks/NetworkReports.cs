@@ -94,7 +94,8 @@ internal sealed class NetworkReports(LocalNode self, CatalogHub catalog, Publish
         Network network = string.IsNullOrWhiteSpace(targetNode)
             ? copies[0]
             : OnNode(copies, targetNode.Trim(), now) ?? throw new RefusedException(
-                ErrorCode.NotFound, $"network '{copies[0].Name}' is not on node '{targetNode.Trim()}'", next: Remedy.ShowNetwork(copies[0].Name));
+                ErrorCode.NotFound, $"network '{copies[0].Name}' is not on node '{targetNode.Trim()}'",
+                next: Remedy.ShowNetwork(copies[0].Name));
         NetworkSpec spec = network.Spec;
         bool overlay = spec.Type == NetworkType.Vxlan;
         bool hasDomain = spec is not ({ Type: NetworkType.Bridge, OutboundNat: false } or { IsRouted: true });

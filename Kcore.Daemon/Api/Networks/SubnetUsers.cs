@@ -40,7 +40,8 @@ internal sealed class SubnetUsers(CatalogHub catalog, NodeSurvey survey, Network
         if (users.Length > 0)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"network '{network.Name}' is in use by containers", [.. users, "the command can be repeated when they are gone"], Remedy.ShowNetwork(network.Name));
+                ErrorCode.FailedPrecondition, $"network '{network.Name}' is in use by containers",
+                [.. users, "the command can be repeated when they are gone"], Remedy.ShowNetwork(network.Name));
         }
     }
 }

@@ -126,7 +126,9 @@ internal sealed class ArrivalEndpoints(LocalNode self, VmArrivals arrivals, VmMo
             || dataBytes.Length != vm.Disks.Length + 1
             || !Enum.TryParse(query["architecture"], out Architecture architecture))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions", next: Remedy.ListNodes);
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions",
+                next: Remedy.ListNodes);
         }
 
         await ReplyAsync(context, "announced", id, await arrivals.AnnounceAsync(from, vm, dataBytes, architecture, context.RequestAborted));

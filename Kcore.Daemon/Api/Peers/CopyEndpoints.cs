@@ -100,7 +100,9 @@ internal sealed class CopyEndpoints(
         CopyAnnouncement announcement = await ApiMessage.Body(context, CopyJson.Default.CopyAnnouncement);
         if (VmJson.Read(announcement.Record) is not { } vm || vm.Id != id || !NodeId.TryParse((string?)context.Request.Query["from"], out NodeId from))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions", next: Remedy.ListNodes);
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {self.Name} cannot read the record of the VM: the nodes run different versions",
+                next: Remedy.ListNodes);
         }
 
         await ApiMessage.Reply(context, await intake.ReceiveAsync(from, vm, announcement, context.RequestAborted), CopyJson.Default.CopyBases);

@@ -48,7 +48,9 @@ internal sealed class MoveTasks(
         }
 
         string path = $"{Routes.Vms}/{Uri.EscapeDataString(vm)}{Routes.Move}?dryRun=true";
-        return (await proxy.SendAsync(node, HttpMethod.Post, path, request, ApiJson.Default.MoveVmRequest, Replies.Json.VmProgress, caller, token)).Vm!;
+        return (
+            await proxy.SendAsync(
+                node, HttpMethod.Post, path, request, ApiJson.Default.MoveVmRequest, Replies.Json.VmProgress, caller, token)).Vm!;
     }
 
     public async Task MoveAsync(string vm, MoveVmRequest request, ApiCaller? caller, Func<VmProgress, Task> report, CancellationToken token)
@@ -115,6 +117,7 @@ internal sealed class MoveTasks(
         }
 
         throw new RefusedException(
-            ErrorCode.Unavailable, $"node {answer.Node.Name} went away during the move of VM '{vm}'", ["the move may go on"], Remedy.ShowState(vm));
+            ErrorCode.Unavailable, $"node {answer.Node.Name} went away during the move of VM '{vm}'", ["the move may go on"],
+            Remedy.ShowState(vm));
     }
 }

@@ -102,7 +102,9 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
         if (catalog.Current.Current.View.Nodes.GetValueOrDefault(present) is { Level: < VmMove.LiveLevel } node)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {node.Name} runs version {node.Version}, which moves only stopped VMs, and only with kctl move vm --to", [$"the command works after an upgrade of kcored on {node.Name}"], Remedy.ListVersions);
+                ErrorCode.FailedPrecondition,
+                $"node {node.Name} runs version {node.Version}, which moves only stopped VMs, and only with kctl move vm --to",
+                [$"the command works after an upgrade of kcored on {node.Name}"], Remedy.ListVersions);
         }
     }
 }

@@ -86,7 +86,8 @@ internal sealed class ClusterReports(
         NodeId? target = null;
         if (request.Node?.Trim() is { Length: > 0 } wanted)
         {
-            target = now.FindNode(wanted) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{wanted}' does not exist", next: Remedy.ListNodes);
+            target = now.FindNode(wanted)
+                ?? throw new RefusedException(ErrorCode.NotFound, $"node '{wanted}' does not exist", next: Remedy.ListNodes);
             if (!route.Voters.Contains(target.Value))
             {
                 throw new RefusedException(

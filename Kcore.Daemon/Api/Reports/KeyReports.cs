@@ -26,7 +26,8 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         KeyRefusal? refusal = requests.Rotate(overlap);
         return refusal is null
             ? Report()
-            : throw new RefusedException(ErrorCode.FailedPrecondition, $"the key is not rotated: {refusal.Text}", refusal.Details, Remedy.Run("kctl cluster keys"));
+            : throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"the key is not rotated: {refusal.Text}", refusal.Details, Remedy.Run("kctl cluster keys"));
     }
 
     /// <summary>Returns the cluster key as a join token. Every user who may open the API socket may read it.</summary>
@@ -52,7 +53,9 @@ internal sealed class KeyReports(KeyRequests requests, OwnKeys keys, PeerKeys pe
         if (!JoinToken.TryParse(request.Token ?? "", out JoinToken? joining))
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, "this is no join token, or not all of it", ["kctl cluster token prints one on a member of the cluster", "it is one line that begins with kcore1-"], Remedy.Run("kctl cluster join --help"));
+                ErrorCode.InvalidArgument, "this is no join token, or not all of it",
+                ["kctl cluster token prints one on a member of the cluster", "it is one line that begins with kcore1-"],
+                Remedy.Run("kctl cluster join --help"));
         }
 
         // The rest of the reset may delete the key, although the user was told that the node joins.

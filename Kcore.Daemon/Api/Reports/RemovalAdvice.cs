@@ -14,7 +14,8 @@ internal sealed record RemovalAdvice(string Text, Remedy Next)
     public static RemovalAdvice ForDead(NodeId node, CatalogSnapshot now) => AtRisk(node, now) is { } row
         ? new RemovalAdvice($"do not remove the node yet: {TextOf(row, now)}", Remedy.ListVms)
         : Restore(node, now, "start the host again, or restore its VMs before you remove the node")
-            ?? new RemovalAdvice("start the host again; remove the node only if it is gone for good", Remedy.Run($"kctl node remove {now.NameOf(node)}"));
+            ?? new RemovalAdvice(
+                "start the host again; remove the node only if it is gone for good", Remedy.Run($"kctl node remove {now.NameOf(node)}"));
 
     /// <summary>Advice after a removal was refused because the node has guests.</summary>
     public static RemovalAdvice ForRefusal(NodeId node, CatalogSnapshot now) => AtRisk(node, now) is { } row

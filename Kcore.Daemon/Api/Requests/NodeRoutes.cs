@@ -18,7 +18,9 @@ internal static class NodeRoutes
         {
             if (ApiCaller.Of(context)?.ForwardedBy is null)
             {
-                throw new RefusedException(ErrorCode.FailedPrecondition, "only other nodes of the cluster may use this resource", next: Remedy.Run("kctl move vm --help"));
+                throw new RefusedException(
+                    ErrorCode.FailedPrecondition, "only other nodes of the cluster may use this resource",
+                    next: Remedy.Run("kctl move vm --help"));
             }
 
             if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)

@@ -117,13 +117,15 @@ internal sealed class HttpsSetting(
         if (OlderNodes.Below(Level, catalog.Current.Current) is { } older)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {older.Name} runs version {older.Version}, which has no HTTPS", next: Remedy.ListVersions);
+                ErrorCode.FailedPrecondition, $"node {older.Name} runs version {older.Version}, which has no HTTPS",
+                next: Remedy.ListVersions);
         }
 
         PortChecks.CheckUnpublished(port, catalog.Current.Current);
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"port {port} of node {self.Name} is in use by {holder}", next: Remedy.Run("ss -ltnp"));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"port {port} of node {self.Name} is in use by {holder}", next: Remedy.Run("ss -ltnp"));
         }
     }
 }

@@ -105,6 +105,7 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
         return member == GuestPattern.Wildcard.ToString() ? member
             : member.Length - start.Length <= 1 && ObjectName.IsValid(start) ? member
             : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"'{(member.Length <= 64 ? member : member[..64] + "…")}' is not the name of a NIC", ["a name can end with *, which stands for any text"], Remedy.ListNics);
+                ErrorCode.InvalidArgument, $"'{(member.Length <= 64 ? member : member[..64] + "…")}' is not the name of a NIC",
+                ["a name can end with *, which stands for any text"], Remedy.ListNics);
     }
 }

@@ -92,5 +92,7 @@ internal sealed record GroupRule(string Text, string? Group, IPNetwork? Network,
     }
 
     private static RefusedException Invalid(string text, string problem) =>
-        new(ErrorCode.InvalidArgument, $"the rule '{(text.Length <= 64 ? text : text[..64] + "…")}' {problem}", _examples, Remedy.Run("kctl help create group"));
+        new(
+            ErrorCode.InvalidArgument, $"the rule '{(text.Length <= 64 ? text : text[..64] + "…")}' {problem}", _examples,
+            Remedy.Run("kctl help create group"));
 }

@@ -21,7 +21,9 @@ internal static class LanAdvice
         NetworkSpec spec = network.Spec;
         if (now.View.LanNetworks.FirstOrDefault(n => n.Spec.VlanId == spec.VlanId && n.Spec.Subnet.Contains(spec.Gateway)) is { } same)
         {
-            return networks.Contains(same.Name) ? Remedy.Run($"kctl detach nic --vm {vm} {network.Name}") : Remedy.AttachNic(vm, same.Name);
+            return networks.Contains(same.Name)
+                ? Remedy.Run($"kctl detach nic --vm {vm} {network.Name}")
+                : Remedy.AttachNic(vm, same.Name);
         }
 
         // Two networks can share a bridge of the host, but neither a card nor a VLAN.

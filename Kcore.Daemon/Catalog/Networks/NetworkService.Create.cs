@@ -274,7 +274,9 @@ internal sealed partial class NetworkService
         {
             if (!string.Equals(existing.Name, name, StringComparison.Ordinal))
             {
-                throw new RefusedException(ErrorCode.InvalidArgument, $"network '{name}' differs only in case from network '{existing.Name}'", next: Remedy.ShowNetwork(existing.Name));
+                throw new RefusedException(
+                    ErrorCode.InvalidArgument, $"network '{name}' differs only in case from network '{existing.Name}'",
+                    next: Remedy.ShowNetwork(existing.Name));
             }
 
             // Two nodes can each have their own network with this name. An overlay exists on all nodes, so it always conflicts.

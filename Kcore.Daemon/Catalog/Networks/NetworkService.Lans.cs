@@ -54,7 +54,8 @@ internal sealed partial class NetworkService
         NodeUplinks uplinks = request.NodeUplinks is null ? existing?.NodeUplinks ?? NodeUplinks.None : NodeUplinks.None;
         foreach ((string name, string device) in request.NodeUplinks ?? LabelText.None)
         {
-            NodeId node = Target(name, now) ?? throw new RefusedException(ErrorCode.InvalidArgument, "nodeUplinks has an empty name", next: Remedy.ListNodes);
+            NodeId node = Target(name, now)
+                ?? throw new RefusedException(ErrorCode.InvalidArgument, "nodeUplinks has an empty name", next: Remedy.ListNodes);
             Witnesses.Exclude(node, now, "networks", "--target-node");
             uplinks = uplinks.With(node, device.Trim());
         }
@@ -106,6 +107,7 @@ internal sealed partial class NetworkService
     /// <summary>Returns the command that makes an existing network match a request.</summary>
     private static Remedy ChangeCommand(CreateNetworkRequest request, Network network, Decision decision, CatalogSnapshot now) =>
         !decision.Changes.Contains("uplink") ? PortChecks.Command(request, network.Spec.Ports)
-        : network.Home is { } home ? Remedy.Run($"kctl set network {network.Name} --uplink {request.Uplink ?? AutomaticUplink} --target-node {now.NameOf(home)}")
+        : network.Home is { } home
+            ? Remedy.Run($"kctl set network {network.Name} --uplink {request.Uplink ?? AutomaticUplink} --target-node {now.NameOf(home)}")
         : Remedy.Run($"kctl set network {network.Name} --uplink {request.Uplink ?? AutomaticUplink}");
 }

@@ -10,7 +10,8 @@ internal sealed partial class NetworkService
     private Task<ChangeReceipt> SetPathMtuAsync(string text, CancellationToken token)
     {
         int? bytes = text.Equals(PathMtu.Off, StringComparison.OrdinalIgnoreCase) ? null : PathMtu.Parse(text) ?? throw new RefusedException(
-            ErrorCode.InvalidArgument, $"path-mtu must be a number from {PathMtu.Min} to {PathMtu.Max}, or off", next: Remedy.SetPathMtu("1420"));
+            ErrorCode.InvalidArgument, $"path-mtu must be a number from {PathMtu.Min} to {PathMtu.Max}, or off",
+            next: Remedy.SetPathMtu("1420"));
         return SetAsync(
             new Setting(PathMtu.Setting, "PathMtu", PathMtu.TextOf(bytes), "MTU of the paths between the hosts", v => PathMtu.TextOf(PathMtu.Of(v)), Check),
             token);

@@ -21,7 +21,8 @@ internal sealed partial class NetworkService
             && NetworkSpec.NameOf(NetworkRequest.EncryptionOf(encryption)) is var value =>
             SetAsync(new Setting(SettingFact.Encryption, "DefaultEncryption", value, "encryption of new vxlan networks", v => v.DefaultEncryption, _ => { }), token),
         (null, { } text) when Given(request.PathMtu) is null && Range(text) is var range => SetAsync(TransitRange(range), token),
-        (null, null) => throw new RefusedException(ErrorCode.InvalidArgument, "the request has no setting", next: Remedy.Run("kctl cluster set --help")),
+        (null, null) => throw new RefusedException(
+            ErrorCode.InvalidArgument, "the request has no setting", next: Remedy.Run("kctl cluster set --help")),
         _ => throw new RefusedException(ErrorCode.InvalidArgument, "the request has two settings", ["each setting needs a request of its own"]),
     };
 
@@ -61,7 +62,8 @@ internal sealed partial class NetworkService
         {
             IPNetwork? free = Facts.TransitRange.Others().Cast<IPNetwork?>().FirstOrDefault(r => UserOf(r!.Value, now) is null);
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{range} overlaps {user.Taken} of {user.Name}", next: free is null ? Remedy.ListAllNetworks : Remedy.Run($"kctl cluster set transit-range {free}"));
+                ErrorCode.FailedPrecondition, $"{range} overlaps {user.Taken} of {user.Name}",
+                next: free is null ? Remedy.ListAllNetworks : Remedy.Run($"kctl cluster set transit-range {free}"));
         }
     }
 

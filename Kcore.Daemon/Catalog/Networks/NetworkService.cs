@@ -97,7 +97,11 @@ internal sealed partial class NetworkService(
         LeaseFact? lease = now.View.Leases.Values.FirstOrDefault(l => l.Network == network.Uid && (l.Orphaned || l.IsReserved) && (place is null || l.Node == place));
         HostedVm? vm = nic is null ? null : now.View.Vms.FirstOrDefault(v => v.Node == nic.Node && v.Fact.Attachments.Contains(nic.Fact.AttachmentId));
         return vm is not null ? Remedy.ListVmsOn(network.Name)
-            : nic is not null ? (DerivedNames.IsOwnPort(nic.Fact.Device) ? Remedy.DetachNic(nic.Fact.Name, network.Name) : Remedy.ShowNic(nic.Fact.Name, network.Name))
+            : nic is not null
+                ? (
+                    DerivedNames.IsOwnPort(nic.Fact.Device)
+                        ? Remedy.DetachNic(nic.Fact.Name, network.Name)
+                        : Remedy.ShowNic(nic.Fact.Name, network.Name))
             : lease is null ? Remedy.ListAddresses(network.Name)
             : lease.Orphaned ? Remedy.Run($"kctl network release-orphans {network.Name}")
             : Remedy.Run($"kctl unreserve nic {lease.NicName} --network {network.Name}");
@@ -132,12 +136,14 @@ internal sealed partial class NetworkService(
         }
 
         return copies.FirstOrDefault(n => n.Home is null ? n.Spec.Nodes.Contains(node) : n.Home == node)
-            ?? throw new RefusedException(ErrorCode.NotFound, $"network '{name}' is not on node {now.NameOf(node)}", next: Remedy.ShowNetwork(name));
+            ?? throw new RefusedException(
+                ErrorCode.NotFound, $"network '{name}' is not on node {now.NameOf(node)}", next: Remedy.ShowNetwork(name));
     }
 
     private static NodeId? Target(string? target, CatalogSnapshot now) => string.IsNullOrWhiteSpace(target)
         ? null
-        : now.FindNode(target.Trim()) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{target.Trim()}' is not known", next: Remedy.ListNodes);
+        : now.FindNode(target.Trim())
+            ?? throw new RefusedException(ErrorCode.NotFound, $"node '{target.Trim()}' is not known", next: Remedy.ListNodes);
 
     private static RefusedException VxlanDisabled(string name, NodeId id) => new(
         ErrorCode.FailedPrecondition,
@@ -157,7 +163,9 @@ internal sealed partial class NetworkService(
 
         if (spec.IsRouted && OlderNodes.Below(NodeSubnets.Level, now) is { } without)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {without.Name} runs version {without.Version}, which does not know routed networks", next: Remedy.ListVersions);
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {without.Name} runs version {without.Version}, which does not know routed networks",
+                next: Remedy.ListVersions);
         }
 
         if (spec.Isolated && OlderNodes.Below(Facts.TransitRange.Level, now) is { } older)
@@ -171,7 +179,8 @@ internal sealed partial class NetworkService(
 
         if (now.View.Networks.Count >= MaxOverlays)
         {
-            throw new RefusedException(ErrorCode.ResourceExhausted, $"a cluster has at most {MaxOverlays} vxlan and routed networks", next: Remedy.ListNetworks);
+            throw new RefusedException(
+                ErrorCode.ResourceExhausted, $"a cluster has at most {MaxOverlays} vxlan and routed networks", next: Remedy.ListNetworks);
         }
 
         uint vni = DerivedNames.Vni(name);

@@ -124,7 +124,9 @@ internal static class PortChecks
 
             if (now.FindNode(host) is not { } node)
             {
-                return known ?? throw new RefusedException(ErrorCode.NotFound, $"node '{host}' is not known", [$"publish: {rule}"], Remedy.ListNodes);
+                return known
+                    ?? throw new RefusedException(
+                        ErrorCode.NotFound, $"node '{host}' is not known", [$"publish: {rule}"], Remedy.ListNodes);
             }
 
             PublishRule settled = rule with { Host = now.NameOf(node), HostId = node };

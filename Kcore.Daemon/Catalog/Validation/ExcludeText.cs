@@ -45,7 +45,9 @@ internal static class ExcludeText
             || !Ipv4Text.TryParse(ends[0].Trim(), out IPAddress? first)
             || !Ipv4Text.TryParse(ends[^1].Trim(), out IPAddress? last))
         {
-            throw Invalid("exclude must be an IPv4 address or two with '-' between them", $"exclude: {Shown(text)}", Remedy.Declare("kctl create network --help"));
+            throw Invalid(
+                "exclude must be an IPv4 address or two with '-' between them", $"exclude: {Shown(text)}",
+                Remedy.Declare("kctl create network --help"));
         }
 
         return Inside(new AddressRange(Ipv4.ToNumber(first), Ipv4.ToNumber(last)), text, subnet);
@@ -78,5 +80,6 @@ internal static class ExcludeText
 
     private static string Shown(string text) => text.Length <= 64 ? text : text[..64] + "…";
 
-    private static RefusedException Invalid(string message, string detail, Remedy? next = null) => new(ErrorCode.InvalidArgument, message, [detail], next);
+    private static RefusedException Invalid(string message, string detail, Remedy? next = null) =>
+        new(ErrorCode.InvalidArgument, message, [detail], next);
 }

@@ -24,7 +24,9 @@ internal static class GuestName
 
         if (cause is not null)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, $"VM name '{name}' cannot be used as a host name: {cause}", [$"vm-{name.Trim('-', '_')} is possible"], Remedy.Declare("kctl create vm --help"));
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, $"VM name '{name}' cannot be used as a host name: {cause}",
+                [$"vm-{name.Trim('-', '_')} is possible"], Remedy.Declare("kctl create vm --help"));
         }
     }
 

@@ -20,7 +20,8 @@ internal static class KctlCommand
         });
 
     /// <returns>Null if only a manifest can express the request.</returns>
-    public static Remedy? Of(CreateNetworkRequest request) => request.AllowedTcpPorts is { IsDefaultOrEmpty: false } || request.AllowedUdpPorts is { IsDefaultOrEmpty: false }
+    public static Remedy? Of(CreateNetworkRequest request) =>
+        request.AllowedTcpPorts is { IsDefaultOrEmpty: false } || request.AllowedUdpPorts is { IsDefaultOrEmpty: false }
         || request.NodeUplinks is { IsEmpty: false }
         ? null
         : Text(

@@ -42,7 +42,9 @@ internal static class LanRequest
 
         if (uplinks.FirstOrDefault(u => !DeviceName.IsUsable(u.Value.Trim()) || u.Value.Trim() == NetworkSpec.NoUplink) is { Key: { } node })
         {
-            throw Invalid($"the uplink of node {node} must be the name of a NIC or bridge", "the network is on every server", Remedy.Run("ip -brief link"));
+            throw Invalid(
+                $"the uplink of node {node} must be the name of a NIC or bridge", "the network is on every server",
+                Remedy.Run("ip -brief link"));
         }
     }
 
@@ -65,5 +67,6 @@ internal static class LanRequest
         }
     }
 
-    private static RefusedException Invalid(string message, string detail, Remedy? next) => new(ErrorCode.InvalidArgument, message, [detail], next);
+    private static RefusedException Invalid(string message, string detail, Remedy? next) =>
+        new(ErrorCode.InvalidArgument, message, [detail], next);
 }

@@ -37,7 +37,9 @@ internal static class NetworkRequest
         NetworkType type = Type(request.Type);
         if (request.PodCidr is not null || request.NodePrefix is not null)
         {
-            throw Invalid("only a routed network takes pod-cidr and node-prefix", next: Remedy.Declare($"kctl create network {name} --type routed --pod-cidr {request.PodCidr ?? RoutedRequest.Example}"));
+            throw Invalid(
+                "only a routed network takes pod-cidr and node-prefix",
+                next: Remedy.Declare($"kctl create network {name} --type routed --pod-cidr {request.PodCidr ?? RoutedRequest.Example}"));
         }
 
         if (request.EnableOutboundNat && request.NoOutboundNat)
@@ -310,7 +312,8 @@ internal static class NetworkRequest
                 $"gateway-ip: {Shown(text)}, internal-netmask: {Shown(netmask!.Trim())}",
                 With(own.Value));
 
-        Remedy? With(int prefix) => KctlCommand.Of(request with { GatewayIp = $"{Ipv4.ToAddress(gateway)}/{prefix}", InternalNetmask = null });
+        Remedy? With(int prefix) =>
+            KctlCommand.Of(request with { GatewayIp = $"{Ipv4.ToAddress(gateway)}/{prefix}", InternalNetmask = null });
     }
 
     /// <summary>Parses a netmask: <c>255.255.255.0</c>, <c>24</c> or <c>/24</c>.</summary>

@@ -70,7 +70,9 @@ internal sealed record NicRequest(string Name, string Network, string? Netns, st
         string? netns = string.IsNullOrWhiteSpace(wantedNetns) ? null : NamespacePath(wantedNetns.Trim());
         string? ifname = string.IsNullOrWhiteSpace(wantedIfname) ? null : InterfaceName(wantedIfname.Trim());
         return netns is null && ifname is not null
-            ? throw Invalid("--ifname names an interface inside a namespace; without --netns the NIC is a TAP", "--netns names the namespace", Remedy.Run("kctl attach nic --help"))
+            ? throw Invalid(
+                "--ifname names an interface inside a namespace; without --netns the NIC is a TAP", "--netns names the namespace",
+                Remedy.Run("kctl attach nic --help"))
             : (netns, netns is null ? null : ifname ?? DefaultIfname);
     }
 

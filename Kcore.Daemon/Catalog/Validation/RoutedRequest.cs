@@ -80,5 +80,6 @@ internal static class RoutedRequest
         Ipv6Prefix = Ipv6Request.TextOf(spec.Prefix6),
     };
 
-    private static RefusedException Invalid(string message, Remedy next, params string[] details) => new(ErrorCode.InvalidArgument, message, [.. details], next);
+    private static RefusedException Invalid(string message, Remedy next, params string[] details) =>
+        new(ErrorCode.InvalidArgument, message, [.. details], next);
 }

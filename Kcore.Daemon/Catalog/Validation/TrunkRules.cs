@@ -56,7 +56,8 @@ internal static class TrunkRules
         if (view.AllNetworks.Where(n => CarriesTrunks(n.Spec)).Select(n => n.Name).Order(StringComparer.Ordinal).FirstOrDefault() is { } lan)
         {
             return new RefusedException(
-                ErrorCode.FailedPrecondition, message, [$"a NIC on network '{lan}' can have VLANs: use --network {lan}"], Remedy.ShowNetwork(lan));
+                ErrorCode.FailedPrecondition, message, [$"a NIC on network '{lan}' can have VLANs: use --network {lan}"],
+                Remedy.ShowNetwork(lan));
         }
 
         string free = Enumerable.Range(1, int.MaxValue).Select(i => i == 1 ? "lan" : $"lan{i}").First(name => view.AllNetworks.All(n => n.Name != name));

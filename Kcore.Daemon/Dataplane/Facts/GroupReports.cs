@@ -158,8 +158,12 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             };
             string other = sender ?? (refused.IsOutgoing ? null : ClientsAt(refused.Source, now)) ?? refused.Source.ToString();
             yield return refused.IsOutgoing
-                ? new RefusedConnection(group.Name, refused.Nic, other, port, (long)refused.Packets, refused.Last, Remedy.Run($"kctl set group {group.Name} --outgoing {rule}").Command) { IsOutgoing = true }
-                : new RefusedConnection(group.Name, other, refused.Nic, port, (long)refused.Packets, refused.Last, Remedy.Run($"kctl set group {group.Name} --allow {rule}").Command);
+                ? new RefusedConnection(
+                    group.Name, refused.Nic, other, port, (long)refused.Packets, refused.Last,
+                    Remedy.Run($"kctl set group {group.Name} --outgoing {rule}").Command) { IsOutgoing = true }
+                : new RefusedConnection(
+                    group.Name, other, refused.Nic, port, (long)refused.Packets, refused.Last,
+                    Remedy.Run($"kctl set group {group.Name} --allow {rule}").Command);
         }
     }
 

@@ -16,7 +16,8 @@ internal sealed class KernelFindings(DataplaneReports kernel, Published<ServiceS
             return
             [
                 .. pass.Error is { } error ? [new Finding(
-                    new("drift", "pass-failed"), Severity.Failure, $"data plane: {error}", Remedy.ShowStatus) { TextInCheck = error }] : Array.Empty<Finding>(),
+                    new("drift", "pass-failed"), Severity.Failure, $"data plane: {error}",
+                    Remedy.ShowStatus) { TextInCheck = error }] : Array.Empty<Finding>(),
                 .. pass.Blocks.Select(b => new Finding(
                     new("firewall", "blocks", $"{b.Traffic} {b.Bridge}".Trim()),
                     Severity.Failure,

@@ -44,7 +44,9 @@ internal sealed partial class HostBridgeLoop(
         string name = (request.Name ?? "").Trim();
         if (!string.Equals(request.Type?.Trim(), "bridge", StringComparison.OrdinalIgnoreCase) || request.VlanId != 0 || (request.TargetNode is { Length: > 0 } target && target != self.Name))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "--move-host-ip needs --type bridge without a VLAN, on the host whose address moves", ["it moves the address of the host on which it is run"], Remedy.Declare("kctl create network --help"));
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, "--move-host-ip needs --type bridge without a VLAN, on the host whose address moves",
+                ["it moves the address of the host on which it is run"], Remedy.Declare("kctl create network --help"));
         }
 
         // The network that has the address may have been deleted a moment ago.
@@ -80,7 +82,8 @@ internal sealed partial class HostBridgeLoop(
         if (found.Address is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{card} has no address to move", ["without --move-host-ip, --uplink uses such a NIC"], Remedy.Run("ip -brief address"));
+                ErrorCode.FailedPrecondition, $"{card} has no address to move", ["without --move-host-ip, --uplink uses such a NIC"],
+                Remedy.Run("ip -brief address"));
         }
 
         // The caller may lose its connection now, which must not stop the move.

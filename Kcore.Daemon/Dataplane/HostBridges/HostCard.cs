@@ -27,14 +27,17 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
             $"this host has a device {bridge} already",
             "the new bridge needs this name; a network with another name gets another bridge",
             Remedy.Run($"ip -details link show {bridge}")),
-        { CanBePort: false } => new($"{Name} is not a physical NIC that could become a port of {bridge}", "name another one with --uplink", Remedy.Run("ip -brief link")),
+        { CanBePort: false } => new(
+            $"{Name} is not a physical NIC that could become a port of {bridge}", "name another one with --uplink",
+            Remedy.Run("ip -brief link")),
         { IsWireless: true } => new(
             $"{Name} is a Wi-Fi NIC, and an access point accepts no frames with the MACs of guests",
             "name a wired NIC with --uplink, or use a nat network with port forwarding",
             Remedy.Run("ip -brief link")),
         { Client: CardClient.NetworkManager, IsLeased: true } => ByNetworkManager(),
         { Client: CardClient.None, IsLeased: true } => new(
-            $"the address of {Name} comes from a DHCP client that neither ifupdown nor systemd-networkd has started", OwnBridge, Remedy.Run("ip -brief address")),
+            $"the address of {Name} comes from a DHCP client that neither ifupdown nor systemd-networkd has started", OwnBridge,
+            Remedy.Run("ip -brief address")),
         _ => null,
     };
 
@@ -42,5 +45,6 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
     public CardObstacle? ObstacleWithoutConfirmation(string bridge) =>
         Obstacle(bridge) ?? (Client == CardClient.NetworkManager ? ByNetworkManager() : null);
 
-    private CardObstacle ByNetworkManager() => new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, Remedy.Run("nmcli device"));
+    private CardObstacle ByNetworkManager() =>
+        new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, Remedy.Run("nmcli device"));
 }

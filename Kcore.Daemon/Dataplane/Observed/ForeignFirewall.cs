@@ -15,7 +15,8 @@ namespace Kcore.Daemon.Dataplane.Observed;
 /// <param name="Owner">The program that probably owns the table: firewalld, ufw, Docker and others.</param>
 /// <param name="Remedy">What lets the packets pass permanently, if the program has a permanent configuration.</param>
 /// <param name="Next">The command that lets them pass at once. Null if there is no general one.</param>
-internal sealed record FirewallBlock(string Traffic, string Family, string Table, string Chain, string Hook, string Rule, string Owner, string Remedy, Remedy? Next)
+internal sealed record FirewallBlock(
+    string Traffic, string Family, string Table, string Chain, string Hook, string Rule, string Owner, string Remedy, Remedy? Next)
 {
     /// <summary>The bridge whose guests are affected. Null if all overlays or all bridges of the node are affected.</summary>
     public string? Bridge { get; init; }
@@ -272,7 +273,10 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
         {
             // Without a zone, firewall-cmd would open the port in the default zone, which may be that of another device.
             string scope = port is null ? "--zone=trusted " : _zone is null ? "" : $"--zone={_zone} ", what = port is null ? $"interface={device}" : $"port={port}/{packet.Protocol}";
-            return ("firewalld", $"firewall-cmd --permanent {scope}--add-{what} && firewall-cmd --reload", Next: Remedy.Run($"firewall-cmd {scope}--add-{what}"), new("firewall-cmd", $"{scope}--add-{what}", $"{scope}--remove-{what}"));
+            return (
+                "firewalld", $"firewall-cmd --permanent {scope}--add-{what} && firewall-cmd --reload",
+                Next: Remedy.Run($"firewall-cmd {scope}--add-{what}"),
+                new("firewall-cmd", $"{scope}--add-{what}", $"{scope}--remove-{what}"));
         }
 
         string[] names = [.. ruleset.ChainsOf(chain.Family, chain.Table)];
@@ -281,7 +285,9 @@ internal sealed class ForeignFirewall(ForeignRuleset ruleset)
             string scope = port is null && chain.Hook == "forward" ? "route " : "";
             string rule = port is not null ? $"allow {port}/{packet.Protocol}"
                 : chain.Hook == "forward" ? $"allow in on {packet.In ?? device} out on {packet.Out ?? device}" : $"allow in on {device}";
-            return ("ufw", $"ufw {scope}{rule}", Next: Remedy.Run($"ufw {scope}{rule}"), new("ufw", $"{scope}{rule} comment kcore", $"{scope}delete {rule}"));
+            return (
+                "ufw", $"ufw {scope}{rule}", Next: Remedy.Run($"ufw {scope}{rule}"),
+                new("ufw", $"{scope}{rule} comment kcore", $"{scope}delete {rule}"));
         }
 
         if (chain.Hook == "forward" && bridge is not null && Array.Exists(names, n => n.StartsWith("DOCKER", StringComparison.Ordinal)))

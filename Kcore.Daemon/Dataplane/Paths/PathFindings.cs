@@ -42,7 +42,8 @@ internal sealed class PathFindings(
 
             if (hosts.Current.Obstacle is { } unasked)
             {
-                yield return new Finding(new("paths", "hosts-not-pinged"), Severity.Warning, unasked, Remedy.Run("systemctl status kcored"));
+                yield return new Finding(
+                    new("paths", "hosts-not-pinged"), Severity.Warning, unasked, Remedy.Run("systemctl status kcored"));
             }
 
             foreach ((NodeId peer, PathObservation sight) in sights)

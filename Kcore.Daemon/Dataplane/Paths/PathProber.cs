@@ -301,7 +301,9 @@ internal sealed partial class PathProber(
                     Log.Damaged(logger, name, finding.What);
                 }
 
-                events.Add(sight.State == PathState.Broken ? "PathBroken" : "PathTooSmall", finding.What, node.ToString(), details: [("remedy", finding.Advice), ("next", finding.Next.Command)]);
+                events.Add(
+                    sight.State == PathState.Broken ? "PathBroken" : "PathTooSmall", finding.What, node.ToString(),
+                    details: [("remedy", finding.Advice), ("next", finding.Next.Command)]);
             }
         }
 

@@ -81,7 +81,8 @@ internal static class OfflineRecovery
         }
         catch (StoreBusyException)
         {
-            throw new RecoveryRefusedException($"a daemon uses {raft}: stop kcored first, and repeat this command", Remedy.Run("systemctl stop kcored"));
+            throw new RecoveryRefusedException(
+                $"a daemon uses {raft}: stop kcored first, and repeat this command", Remedy.Run("systemctl stop kcored"));
         }
         catch (NewerVersionException newer)
         {

@@ -33,7 +33,8 @@ internal sealed record RecoveryAdvice(string Text, Remedy? Next)
             return new RecoveryAdvice($"{condition}, on a node that has the Raft log: kcored recover {flags}", null);
         }
 
-        Remedy next = isHere ? Remedy.Run($"kcored recover {flags}") : Remedy.Run($"ssh root@{other!.Endpoint.Address} kcored recover {flags}");
+        Remedy next =
+            isHere ? Remedy.Run($"kcored recover {flags}") : Remedy.Run($"ssh root@{other!.Endpoint.Address} kcored recover {flags}");
         return new RecoveryAdvice($"{condition}: {next}", next) { HasSuspects = lost.Any(n => now.MemberOf(n) is { Status: MemberStatus.Suspect }) };
 
         bool IsAlive(NodeId node) => now.MemberOf(node) is { Status: MemberStatus.Alive };

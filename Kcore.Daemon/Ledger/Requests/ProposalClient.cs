@@ -39,7 +39,9 @@ internal sealed class ProposalClient(ClusterLedger ledger, LeaderRoute route, Qu
                 {
                     sight.Answered();
                     return result is LedgerResult.Refused { IsUpgradeNeeded: true } refused
-                        ? throw new RefusedException(ErrorCode.FailedPrecondition, refused.Text, ["every node that is named needs the newer package"], Remedy.ListVersions)
+                        ? throw new RefusedException(
+                            ErrorCode.FailedPrecondition, refused.Text, ["every node that is named needs the newer package"],
+                            Remedy.ListVersions)
                         : result;
                 }
 

@@ -55,7 +55,8 @@ internal sealed record DiskMoment(DiskSet Disks, Func<Disk, Func<DiskConnection,
     /// <exception cref="RefusedException">NotFound.</exception>
     public async Task ServeAsync(string name, Func<Task<Stream>> accept, CancellationToken token, DiskQuery? query = null, SendingPace? pace = null)
     {
-        Disk disk = Disks.FirstOrDefault(d => d.Name == name) ?? throw new RefusedException(ErrorCode.NotFound, $"the VM has no disk '{name}'", next: Remedy.ListDisks);
+        Disk disk = Disks.FirstOrDefault(d => d.Name == name)
+            ?? throw new RefusedException(ErrorCode.NotFound, $"the VM has no disk '{name}'", next: Remedy.ListDisks);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(Ended, token);
         Stream? client = null;
         async Task<Stream> ClientAsync() => client ??= await accept();

@@ -81,7 +81,9 @@ internal sealed class DiskReader(
         if (vm.Phase != VmPhase.Ready)
         {
             throw new RefusedException(
-                Problem.Busy(vm.Name, $"the disk of VM '{vm.Name}' cannot be read while it is {local.Status.Current.State}", Remedy.ShowState(vm.Name)));
+                Problem.Busy(
+                    vm.Name, $"the disk of VM '{vm.Name}' cannot be read while it is {local.Status.Current.State}",
+                    Remedy.ShowState(vm.Name)));
         }
 
         VmFiles files = directories.Of(vm.Name);
@@ -117,7 +119,9 @@ internal sealed class DiskReader(
         }
         catch (IOException e) when (!DiskSpace.IsFull(e))
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"the disk of VM '{vm.Name}' on node {self.Name} cannot be read: {e.Message}", ["the command can be repeated"], Remedy.ShowVm(vm.Name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"the disk of VM '{vm.Name}' on node {self.Name} cannot be read: {e.Message}",
+                ["the command can be repeated"], Remedy.ShowVm(vm.Name));
         }
     }
 
@@ -162,7 +166,9 @@ internal sealed class DiskReader(
         {
             throw vm.Hypervisor == HypervisorKind.CloudHypervisor
                 ? new RefusedException(
-                    ErrorCode.FailedPrecondition, $"the disk of VM '{vm.Name}' can be read only while the VM is off, because it does not run with QEMU", next: Remedy.Stop(vm.Name))
+                    ErrorCode.FailedPrecondition,
+                    $"the disk of VM '{vm.Name}' can be read only while the VM is off, because it does not run with QEMU",
+                    next: Remedy.Stop(vm.Name))
                 : new RefusedException(
                     Problem.Busy(vm.Name, $"the hypervisor of VM '{vm.Name}' has just started", Remedy.ShowState(vm.Name)));
         }

@@ -35,7 +35,9 @@ internal sealed class DiskWriter(
         if (table.Current.Current.Find(vm) is not null || OwnFiles.HasData(files))
         {
             throw new RefusedException(
-                ErrorCode.AlreadyExists, $"node {self.Name} has {(OwnFiles.HasData(files) ? "a disk" : "a VM")} with the name '{vm}' already", ["another name is possible (--as)"], Remedy.ShowVm(vm));
+                ErrorCode.AlreadyExists,
+                $"node {self.Name} has {(OwnFiles.HasData(files) ? "a disk" : "a VM")} with the name '{vm}' already",
+                ["another name is possible (--as)"], Remedy.ShowVm(vm));
         }
 
         VmRequest.CheckDisk(bytes, next: null);
@@ -175,7 +177,8 @@ internal sealed class DiskWriter(
 
     private string UnfinishedOf(string vm, VmDisk disk) => _store.Of(vm, disk).Pending;
 
-    private RefusedException Missing(string vm) => new(ErrorCode.NotFound, $"node {self.Name} has received no disk for VM '{vm}' with this id", next: Remedy.ShowState(vm));
+    private RefusedException Missing(string vm) =>
+        new(ErrorCode.NotFound, $"node {self.Name} has received no disk for VM '{vm}' with this id", next: Remedy.ShowState(vm));
 
     private bool IsReceived(string vm, VmFiles files, string id) =>
         table.Current.Current.Find(vm) is null && DiskLabel.Read(files.Label) is { } label && label.IsOf(IdOf(id));

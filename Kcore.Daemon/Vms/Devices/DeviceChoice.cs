@@ -68,13 +68,15 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
         string refusal = $"VM '{vm.Name}' cannot get device {device.Title}, because";
         if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"{refusal} it runs with Cloud Hypervisor", next: Remedy.ShowVm(vm.Name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"{refusal} it runs with Cloud Hypervisor", next: Remedy.ShowVm(vm.Name));
         }
 
         if (vm.Protection is not null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{refusal} it is protected, and no other host has the device", next: Remedy.Unprotect(vm.Name));
+                ErrorCode.FailedPrecondition, $"{refusal} it is protected, and no other host has the device",
+                next: Remedy.Unprotect(vm.Name));
         }
     }
 
@@ -87,7 +89,8 @@ internal sealed class DeviceChoice(ImmutableArray<HostDevice> present, Immutable
             : taken is [var controller, ..] ? (taken.Length < PassedDevices.UsbMax ? [controller] : [], $"{PassedDevices.UsbMax} USB devices")
             : (vm.FreePorts.Reverse(), $"{VmRecord.Ports} data disks and NICs, and the USB controller counts as one");
         return free.Select(port => (int?)port).FirstOrDefault() ?? throw new RefusedException(
-            ErrorCode.ResourceExhausted, $"VM '{vm.Name}' cannot get device {device.Title}: a VM has at most {limit}", next: Remedy.ShowVm(vm.Name));
+            ErrorCode.ResourceExhausted, $"VM '{vm.Name}' cannot get device {device.Title}: a VM has at most {limit}",
+            next: Remedy.ShowVm(vm.Name));
     }
 
     /// <summary>libvirt and Proxmox also write vendor and product with 0x.</summary>

@@ -30,7 +30,8 @@ internal sealed class DiskDisposal(LocalNode self, VmDirectories directories, Vm
                        orderby disk.Name
                        group disk.Name by (note.Vm, note.Reason) into kept
                        select new Finding(
-                           FindingKey.OfVm("kept-disk", kept.Key.Vm), Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}", Remedy.ListDisks),
+                           FindingKey.OfVm("kept-disk", kept.Key.Vm), Severity.Warning, $"VM {kept.Key.Vm}{Text(kept.Key.Reason, kept)}",
+                           Remedy.ListDisks),
                 ];
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)

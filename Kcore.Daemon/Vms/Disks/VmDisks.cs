@@ -332,7 +332,9 @@ internal sealed partial class VmDisks(VmDirectories directories)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}", ["another name is possible"], Remedy.ListVms);
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"a disk of an earlier VM '{vm.Name}' cannot be kept: {e.Message}",
+                ["another name is possible"], Remedy.ListVms);
         }
     }
 

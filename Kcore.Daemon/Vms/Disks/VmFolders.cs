@@ -19,7 +19,8 @@ internal sealed class VmFolders(VmDirectories directories)
         if (_store.FoldersOf(name).FirstOrDefault(f => Host.Files.FilesIn(f) is [_, ..] || Host.Files.DirectoriesIn(f) is [_, ..]) is { } used)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"{used} has files of an earlier VM '{name}'", ["another name is possible"], Remedy.Run($"ls -l {used}"));
+                ErrorCode.FailedPrecondition, $"{used} has files of an earlier VM '{name}'", ["another name is possible"],
+                Remedy.Run($"ls -l {used}"));
         }
     }
 

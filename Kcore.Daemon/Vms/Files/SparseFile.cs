@@ -66,7 +66,9 @@ internal sealed class SparseFile : IDisposable
         if (bytes < length)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}", next: Remedy.Run("kctl set vm --help"));
+                ErrorCode.InvalidArgument,
+                $"the disk has {DiskSpace.Text(length)} and can only grow, not shrink to {DiskSpace.Text(bytes)}",
+                next: Remedy.Run("kctl set vm --help"));
         }
     }
 

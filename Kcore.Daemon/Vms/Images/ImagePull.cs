@@ -109,7 +109,9 @@ internal sealed class ImagePull(
         {
             string file = Uri.UnescapeDataString(image.Url.Segments[^1]);
             published = ChecksumFile.Find(await download.ReadAsync(image.Checksums!, ChecksumFile.MaxBytes, token), file)
-                ?? throw new RefusedException(ErrorCode.FailedPrecondition, $"{image.Checksums!.AbsoluteUri} lists no SHA-256 or SHA-512 of {file}", ["the entry is in a file in /etc/kcore/images.d"], Remedy.ListImages);
+                ?? throw new RefusedException(
+                    ErrorCode.FailedPrecondition, $"{image.Checksums!.AbsoluteUri} lists no SHA-256 or SHA-512 of {file}",
+                    ["the entry is in a file in /etc/kcore/images.d"], Remedy.ListImages);
         }
 
         return query.Sha256 is { } given && published.Algorithm == given.Algorithm && published != given ? throw Mismatch(given, published.ToString()) : published;

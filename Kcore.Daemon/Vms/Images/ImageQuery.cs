@@ -18,7 +18,8 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         string image = request.Image.Trim();
         if (image.Length is 0 or > ImageMax || image.Any(char.IsControl))
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "the name of the image is empty, too long, or has control characters", next: Remedy.ListImages);
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, "the name of the image is empty, too long, or has control characters", next: Remedy.ListImages);
         }
 
         return new ImageQuery(image, Digest(request.Sha256), FormatOf(request.Format));
@@ -66,7 +67,8 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         if (!Accepts(image))
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"image {Image} in the cache has another SHA-256 than was given", [$"given: {Sha256!.Hex}", $"cached: {image.Sha256}"], Remedy.ListImages);
+                ErrorCode.InvalidArgument, $"image {Image} in the cache has another SHA-256 than was given",
+                [$"given: {Sha256!.Hex}", $"cached: {image.Sha256}"], Remedy.ListImages);
         }
     }
 
@@ -76,7 +78,8 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
         if (Format is { } given && given != found)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"image {Image} is in the format {DiskFormats.NameOf(found)}, not {DiskFormats.NameOf(given)}", ["the format is detected if it is not given"], Remedy.Declare($"format: {DiskFormats.NameOf(found)}"));
+                ErrorCode.InvalidArgument, $"image {Image} is in the format {DiskFormats.NameOf(found)}, not {DiskFormats.NameOf(given)}",
+                ["the format is detected if it is not given"], Remedy.Declare($"format: {DiskFormats.NameOf(found)}"));
         }
     }
 
@@ -102,6 +105,8 @@ internal sealed record ImageQuery(string Image, ImageDigest? Sha256, DiskFormat?
     {
         null or "" => null,
         var name => DiskFormats.Find(name)
-            ?? throw new RefusedException(ErrorCode.InvalidArgument, $"the format '{name}' is not supported", [$"the formats are {DiskFormats.Known}", "the format is detected if it is not given"], Remedy.Declare("format: qcow2")),
+            ?? throw new RefusedException(
+                ErrorCode.InvalidArgument, $"the format '{name}' is not supported",
+                [$"the formats are {DiskFormats.Known}", "the format is detected if it is not given"], Remedy.Declare("format: qcow2")),
     };
 }

@@ -106,7 +106,9 @@ internal abstract record ImageSource
     }
 
     private static RefusedException WithoutDigest(string image) => new(
-        ErrorCode.InvalidArgument, $"the SHA-256 of {image} is missing", ["publishers list it in a file such as SHA256SUMS", "imageSha256: the 64 hexadecimal digits from there"], Remedy.Run("kctl pull image --help"));
+        ErrorCode.InvalidArgument, $"the SHA-256 of {image} is missing",
+        ["publishers list it in a file such as SHA256SUMS", "imageSha256: the 64 hexadecimal digits from there"],
+        Remedy.Run("kctl pull image --help"));
 
     /// <summary>Converts the last part of a path to a name that can be typed and displayed.</summary>
     public static string FileName(string path, string otherwise)

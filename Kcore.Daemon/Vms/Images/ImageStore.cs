@@ -145,7 +145,9 @@ internal sealed partial class ImageStore(
         string name = nameOrSha.Trim();
         if (_pulls.Running.Any(p => string.Equals(p.Name, name, StringComparison.OrdinalIgnoreCase)))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"image {name} is being pulled", ["it can be deleted when no command waits for it"], Remedy.ListImages);
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"image {name} is being pulled", ["it can be deleted when no command waits for it"],
+                Remedy.ListImages);
         }
 
         bool isThere = Directory.Exists(_directory) && (Folder().Remove(name) | Folder().RemoveParts(name));

@@ -152,7 +152,8 @@ internal sealed class PathReader(TimeProvider time)
     {
         { Code: NotRegular } => new RefusedException(ErrorCode.InvalidArgument, $"{path} is not a regular file", next: Remedy.ListImages),
         { Code: InUse } => new RefusedException(
-            ErrorCode.FailedPrecondition, $"{path} is the disk of a running VM, so a copy of it could be damaged", ["it can be used while the VM is stopped"], Remedy.ListVms),
+            ErrorCode.FailedPrecondition, $"{path} is the disk of a running VM, so a copy of it could be damaged",
+            ["it can be used while the VM is stopped"], Remedy.ListVms),
         _ when end.Error.Contains("Permission denied", StringComparison.Ordinal) => new RefusedException(
             ErrorCode.PermissionDenied,
             $"the user with id {caller.UserId} may not read {path}",

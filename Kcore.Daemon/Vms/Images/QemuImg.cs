@@ -39,7 +39,9 @@ internal sealed class QemuImg(TimeProvider time)
     /// <returns>Path of the program.</returns>
     /// <exception cref="RefusedException">FailedPrecondition: qemu-img is not installed.</exception>
     public static string Find() => ProgramPath.Find("qemu-img")
-        ?? throw new RefusedException(ErrorCode.FailedPrecondition, "this node can only read raw images: qemu-img is not installed", next: Remedy.Run("apt-get install qemu-utils"));
+        ?? throw new RefusedException(
+            ErrorCode.FailedPrecondition, "this node can only read raw images: qemu-img is not installed",
+            next: Remedy.Run("apt-get install qemu-utils"));
 
     /// <exception cref="RefusedException">The image refers to other files, is encrypted, damaged or incomplete, or qemu-img is missing.</exception>
     public async Task<DiskContent> InspectAsync(string path, DiskFormat format, string image, CancellationToken token)

@@ -232,7 +232,8 @@ internal sealed class UploadStore(string cache, string node, ImageStore images, 
         if (holders is [var first, ..])
         {
             throw new RefusedException(
-                ErrorCode.AlreadyExists, $"node {first} has an image {name} already", ["delete it first, or choose another name"], Remedy.ListImages);
+                ErrorCode.AlreadyExists, $"node {first} has an image {name} already", ["delete it first, or choose another name"],
+                Remedy.ListImages);
         }
     }
 

@@ -178,5 +178,6 @@ internal sealed class GuestReceiver(
     private Task<QmpMonitor> ConnectAsync(VmRecord vm, CancellationToken token) => locals.Of(vm).ConnectQemuAsync(directories.Of(vm.Name), token);
 
     private RefusedException Refused(VmRecord vm, string cause) => new(
-        ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot continue on node {self.Name}: {cause}", ["--offline stops the VM first and starts it there"], Remedy.MigrateOffline(vm.Name, self.Name));
+        ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot continue on node {self.Name}: {cause}",
+        ["--offline stops the VM first and starts it there"], Remedy.MigrateOffline(vm.Name, self.Name));
 }

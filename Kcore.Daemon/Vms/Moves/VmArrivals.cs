@@ -136,7 +136,8 @@ internal sealed class VmArrivals(
             else if (present.Id != vm.Id || !MayReplace(present))
             {
                 throw new RefusedException(
-                    ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{vm.Name}'", ["--to can name another node"], Remedy.ShowVm($"{vm.Name}@{self.Name}"));
+                    ErrorCode.AlreadyExists, $"node {self.Name} has another VM '{vm.Name}'", ["--to can name another node"],
+                    Remedy.ShowVm($"{vm.Name}@{self.Name}"));
             }
             else if (present.Phase == VmPhase.Standby)
             {
@@ -168,7 +169,8 @@ internal sealed class VmArrivals(
         VmRecord vm = Announced(id);
         if (!MayReplace(vm))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"node {self.Name} has VM '{vm.Name}' already", next: Remedy.ShowState(vm.Name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"node {self.Name} has VM '{vm.Name}' already", next: Remedy.ShowState(vm.Name));
         }
 
         using RunningJob job = await jobs.BeginAsync(vm.Name, Job.Receive, token);
@@ -182,11 +184,15 @@ internal sealed class VmArrivals(
         }
         catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"node {self.Name} could not receive the disk of VM '{vm.Name}'", [e.Message], Remedy.Migrate(vm.Name, self.Name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"node {self.Name} could not receive the disk of VM '{vm.Name}'", [e.Message],
+                Remedy.Migrate(vm.Name, self.Name));
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"another transfer of VM '{vm.Name}' to node {self.Name} has begun", next: Remedy.ShowState(vm.Name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"another transfer of VM '{vm.Name}' to node {self.Name} has begun",
+                next: Remedy.ShowState(vm.Name));
         }
         finally
         {
@@ -235,7 +241,9 @@ internal sealed class VmArrivals(
         }
         catch (IOException e)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"no hypervisor on node {self.Name} waits for VM '{vm.Name}'", [e.Message], Remedy.ShowState(vm.Name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"no hypervisor on node {self.Name} waits for VM '{vm.Name}'", [e.Message],
+                Remedy.ShowState(vm.Name));
         }
     }
 
@@ -281,7 +289,9 @@ internal sealed class VmArrivals(
 
         if (attempt is not null && attempt != vm.Move?.Attempt)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"a later move of VM '{vm.Name}' to node {self.Name} has begun", next: Remedy.ShowState(vm.Name));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"a later move of VM '{vm.Name}' to node {self.Name} has begun",
+                next: Remedy.ShowState(vm.Name));
         }
 
         if (vm.Move is { IsLive: true, IsReceived: false })
@@ -429,5 +439,6 @@ internal sealed class VmArrivals(
 
     private VmRecord Find(UInt128 id) => table.Current.Current.Find(id) ?? throw Missing(id);
 
-    private RefusedException Missing(UInt128 id) => new(ErrorCode.NotFound, $"node {self.Name} has received no VM with the id {id:x32}", next: Remedy.ListVms);
+    private RefusedException Missing(UInt128 id) =>
+        new(ErrorCode.NotFound, $"node {self.Name} has received no VM with the id {id:x32}", next: Remedy.ListVms);
 }

@@ -263,7 +263,8 @@ internal sealed class VmDeparture(
             if ((await log.ReadAsync(ConfirmedCatalog.Patience, token)).Doubt is { } doubt)
             {
                 throw new RefusedException(
-                    ErrorCode.Unavailable, $"the Raft log decides which node runs VM '{vm.Name}', and it does not answer", [doubt], Remedy.ShowVoters);
+                    ErrorCode.Unavailable, $"the Raft log decides which node runs VM '{vm.Name}', and it does not answer", [doubt],
+                    Remedy.ShowVoters);
             }
         }
         catch
@@ -322,7 +323,8 @@ internal sealed class VmDeparture(
 
         // A new start ends a shutdown for the move. It also counts if systemd has given up, because kcored held the VM back.
         table.Change(vm, v => (v.IsWanted ? v.Started() : v) with { Phase = VmPhase.Ready, Move = null, IsRestarting = v.IsWanted && move.IsShutDown });
-        Problem reason = local.Status.Current.MoveProblem ?? new Problem(ErrorCode.FailedPrecondition, $"the move of VM '{vm.Name}' was cancelled", [], Remedy.ListVms);
+        Problem reason = local.Status.Current.MoveProblem
+            ?? new Problem(ErrorCode.FailedPrecondition, $"the move of VM '{vm.Name}' was cancelled", [], Remedy.ListVms);
         local.Event("VmMoveFailed", $" stays on node {self.Name}: {reason.Message}");
         await local.CloseMonitorAsync();
 
@@ -355,7 +357,9 @@ internal sealed class VmDeparture(
     {
         if (catalog.Current.Current.View.Removals.ContainsKey(move.Peer))
         {
-            await MissAsync(vm, local, move, new Problem(ErrorCode.Unavailable, $"node {NameOf(move)} was removed from the cluster", [], Remedy.ListNodes), token);
+            await MissAsync(
+                vm, local, move,
+                new Problem(ErrorCode.Unavailable, $"node {NameOf(move)} was removed from the cluster", [], Remedy.ListNodes), token);
             return;
         }
 
@@ -395,7 +399,8 @@ internal sealed class VmDeparture(
         }
         else
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"node {now.NameOf(other.Node)} may have VM '{vm.Name}'", next: Remedy.ListNodes);
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"node {now.NameOf(other.Node)} may have VM '{vm.Name}'", next: Remedy.ListNodes);
         }
     }
 

@@ -48,7 +48,9 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ? new Problem(ErrorCode.Unavailable, $"node {node.Name} does not report its free memory", [], Remedy.ShowNode(node.Name))
                 : bytes >= vm.MemoryBytes ? null
                 : new Problem(
-                    ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {node.Name} has {DiskSpace.Text(bytes)} free", [], Remedy.ShowNodeUsage);
+                    ErrorCode.ResourceExhausted,
+                    $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {node.Name} has {DiskSpace.Text(bytes)} free",
+                    [], Remedy.ShowNodeUsage);
         }
     }
 
@@ -59,7 +61,8 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         if (vm.Disks.FirstOrDefault(d => d.IsLeaving) is { } leaving)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move while its disk '{leaving.Name}' is being detached", ["the VM loses the disk when it stops, at the latest"], Remedy.ListDisksOf(vm.Name));
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move while its disk '{leaving.Name}' is being detached",
+                ["the VM loses the disk when it stops, at the latest"], Remedy.ListDisksOf(vm.Name));
         }
 
         VmDisk.CheckWritable(vm, "move");
@@ -96,7 +99,9 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         if (!vm.Isos.IsEmpty)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}", ["the target node can get them again"], Remedy.Eject(vm.Name));
+                ErrorCode.FailedPrecondition,
+                $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}",
+                ["the target node can get them again"], Remedy.Eject(vm.Name));
         }
 
         if (vm.Os is not null && now.View.Nodes.GetValueOrDefault(to) is { } outdated
@@ -158,7 +163,8 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
     /// <summary>Returns the error if no node can take the VM. It has the reason of each node.</summary>
     public static RefusedException Refusal(VmRecord vm, ImmutableArray<RefusingNode> refusing) => refusing.DistinctBy(r => r.Problem.Message).ToArray() switch
     {
-        [] => new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because the cluster has no other node", next: Remedy.ListNodes),
+        [] => new RefusedException(
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot move, because the cluster has no other node", next: Remedy.ListNodes),
 
         // The reason is the VM itself, or there is only one other node.
         [{ Problem: var only }] => new RefusedException(only),

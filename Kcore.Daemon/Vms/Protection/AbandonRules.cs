@@ -33,7 +33,8 @@ internal static class AbandonRules
             select vm;
         return listed.Length > 1
             ? throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{name}' exists on {listed.Length} nodes", [.. listed.Select(v => now.NameOf(v.Node))], Remedy.ListVms)
+                ErrorCode.FailedPrecondition, $"VM '{name}' exists on {listed.Length} nodes", [.. listed.Select(v => now.NameOf(v.Node))],
+                Remedy.ListVms)
             : listed.Concat(hidden).FirstOrDefault()
                 ?? throw new RefusedException(ErrorCode.NotFound, $"no dead node has a VM '{text}'", next: Remedy.ListVms);
     }
@@ -70,7 +71,8 @@ internal static class AbandonRules
 
     private static RefusedException NotDead(HostedVm vm, CatalogSnapshot now) => now.MemberOf(vm.Node) is { Status: MemberStatus.Alive }
         ? new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Fact.Name}' is on node {now.NameOf(vm.Node)}, which is not off", next: Remedy.ShowVm(vm.Fact.Name))
+            ErrorCode.FailedPrecondition, $"VM '{vm.Fact.Name}' is on node {now.NameOf(vm.Node)}, which is not off",
+            next: Remedy.ShowVm(vm.Fact.Name))
         : new RefusedException(
             ErrorCode.FailedPrecondition,
             $"VM '{vm.Fact.Name}' is on node {now.NameOf(vm.Node)}, which has been silent only for a moment",

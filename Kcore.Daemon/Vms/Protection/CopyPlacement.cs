@@ -39,7 +39,8 @@ internal static class CopyPlacement
         if (now.View.Admissions.All(a => a.Node == self || now.IsWitness(a.Node)))
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas", next: Remedy.ListNodes);
+                ErrorCode.FailedPrecondition, $"VM '{vm}' cannot be protected: all other nodes are witnesses, which keep no replicas",
+                next: Remedy.ListNodes);
         }
 
         CheckVersions(vm, now);

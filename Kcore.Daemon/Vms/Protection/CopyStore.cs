@@ -179,7 +179,8 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
 
         if (_firmware.TryGetValue(id, out var last) && (last.From, last.Boot) == (from, update.Boot) && last.ReadAt > update.ReadAt)
         {
-            throw new RefusedException(ErrorCode.Unavailable, $"node {self.Name} has a later state of VM '{vm.Name}'", next: Remedy.ShowVm(vm.Name));
+            throw new RefusedException(
+                ErrorCode.Unavailable, $"node {self.Name} has a later state of VM '{vm.Name}'", next: Remedy.ShowVm(vm.Name));
         }
 
         _firmware[id] = (from, update.Boot, update.ReadAt);
@@ -366,7 +367,9 @@ internal sealed class CopyStore(LocalNode self, ICatalog catalog, VmTable table,
         table.Current.Current.Records.Values.FirstOrDefault(v => v.Id == id && v.Phase == VmPhase.Standby && v.Protection?.Copy == copy) ?? throw Missing(id);
 
     private RefusedException Unwritable(VmRecord vm, Exception cause) =>
-        new(ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the replica of VM '{vm.Name}': {cause.Message}", next: Remedy.Run($"df {directories.Data}"));
+        new(
+            ErrorCode.FailedPrecondition, $"node {self.Name} cannot write the replica of VM '{vm.Name}': {cause.Message}",
+            next: Remedy.Run($"df {directories.Data}"));
 
     private RefusedException Missing(UInt128 id) => new(
         ErrorCode.NotFound, $"node {self.Name} does not have this replica of the VM with the id {id:x32}", next: Remedy.ListVms);

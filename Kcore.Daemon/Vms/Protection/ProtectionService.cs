@@ -55,7 +55,8 @@ internal sealed class ProtectionService(
         () =>
         {
             locals.Edit(vm, v => v.Protection is not { IsAlone: false } ? change(v) : throw new RefusedException(
-                ErrorCode.Unavailable, $"another command has changed the disks of VM '{vm.Name}' meanwhile", ["the command can be repeated"], Remedy.ListDisksOf(vm.Name)));
+                ErrorCode.Unavailable, $"another command has changed the disks of VM '{vm.Name}' meanwhile",
+                ["the command can be repeated"], Remedy.ListDisksOf(vm.Name)));
             return tell();
         },
         token);

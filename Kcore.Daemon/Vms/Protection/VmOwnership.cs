@@ -235,5 +235,7 @@ internal sealed class VmOwnership(
     };
 
     private static RefusedException NotOwner(VmRecord vm, ProtectionFact row, CatalogSnapshot now) =>
-        new(ErrorCode.FailedPrecondition, $"the Raft log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'", next: Remedy.ListNodes);
+        new(
+            ErrorCode.FailedPrecondition, $"the Raft log names node {now.NameOf(row.Owner)} as the owner of VM '{vm.Name}'",
+            next: Remedy.ListNodes);
 }

@@ -87,12 +87,15 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
 
         if (chosen == Boot || present.Any(d => d.Name == chosen))
         {
-            throw new RefusedException(ErrorCode.AlreadyExists, $"VM '{vm}' has a disk '{chosen}' already", ["another name is possible (--name)"], Remedy.ListDisksOf(vm));
+            throw new RefusedException(
+                ErrorCode.AlreadyExists, $"VM '{vm}' has a disk '{chosen}' already", ["another name is possible (--name)"],
+                Remedy.ListDisksOf(vm));
         }
 
         int[] free = [.. Enumerable.Range(0, VmRecord.Ports).Except(present.Select(d => d.Port)).Except(otherPorts)];
         return free is [var port, ..] ? new VmDisk(chosen, bytes, port) { Storage = storage } : throw new RefusedException(
-            ErrorCode.ResourceExhausted, $"VM '{vm}' has {VmRecord.Ports} data disks and NICs already, which is the limit", next: Remedy.ListDisksOf(vm));
+            ErrorCode.ResourceExhausted, $"VM '{vm}' has {VmRecord.Ports} data disks and NICs already, which is the limit",
+            next: Remedy.ListDisksOf(vm));
     }
 
     /// <summary>Whether a VM can have data disks. <see cref="CheckPossible"/> has the reasons.</summary>
@@ -133,7 +136,8 @@ internal sealed record VmDisk(string Name, long Bytes, int Port)
         if (vm.Hypervisor == HypervisorKind.CloudHypervisor)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' can have no data disks, because it runs with Cloud Hypervisor", ["a VM that was created with --hypervisor qemu can have them"], Remedy.ShowVm(vm.Name));
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' can have no data disks, because it runs with Cloud Hypervisor",
+                ["a VM that was created with --hypervisor qemu can have them"], Remedy.ShowVm(vm.Name));
         }
     }
 }

@@ -19,7 +19,9 @@ internal static class HardwareChanges
     {
         if (request is { ForDisk: not null, Controller: null })
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, "forDisk only selects the disk whose controller changes", next: Remedy.Run("kctl set vm --help"));
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, "forDisk only selects the disk whose controller changes",
+                next: Remedy.Run("kctl set vm --help"));
         }
 
         if (request is { Controller: null, BootDisk: null, Tpm: null, NicModel: null })
@@ -90,7 +92,8 @@ internal static class HardwareChanges
     /// <exception cref="RefusedException">NotFound.</exception>
     public static string CheckPresent(VmRecord vm, string name) => vm.AllDisks.Any(d => d is { IsLeaving: false, IsReadOnly: false } && d.Name == name)
         ? name
-        : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no writable disk '{name}'", next: Remedy.ListDisksOf(vm.Name));
+        : throw new RefusedException(
+            ErrorCode.NotFound, $"VM '{vm.Name}' has no writable disk '{name}'", next: Remedy.ListDisksOf(vm.Name));
 
     private static (string Disk, string Controller) BootOf(VmRecord vm)
     {
@@ -138,6 +141,7 @@ internal static class HardwareChanges
             .ThenBy(candidate => LayoutOf(candidate).Screen != before.Screen)
             .FirstOrDefault()
             ?? throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has no free place for disk '{name}' on {model.Name}", next: Remedy.ShowVm(vm.Name));
+                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has no free place for disk '{name}' on {model.Name}",
+                next: Remedy.ShowVm(vm.Name));
     }
 }

@@ -32,7 +32,8 @@ internal static class HardwareChoice
         if (request.Hardware?.Fixed.Tpm is not null && host.Tpm is null)
         {
             throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{request.Name}' has a TPM, but swtpm is not installed", next: Remedy.Run("apt-get install swtpm"));
+                ErrorCode.FailedPrecondition, $"VM '{request.Name}' has a TPM, but swtpm is not installed",
+                next: Remedy.Run("apt-get install swtpm"));
         }
 
         string? obstacle = request.Firmware switch
@@ -50,7 +51,9 @@ internal static class HardwareChoice
                 ErrorCode.FailedPrecondition,
                 $"VM '{request.Name}' cannot boot by {WordFor(request.Firmware!.Value)}: {obstacle}",
                 [.. host.Faults],
-                request.Firmware != VmFirmware.Bios ? HypervisorChoice.InstallQemu(host.Architecture) : Remedy.Declare("kctl create vm --help"));
+                request.Firmware != VmFirmware.Bios
+                    ? HypervisorChoice.InstallQemu(host.Architecture)
+                    : Remedy.Declare("kctl create vm --help"));
         }
     }
 
@@ -128,7 +131,8 @@ internal static class HardwareChoice
         return name == Newest ? machines.Newest
             : similar.Contains(name) ? name
             : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"QEMU on this node has no machine type '{asked.Trim()}' for VM '{vm}'", [$"known: {string.Join(", ", similar)}"], Remedy.SetMachine(vm, Newest));
+                ErrorCode.InvalidArgument, $"QEMU on this node has no machine type '{asked.Trim()}' for VM '{vm}'",
+                [$"known: {string.Join(", ", similar)}"], Remedy.SetMachine(vm, Newest));
     }
 
     /// <summary>Refuses a VM whose hardware the installed QEMU cannot provide.</summary>

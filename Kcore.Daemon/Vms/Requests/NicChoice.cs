@@ -40,7 +40,8 @@ internal sealed class NicChoice(VmRecord vm, ImmutableArray<NicInfo?> attached)
     public static VmNic[] WithKey(VmRecord vm, string? key) =>
         vm.Nics.Where(n => key is null || n.Key == key).ToArray() is var nics && (nics.Length > 0 || key is null)
             ? nics
-            : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm.Name}' has no NIC on network '{key}'", next: Remedy.ShowVm(vm.Name));
+            : throw new RefusedException(
+                ErrorCode.NotFound, $"VM '{vm.Name}' has no NIC on network '{key}'", next: Remedy.ShowVm(vm.Name));
 
     /// <summary>Returns the NIC with this network, MAC address, IP address or device. Null if there is none.</summary>
     /// <exception cref="RefusedException">InvalidArgument: the VM has several NICs on this network.</exception>

@@ -60,7 +60,8 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
             null or VmProcessor.Common => Common(vm, host),
             VmProcessor.OfHost => new VmProcessor(VmProcessor.OfHost, IsRequested: true),
             _ when vm.Hypervisor == HypervisorKind.CloudHypervisor || (host.HasKvm && host.Processors is null) => throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot have the CPU type '{word}': named types need QEMU on x86_64", next: Remedy.RunChecks),
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' cannot have the CPU type '{word}': named types need QEMU on x86_64",
+                next: Remedy.RunChecks),
             _ => new VmProcessor(host.Processors?.Find(word) ?? word, IsRequested: true),
         };
         CheckUsable(vm with { Processor = chosen }, node, host);

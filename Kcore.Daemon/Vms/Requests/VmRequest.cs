@@ -110,7 +110,9 @@ internal sealed record VmRequest
         string? userData = string.IsNullOrWhiteSpace(request.UserData) ? null : Seed.UserData.Check(request.UserData);
         if (keys is not null && userData is not null && revision == 0)
         {
-            throw Invalid("sshKeys and userData exclude each other", Remedy.Declare("kctl create vm --help"), "user data can contain keys itself, as ssh_authorized_keys");
+            throw Invalid(
+                "sshKeys and userData exclude each other", Remedy.Declare("kctl create vm --help"),
+                "user data can contain keys itself, as ssh_authorized_keys");
         }
 
         if (request.AnyNode == true && !string.IsNullOrWhiteSpace(request.TargetNode))
@@ -245,7 +247,8 @@ internal sealed record VmRequest
         null => null,
         { IsDefaultOrEmpty: true } => [],
         { Length: > GuestHardware.Drives } many => throw Invalid($"a VM has {GuestHardware.Drives} CD drives, so {many.Length} ISO files do not fit"),
-        { } isos => [.. isos.Select(iso => string.IsNullOrWhiteSpace(iso.Image) ? throw Invalid("an ISO file has no name", Remedy.Declare("isos: [{image: /srv/install.iso}]")) : ImageOf(iso, caller))],
+        { } isos =>
+            [.. isos.Select(iso => string.IsNullOrWhiteSpace(iso.Image) ? throw Invalid("an ISO file has no name", Remedy.Declare("isos: [{image: /srv/install.iso}]")) : ImageOf(iso, caller))],
     };
 
     /// <param name="hasDrives">Whether the VM has CD drives.</param>
@@ -253,7 +256,8 @@ internal sealed record VmRequest
     public static bool? CheckBoot(string? text, bool hasDrives) => Word(text, "boot", "disk", "iso") switch
     {
         null => null,
-        "iso" when !hasDrives => throw Invalid("a VM without CD drives cannot boot from an ISO file", Remedy.Declare("kctl create vm --help"), "--iso names the file"),
+        "iso" when !hasDrives => throw Invalid(
+            "a VM without CD drives cannot boot from an ISO file", Remedy.Declare("kctl create vm --help"), "--iso names the file"),
         var word => word == "iso",
     };
 
@@ -330,12 +334,16 @@ internal sealed record VmRequest
     {
         if (asked is not { IsDefaultOrEmpty: false } disks || string.IsNullOrWhiteSpace(disks[0].Image))
         {
-            throw Invalid("an image is required", Remedy.Declare($"kctl create vm {vm} --image debian-12"), "kctl get images lists all images", "--iso installs a system from an ISO file");
+            throw Invalid(
+                "an image is required", Remedy.Declare($"kctl create vm {vm} --image debian-12"), "kctl get images lists all images",
+                "--iso installs a system from an ISO file");
         }
 
         if (disks[0] is { Name: not null } or { SizeBytes: not null } or { StorageName: not null })
         {
-            throw Invalid("the first disk, from which the VM boots, has no name, sizeBytes and storageName", Remedy.Declare($"disks: [{{image: {disks[0].Image}}}]"), "storageSizeBytes is its size");
+            throw Invalid(
+                "the first disk, from which the VM boots, has no name, sizeBytes and storageName",
+                Remedy.Declare($"disks: [{{image: {disks[0].Image}}}]"), "storageSizeBytes is its size");
         }
 
         return ImageOf(disks[0], caller);
@@ -373,5 +381,6 @@ internal sealed record VmRequest
         return known.Contains(word) ? word : throw Invalid($"{field} must be {string.Join(" or ", known.ToArray())}, not '{text.Trim()}'");
     }
 
-    private static RefusedException Invalid(string message, Remedy? next = null, params ImmutableArray<string> details) => new(ErrorCode.InvalidArgument, message, details, next);
+    private static RefusedException Invalid(string message, Remedy? next = null, params ImmutableArray<string> details) =>
+        new(ErrorCode.InvalidArgument, message, details, next);
 }

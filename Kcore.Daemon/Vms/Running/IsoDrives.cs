@@ -41,7 +41,8 @@ internal sealed class IsoDrives(VmDirectories directories, ImageStore images)
 
     /// <summary>The refusal of another file in a drive.</summary>
     public static RefusedException NoIso(VmImage file, string vm) => new(
-        ErrorCode.InvalidArgument, $"{file.Asked} is no ISO file, so it does not fit into the CD drive of VM '{vm}'", ["--image starts a VM from the image of a disk"], Remedy.Declare("kctl create vm --help"));
+        ErrorCode.InvalidArgument, $"{file.Asked} is no ISO file, so it does not fit into the CD drive of VM '{vm}'",
+        ["--image starts a VM from the image of a disk"], Remedy.Declare("kctl create vm --help"));
 
     /// <summary>The refusal of an ISO file as the image of a disk. People who give one want to install from it.</summary>
     public static RefusedException NoDisk(VmImage iso, CreateVmRequest asked) => new(

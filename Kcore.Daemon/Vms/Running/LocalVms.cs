@@ -72,7 +72,8 @@ internal sealed class LocalVms(VmTable table, VmJobs jobs, ICatalog catalog, Loc
     public VmRecord CheckReady(VmRecord vm) => CheckStays(vm).Phase == VmPhase.Ready
         ? vm
         : throw new RefusedException(
-            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}", ["the command can be repeated when it is"], Remedy.ShowVm(vm.Name));
+            ErrorCode.FailedPrecondition, $"VM '{vm.Name}' is not ready: {Of(vm).Status.Current.State}",
+            ["the command can be repeated when it is"], Remedy.ShowVm(vm.Name));
 
     /// <summary>Refuses to change a VM that is moving, because the change would be lost, or whose files have two names.</summary>
     public VmRecord CheckStays(VmRecord vm) => vm is { Phase: VmPhase.Leaving, Move: { } move }

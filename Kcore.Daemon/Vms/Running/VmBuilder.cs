@@ -144,7 +144,9 @@ internal sealed class VmBuilder(
 
         if (host.Tpm is null && (files.Firmware.HasTpm || GuestHardware.HasTpm(vm, host)))
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed", next: Remedy.Run("apt-get install swtpm"));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' has a TPM, but swtpm is not installed",
+                next: Remedy.Run("apt-get install swtpm"));
         }
 
         var launch = new VmLaunch(
@@ -289,7 +291,9 @@ internal sealed class VmBuilder(
         if (bytes < vm.DiskBytes)
         {
             throw new RefusedException(
-                ErrorCode.InvalidArgument, $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes.Value)}", next: Remedy.ShowVm(vm.Name));
+                ErrorCode.InvalidArgument,
+                $"the disk of VM '{vm.Name}' has {ByteSize.Text(vm.DiskBytes.Value)} and can only grow, not shrink to {ByteSize.Text(bytes.Value)}",
+                next: Remedy.ShowVm(vm.Name));
         }
     }
 

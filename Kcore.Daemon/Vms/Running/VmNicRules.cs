@@ -23,7 +23,8 @@ internal static class VmNicRules
         if (vm.Nics.Length >= VmRequest.MaxNics)
         {
             throw new RefusedException(
-                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {VmRequest.MaxNics} NICs already, which is the limit", next: Remedy.ShowVm(vm.Name));
+                ErrorCode.ResourceExhausted, $"VM '{vm.Name}' has {VmRequest.MaxNics} NICs already, which is the limit",
+                next: Remedy.ShowVm(vm.Name));
         }
 
         VmNic added = Placed(vm, nic) with { Stage = VmNicStage.Joining };

@@ -63,13 +63,15 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
 
         if (state.Schedule.Spec.Vms is { } named && !state.Vms.Any(v => v.Exists && named.Contains(v.Vm)) && now - state.Schedule.Since > Late)
         {
-            yield return Warning("no-vms", $"schedule '{name}' backs nothing up, because none of its VMs exists", next: Remedy.ShowSchedule(name));
+            yield return Warning(
+                "no-vms", $"schedule '{name}' backs nothing up, because none of its VMs exists", next: Remedy.ShowSchedule(name));
         }
 
         if (state.Schedule.Spec.TimeZone is { } zone && state.Schedule.Nodes.Contains(self) && HostZone.Find(zone) is null)
         {
             yield return Warning(
-                "unknown-zone", $"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}", next: Remedy.Run("apt-get install tzdata"));
+                "unknown-zone", $"schedule '{name}' uses the time of node {self}, which does not know the zone {zone}",
+                next: Remedy.Run("apt-get install tzdata"));
         }
 
         if (CopyFindingOf(state, now) is { } copy)
@@ -77,7 +79,8 @@ internal sealed class BackupReports(BackupSchedules schedules, LocalNode self, T
             yield return Warning("copy-missing", $"schedule '{name}': {copy}", next: Remedy.ShowSchedule(name));
         }
 
-        Finding Warning(string kind, string text, Remedy next) => new(new("backups", kind, $"schedule/{name}"), Severity.Warning, text, next);
+        Finding Warning(string kind, string text, Remedy next) =>
+            new(new("backups", kind, $"schedule/{name}"), Severity.Warning, text, next);
     }
 
     private static string? CopyFindingOf(ScheduleState state, DateTimeOffset now)

@@ -77,7 +77,8 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
         string? lack = spec.CopyTo is not null && secret is null ? $"schedule '{spec.Name}' needs the password of {spec.CopyTo}" : null;
         if (lack is not null && !updates)
         {
-            throw new RefusedException(ErrorCode.InvalidArgument, lack, ["--password-file names a file that has it"], Remedy.Run("kctl help create schedule"));
+            throw new RefusedException(
+                ErrorCode.InvalidArgument, lack, ["--password-file names a file that has it"], Remedy.Run("kctl help create schedule"));
         }
 
         if (!isDry)

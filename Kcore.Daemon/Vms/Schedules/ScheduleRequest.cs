@@ -140,14 +140,16 @@ internal static class ScheduleRequest
         string TimeOf(string at) => TimeOnly.TryParse(at, CultureInfo.InvariantCulture, out TimeOnly time)
             ? time.ToString(BackupSchedule.TimeFormat, CultureInfo.InvariantCulture)
             : throw new RefusedException(
-                ErrorCode.InvalidArgument, $"'{at}' is not a time of day", next: Remedy.Declare($"kctl create schedule {name} --to {ShellWord.Of(to)} --at 01:00"));
+                ErrorCode.InvalidArgument, $"'{at}' is not a time of day",
+                next: Remedy.Declare($"kctl create schedule {name} --to {ShellWord.Of(to)} --at 01:00"));
     }
 
     /// <summary>Only the list of all zones finds a name in another letter case.</summary>
     private static string ZoneOf(string name) => HostZone.Find(name)?.Id
         ?? TimeZoneInfo.GetSystemTimeZones(skipSorting: true).FirstOrDefault(zone => zone.Id.Equals(name, StringComparison.OrdinalIgnoreCase))?.Id
         ?? throw new RefusedException(
-            ErrorCode.InvalidArgument, $"'{name}' is not a time zone", ["a zone has a name such as Europe/Berlin or UTC"], Remedy.Run("timedatectl list-timezones"));
+            ErrorCode.InvalidArgument, $"'{name}' is not a time zone", ["a zone has a name such as Europe/Berlin or UTC"],
+            Remedy.Run("timedatectl list-timezones"));
 
     public static string? RepositoryOf(CreateBackupRequest request)
     {

@@ -74,7 +74,9 @@ internal static partial class SshKeys
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new RefusedException(ErrorCode.FailedPrecondition, $"{path} cannot be read: {e.Message}", ["--ssh-key names other keys"], Remedy.Declare("kctl create vm --help"));
+            throw new RefusedException(
+                ErrorCode.FailedPrecondition, $"{path} cannot be read: {e.Message}", ["--ssh-key names other keys"],
+                Remedy.Declare("kctl create vm --help"));
         }
     }
 

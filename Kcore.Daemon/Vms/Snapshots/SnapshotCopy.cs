@@ -157,7 +157,8 @@ internal sealed class SnapshotCopy(DiskReader reader, IDiskPrograms programs, Vm
         {
             await ended.CancelAsync();
             throw await shortage ?? new RefusedException(
-                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was started, or has lost a disk, meanwhile", ["the command can be repeated"], Remedy.ShowState(vm.Name));
+                ErrorCode.FailedPrecondition, $"VM '{vm.Name}' was started, or has lost a disk, meanwhile",
+                ["the command can be repeated"], Remedy.ShowState(vm.Name));
         }
         finally
         {

@@ -86,7 +86,8 @@ internal static class VmRequests
             if (!before.IsNull && Disk["storage_name"].Changes(before, disk))
             {
                 throw ProblemException.Invalid(
-                    $"disk '{disk["name"].AsText}' of VM '{prior["name"].AsText}' cannot change its storage", Remedy.ListDisksOf(prior["name"].AsText!));
+                    $"disk '{disk["name"].AsText}' of VM '{prior["name"].AsText}' cannot change its storage",
+                    Remedy.ListDisksOf(prior["name"].AsText!));
             }
         }
     }

@@ -47,7 +47,8 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
         SetPorts(VmPorts.Of(vm.Summary, Value.Null, planned, vm.NicName));
         return vm.Summary is { State: "Failed" } failed
             ? throw new ProblemException(new Problem(
-                ErrorCode.FailedPrecondition, $"VM '{failed.Name}' was created, but does not run: {failed.Reason}", [], Remedy.ShowVm(failed.Name)))
+                ErrorCode.FailedPrecondition, $"VM '{failed.Name}' was created, but does not run: {failed.Reason}", [],
+                Remedy.ShowVm(failed.Name)))
             : vm.ToState(NetworkSpecs.Read(Client));
     }
 
@@ -161,7 +162,8 @@ internal sealed class VmResource(Cluster cluster, IEnumerable<string> plannedNet
 
     /// <summary>The request for an update would create a missing VM.</summary>
     private ObservedVm Existing(Value state) => Locate(state)
-        ?? throw new ProblemException(new Problem(ErrorCode.NotFound, $"VM '{NameOf(state)}' was deleted after the last refresh", [], Remedy.Run("tofu plan")));
+        ?? throw new ProblemException(new Problem(
+            ErrorCode.NotFound, $"VM '{NameOf(state)}' was deleted after the last refresh", [], Remedy.Run("tofu plan")));
 
     private Value StateOf(ObservedVm? vm) => vm?.ToState(vm.HasPorts ? NetworkSpecs.Read(Client) : new NetworkSpecs([])) ?? Value.Null;
 

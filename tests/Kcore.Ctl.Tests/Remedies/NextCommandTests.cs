@@ -35,7 +35,8 @@ public sealed partial class NextCommandTests
     private static readonly Dictionary<string, string> Samples = new(StringComparer.Ordinal) { ["describe"] = "vm", ["help"] = "get", ["publish"] = "443:web-01:443", ["--memory"] = "4G", ["--disk"] = "40G" };
 
     [Fact]
-    public void Every_known_remedy_is_one_complete_command() => Assert.All(KnownRemedies.All, known => Assert.Null(FaultOf(known.Command)));
+    public void Every_known_remedy_is_one_complete_command() =>
+        Assert.All(KnownRemedies.All, known => Assert.Null(FaultOf(known.Command)));
 
     [Fact]
     public void Every_other_remedy_is_one_complete_command_that_could_have_no_button()
@@ -140,7 +141,8 @@ public sealed partial class NextCommandTests
         for (int i = 0; i < words.Length; i++)
         {
             string sample = i > 0 && Samples.TryGetValue(words[i - 1], out string? special) ? special : Sample;
-            words[i] = i == 0 && words.Length > 1 && words[i].Length == 1 ? words[i].Replace(Hole.ToString(), "kctl create", StringComparison.Ordinal)
+            words[i] = i == 0 && words.Length > 1 && words[i].Length == 1
+                ? words[i].Replace(Hole.ToString(), "kctl create", StringComparison.Ordinal)
                 : words[i].Replace(Hole.ToString(), sample, StringComparison.Ordinal);
         }
 

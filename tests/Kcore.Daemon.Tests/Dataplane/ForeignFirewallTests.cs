@@ -72,7 +72,9 @@ public sealed class ForeignFirewallTests
         Assert.All(blocks, b => Assert.Equal(owner, b.Owner));
 
         // What Kcore may run itself is the command that it suggests.
-        Assert.All(blocks.Where(b => b.Family != "bridge"), b => Assert.StartsWith(b.Next!.Command, b.Permit!.ToString(), StringComparison.Ordinal));
+        Assert.All(
+            blocks.Where(b => b.Family != "bridge"),
+            b => Assert.StartsWith(b.Next!.Command, b.Permit!.ToString(), StringComparison.Ordinal));
     }
 
     [SkippableTheory]
@@ -304,7 +306,7 @@ public sealed class ForeignFirewallTests
         ImmutableArray<FirewallBlock> blocks = ForeignFirewall.Review(ruleset, Tables, bridgedPasses: true).Blocks;
         Assert.Equal(dropped, string.Join(", ", blocks.Select(b => $"{b.Traffic} {b.Next!.Command.Split(' ')[3]}")));
         Assert.All(blocks, b => Assert.Equal(("Docker", "FORWARD", "policy drop"), (b.Owner, b.Chain, b.Rule)));
-        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kbr-prod -j ACCEPT$", b.Next?.Command)?.Command);
+        Assert.All(blocks, b => Assert.Matches("^iptables -I DOCKER-USER -[io] kbr-prod -j ACCEPT$", b.Next?.Command));
         Assert.True(ruleset.Translates);
     }
 

@@ -86,7 +86,8 @@ public sealed class AppearanceTests : PageTest
     /// <summary>A node is dead, and the daemon refuses all but the lists that every view needs.</summary>
     private async Task WithErrorsAsync()
     {
-        Problem problem = new(ErrorCode.Unavailable, "the cluster has no quorum", ["node node-b does not answer"], Remedy.Run("kctl get cluster"));
+        Problem problem =
+            new(ErrorCode.Unavailable, "the cluster has no quorum", ["node node-b does not answer"], Remedy.Run("kctl get cluster"));
         await OpenAsync("overview", cluster =>
         {
             MadeUpData.Outage(cluster);

@@ -37,7 +37,8 @@ public sealed class NetworkPageTests : PageTest
     public async Task A_port_that_is_in_use_has_a_button_for_a_free_one()
     {
         await OpenAsync("vms/web-01");
-        Cluster.Refusal = new Problem(ErrorCode.AlreadyExists, "port 8443/tcp is in use", [], Remedy.Publish(["8444:web-01:80/tcp"], "private"));
+        Cluster.Refusal =
+            new Problem(ErrorCode.AlreadyExists, "port 8443/tcp is in use", [], Remedy.Publish(["8444:web-01:80/tcp"], "private"));
         await Page.PressAsync("Forward a port");
         await Page.FillAsync(("port", "8443"), ("to", "80"));
         await Page.PressAsync("Forward");

@@ -72,7 +72,8 @@ internal sealed class PeerCalls(SimulatedNode self, SimulatedProcess caller, Clu
     public Task<VmHolding> AskAsync(NodeId node, UInt128 vm, CancellationToken token) =>
         CallAsync(node, call => Task.FromResult(call.Get<VmOwnership>().HoldingOf(vm)), token);
 
-    private static RefusedException Silent(SimulatedNode node) => new(ErrorCode.Unavailable, $"node {node.Name} does not answer", next: Remedy.ListNodes);
+    private static RefusedException Silent(SimulatedNode node) =>
+        new(ErrorCode.Unavailable, $"node {node.Name} does not answer", next: Remedy.ListNodes);
 
     private async Task<T> CallAsync<T>(NodeId node, Func<Call, Task<T>> serve, CancellationToken token, [CallerMemberName] string request = "")
     {

@@ -51,7 +51,7 @@ internal sealed class Operator(SimulatedCluster cluster, Promises promises)
                 select (Node: node, finding.Next);
             if (suggestions.ToArray() is [_, ..] all && Scheduler.Pick(all) is var (reporter, next))
             {
-                await (_command = FollowAsync(reporter, next));
+                await (_command = FollowAsync(reporter, next.Command));
             }
         }
     }

@@ -19,7 +19,9 @@ public sealed class DrainMovesTests : IVmMover
     [Fact]
     public async Task All_VMs_of_the_node_move_and_those_that_stay_are_named()
     {
-        _move = vm => vm == "db" ? throw new RefusedException(ErrorCode.FailedPrecondition, "it is on nat", next: Remedy.ListNetworks) : Task.CompletedTask;
+        _move = vm => vm == "db"
+            ? throw new RefusedException(ErrorCode.FailedPrecondition, "it is on nat", next: Remedy.ListNetworks)
+            : Task.CompletedTask;
 
         Problem problem = (await EndOfAsync(Start(new DrainRequest { BytesPerSecond = 5 }))).Problem!;
 

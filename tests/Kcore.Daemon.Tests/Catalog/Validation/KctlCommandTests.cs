@@ -41,7 +41,9 @@ public sealed class KctlCommandTests
             DesiredState = "stopped",
         };
 
-        Assert.Equal("kctl create vm web --network prod --ip 10.1.1.7 --image '/my images/it'\\''s.raw' --cpus 2 --memory 1536M --disk 40G --stopped", KctlCommand.Of(request)?.Command);
+        Assert.Equal(
+            "kctl create vm web --network prod --ip 10.1.1.7 --image '/my images/it'\\''s.raw' --cpus 2 --memory 1536M --disk 40G --stopped",
+            KctlCommand.Of(request)?.Command);
 
         // kctl reads user data from a file, and has one --ip for each network in their order.
         Assert.Null(KctlCommand.Of(request with { UserData = "#cloud-config" }));

@@ -70,7 +70,9 @@ public sealed class FloatingViewTests
         Assert.Empty(FloatingFindings.Find(_catalog.Now));
 
         _catalog.Put(A, ClaimOf(1, address: Free, slot: 1));
-        Assert.Equal($"kctl reserve nic floating-10-88-0-77 --network prod --ip {Free}", Assert.Single(FloatingFindings.Find(_catalog.Now)).Next?.Command);
+        Assert.Equal(
+            $"kctl reserve nic floating-10-88-0-77 --network prod --ip {Free}",
+            Assert.Single(FloatingFindings.Find(_catalog.Now)).Next?.Command);
 
         _catalog.Put(NodeId.Raft, LeaseOf(Free, default));
         Assert.Empty(FloatingFindings.Find(_catalog.Now));

@@ -34,7 +34,10 @@ public sealed class MtuDifferenceTests
     [InlineData(true, 1360, null, "kctl cluster set path-mtu 1420")]
     [InlineData(false, 600, null, "kctl describe node b")]
     public void The_advice_is_a_valid_size_on_the_underlay_that_all_paths_carry(bool isEncrypted, int passes, int? narrowest, string next) => Assert.Equal(
-        next, PathFinding.Of("b", new PathObservation(PathState.TooSmall, Peer, 1440, passes) { IsEncrypted = isEncrypted }, Card(1500), narrowest)?.Next?.Command);
+        next,
+        PathFinding.Of(
+            "b", new PathObservation(PathState.TooSmall, Peer, 1440, passes) { IsEncrypted = isEncrypted }, Card(1500),
+            narrowest)?.Next?.Command);
 
     private static Underlay Card(int mtu) => new(new AdvertisedAddress.Chosen(IPAddress.Loopback, "eth0", "a test"), mtu);
 }

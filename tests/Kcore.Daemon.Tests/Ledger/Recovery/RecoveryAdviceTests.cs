@@ -16,19 +16,26 @@ public sealed class RecoveryAdviceTests
 
     [Fact]
     public void The_command_names_lost_voters_and_lost_learners() => Assert.Equal(
-        new RecoveryAdvice("if node-b and node-c are lost for good: kcored recover --lost node-b --lost node-c", Remedy.Run("kcored recover --lost node-b --lost node-c")),
+        new RecoveryAdvice(
+            "if node-b and node-c are lost for good: kcored recover --lost node-b --lost node-c",
+            Remedy.Run("kcored recover --lost node-b --lost node-c")),
         RecoveryAdvice.Of(With(MemberStatus.Dead), [B], [A, C]));
 
     [Theory]
     [InlineData(false, null)]
     [InlineData(true, "kcored recover --lost node-b --lost node-c")]
     public void A_suspect_voter_counts_as_lost_only_on_an_isolated_node(bool isIsolated, string? next) => Assert.Equal(
-        next, LogFindings.NoQuorum(new QuorumView(false, null, [], null), RecoveryAdvice.Of(With(MemberStatus.Suspect), [A, B, C], []), isIsolated).Next?.Command);
+        next,
+        LogFindings.NoQuorum(
+            new QuorumView(false, null, [], null), RecoveryAdvice.Of(With(MemberStatus.Suspect), [A, B, C], []),
+            isIsolated).Next?.Command);
 
     [Fact]
     public void A_node_without_the_log_names_a_node_that_has_it()
     {
-        Assert.Equal("ssh root@192.0.2.13 kcored recover --lost node-b --lost node-c", RecoveryAdvice.Of(With(MemberStatus.Dead), [B, C, D], [])!.Next?.Command);
+        Assert.Equal(
+            "ssh root@192.0.2.13 kcored recover --lost node-b --lost node-c",
+            RecoveryAdvice.Of(With(MemberStatus.Dead), [B, C, D], [])!.Next?.Command);
         Assert.Null(RecoveryAdvice.Of(With(MemberStatus.Dead), [B], [])!.Next);
     }
 

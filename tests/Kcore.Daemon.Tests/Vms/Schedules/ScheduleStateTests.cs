@@ -213,7 +213,8 @@ public sealed class ScheduleStateTests
         _live.Clear();
         ScheduleState state = StateOf(_nightly, _start);
 
-        Assert.Equal("kctl set schedule nightly --node node-d", Assert.Single(BackupReports.FindingsOf(state, "node-d", _start)).Next?.Command);
+        Assert.Equal(
+            "kctl set schedule nightly --node node-d", Assert.Single(BackupReports.FindingsOf(state, "node-d", _start)).Next?.Command);
         Assert.Equal("Failed", BackupReports.Summarise(state).State);
     }
 
