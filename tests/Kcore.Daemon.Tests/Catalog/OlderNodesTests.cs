@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
@@ -58,6 +59,31 @@ public sealed class OlderNodesTests
         Assert.Equal(2, OlderNodes.Ignoring(six with { NodePrefix = 28 }, null, now).Count());
         Assert.Equal(2, CatalogFindings.Of(Snapshot([.. nodes, Claim(Created(A, "prod", 1, 1, six with { Ports = ports }))]), A, "node-a").Count(f => f.Check == "networks"));
     }
+
+    [Fact]
+    public void All_work_since_the_last_release_shares_one_level()
+    {
+        Assert.Equal([0, 2, 9, 13, 18, 19], Enum.GetValues<KcoreRelease>().Select(r => (int)r));
+        Assert.Equal(FeatureLevel.Current, (int)KcoreRelease.Unreleased);
+    }
+
+    [Fact]
+    public void A_refusal_names_every_node_that_needs_an_upgrade()
+    {
+        CatalogSnapshot now = Snapshot([Announced(A, "node-a", 13), Announced(C, "node-c", 2), Announced(B, "node-b", 9)]);
+        now.Require(Feature.Vms);
+        now.Require(Feature.Https, on: A);
+
+        Problem problem = Assert.Throws<RefusedException>(() => now.Require(Feature.Https, "it stays off", instead: "ssh works")).Problem;
+        Assert.Equal("it stays off, because node node-b runs version 0.1.0, which has no HTTPS", problem.Message);
+        Assert.Equal<string>(["it is possible after an upgrade of kcored on node-b, node-c", "ssh works"], problem.Details);
+        problem = Assert.Throws<RefusedException>(() => now.Require(Feature.Https, on: C)).Problem;
+        Assert.Equal((ErrorCode.FailedPrecondition, "node node-c runs version 0.1.0, which has no HTTPS"), (problem.Code, problem.Message));
+    }
+
+    [Fact]
+    public void A_node_that_has_announced_nothing_neither_has_nor_lacks_a_feature() =>
+        Assert.False(Snapshot([]).Has(A, Feature.Vms) || Snapshot([]).Lacks(A, Feature.Vms));
 
     private static CatalogEntry Announced(NodeId node, string name, int level) => Entry(
         node, FactKeys.Node, FactKind.Node, FactCodec.Encode(new NodeFact(name, IPAddress.Parse("192.0.2.1"), false, "0.1.0", 1500, "eth0", false) { Level = level }));

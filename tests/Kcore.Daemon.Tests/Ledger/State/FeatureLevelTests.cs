@@ -1,3 +1,4 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger.State;
@@ -28,6 +29,34 @@ public sealed class FeatureLevelTests
             Assert.Equal(!isNewer && kind is not (0 or 3 or 7 or 8), CommandLevels.Present.TryFind(command, out CommandLevel? row));
             Assert.InRange(row?.Level ?? 0, 0, FeatureLevel.Current);
         }
+    }
+
+    /// <summary>With another level, this version would compute another state from the same log than a released node.</summary>
+    [Fact]
+    public void Released_commands_keep_their_levels() => Assert.Equal(
+        [
+            "0: 1 2 4 5 6 9 16 32 33 34 35 36 37 38 39 40 41 42 43 44 45 48 49 50 64 65 66 67",
+            "2: 51 52 53 54", "3: 55 56", "4: 68 69 70 71", "10: 72", "13: 73", "16: 74",
+        ],
+        CommandLevels.Present.Rows.Where(r => r.Level < (int)KcoreRelease.Unreleased).GroupBy(r => r.Level, r => r.Kind).OrderBy(g => g.Key)
+            .Select(g => $"{g.Key}: {string.Join(' ', g.Order())}"));
+
+    [Theory]
+    [InlineData(2, 9)]
+    [InlineData(3, 10)]
+    [InlineData(4, 11)]
+    [InlineData(10, 12)]
+    [InlineData(13, 12)]
+    [InlineData(16, 12)]
+    public void Each_level_of_a_released_log_keeps_its_format_of_snapshots(int level, byte format)
+    {
+        var state = new LedgerState(new CommandLevels(new CommandLevel(Newer[1], level, "reclaiming")), _ => null);
+        state.Do(new LedgerCommand.Found(Commands.Cluster, 1));
+        state.Apply(10, Newer);
+
+        var restored = new LedgerState();
+        restored.Restore(state.TakeSnapshot());
+        Assert.Equal((level, format), (restored.RequiredLevel, restored.TakeSnapshot()[0]));
     }
 
     [Fact]
