@@ -1,9 +1,10 @@
 using System.Net;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Dataplane.HostBridges;
 
 /// <summary>Why the address of a card cannot move to a bridge.</summary>
-internal sealed record CardObstacle(string Cause, string WayOut, string Next);
+internal sealed record CardObstacle(string Cause, string WayOut, Remedy Next);
 
 /// <summary>A network card whose address is about to move to a bridge. Pure.</summary>
 /// <param name="Address">Its first IPv4 address.</param>
@@ -25,15 +26,18 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
         { IsNameTaken: true } => new(
             $"this host has a device {bridge} already",
             "the new bridge needs this name; a network with another name gets another bridge",
-            $"ip -details link show {bridge}"),
-        { CanBePort: false } => new($"{Name} is not a physical NIC that could become a port of {bridge}", "name another one with --uplink", "ip -brief link"),
+            Remedy.Run($"ip -details link show {bridge}")),
+        { CanBePort: false } => new(
+            $"{Name} is not a physical NIC that could become a port of {bridge}", "name another one with --uplink",
+            Remedy.Run("ip -brief link")),
         { IsWireless: true } => new(
             $"{Name} is a Wi-Fi NIC, and an access point accepts no frames with the MACs of guests",
             "name a wired NIC with --uplink, or use a nat network with port forwarding",
-            "ip -brief link"),
+            Remedy.Run("ip -brief link")),
         { Client: CardClient.NetworkManager, IsLeased: true } => ByNetworkManager(),
         { Client: CardClient.None, IsLeased: true } => new(
-            $"the address of {Name} comes from a DHCP client that neither ifupdown nor systemd-networkd has started", OwnBridge, "ip -brief address"),
+            $"the address of {Name} comes from a DHCP client that neither ifupdown nor systemd-networkd has started", OwnBridge,
+            Remedy.Run("ip -brief address")),
         _ => null,
     };
 
@@ -41,5 +45,6 @@ internal sealed record HostCard(string Name, CardClient Client, IPAddress? Addre
     public CardObstacle? ObstacleWithoutConfirmation(string bridge) =>
         Obstacle(bridge) ?? (Client == CardClient.NetworkManager ? ByNetworkManager() : null);
 
-    private CardObstacle ByNetworkManager() => new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, "nmcli device");
+    private CardObstacle ByNetworkManager() =>
+        new($"NetworkManager configures {Name}, and Kcore cannot move its connections", OwnBridge, Remedy.Run("nmcli device"));
 }
