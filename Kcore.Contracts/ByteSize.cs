@@ -51,6 +51,13 @@ public static class ByteSize
             : Refused(text, "is not a size", "4G");
     }
 
+    /// <summary>The reverse of <see cref="Read"/>: writes a size in the largest unit that keeps it exact, such as <c>1536M</c>.</summary>
+    public static string Exact(long bytes, long bareUnit)
+    {
+        int steps = bytes > 0 ? Math.Min((int)long.TrailingZeroCount(bytes) / 10, Letters.Length) : 0;
+        return steps > 0 ? $"{bytes >> (10 * steps)}{Letters[steps - 1]}" : bareUnit == 1 ? $"{bytes}" : $"{bytes}B";
+    }
+
     /// <summary>Formats a size for people, such as <c>4.0 GiB</c>, <c>10 GiB</c> or <c>512 MiB</c>. The rounding error is at most 1 %.</summary>
     public static string Text(long bytes)
     {

@@ -14,26 +14,15 @@ internal sealed class CreateVm
     private readonly Option<string?> _image = new("--image") { Description = "name or alias (kctl get images), https URL, or path on the VM's node. Required, except with --iso, --os, --from or -f", HelpName = "IMAGE" };
     private readonly Option<string[]> _isos = IsoOptions.Files("boot from this ISO file and install a system on an empty disk; a second one can have drivers. Name, https URL, or path on the VM's node");
     private readonly Option<string[]> _isoDigests = IsoOptions.Digests();
-    private readonly Option<string?> _os = new("--os")
-    {
-        Description = "linux, windows or other: the system for which the VM has hardware, with a VNC console (default with --iso: linux)",
-        HelpName = "SYSTEM",
-    };
-    private readonly Option<string?> _boot = IsoOptions.Boot();
-    private readonly Option<string?> _firmware = new("--firmware") { Description = "uefi, bios or secure-boot (default: what the image needs, and secure-boot for Windows)", HelpName = "NAME" };
     private readonly Option<string?> _from = new("--from")
     {
         Description = "clone the disk and settings of this VM, or of a snapshot (VM/SNAPSHOT), instead of an image; the other options change the clone",
         HelpName = "VM",
     };
     private readonly Option<string?> _sha256 = new("--image-sha256") { Description = "64 hexadecimal digits; required for a URL", HelpName = "SHA256" };
-    private readonly Option<int?> _cpus = new("--cpus", "--cpu") { Description = "vCPUs (default 2)", HelpName = "COUNT" };
-    private readonly Option<string?> _memory = new("--memory") { Description = "4G or 4096M; a bare number is MiB (default 2G)", HelpName = "SIZE" };
-    private readonly Option<string?> _disk = new("--disk") { Description = "40G; a bare number is GiB (default: 10G or the size of the image, whichever is larger)", HelpName = "SIZE" };
     private readonly Option<string[]> _keys = new("--ssh-key") { Description = "public key (text or file) that may log in; repeatable (default: /etc/kcore/authorized_keys of the VM's node)", HelpName = "KEY" };
     private readonly Option<string?> _userData = new("--user-data") { Description = "cloud-init user data, instead of --ssh-key; - is standard input", HelpName = "FILE" };
     private readonly Option<string?> _password = PasswordOption.Create("password of the default user, for the console");
-    private readonly Option<string?> _description = NoteOptions.Description();
     private readonly Option<string[]> _labels = NoteOptions.Labels();
     private readonly Option<bool> _anyNode = new("--any-node")
     {
@@ -45,11 +34,8 @@ internal sealed class CreateVm
     private readonly Option<string[]> _vlans = TrunkCommands.Vlans(". With several networks: NETWORK=VLANS");
     private readonly Option<string[]> _publish = new("--publish") { Description = "forward a port of the hosts to the VM: HOSTPORT:GUESTPORT[/udp]; repeatable. Needs --network", HelpName = "PORTS" };
     private readonly Option<string?> _target = new("--target-node") { Description = "the node that runs the VM (default: this one)", HelpName = "NODE" };
-    private readonly Option<string?> _restart = new("--restart") { Description = "on-failure (default): start the VM again after a crash of the hypervisor; always: also after its guest has shut itself down; never: do not start it again", HelpName = "WHEN" };
-    private readonly StartOptions _start = new();
+    private readonly VmFlags _fields = new(row => row.Help);
     private readonly Option<bool> _stopped = new("--stopped") { Description = "create the VM without starting it" };
-    private readonly Option<string?> _hypervisor =
-        new("--hypervisor") { Description = "qemu (default) or cloud-hypervisor (experimental)", HelpName = "NAME" };
     private readonly Option<bool?> _protect = ProtectOptions.Protect();
     private readonly Option<string?> _copyOn = ProtectOptions.CopyOn();
     private readonly Option<bool> _wait = new("--wait") { Description = "wait until the guest answers a ping" };
@@ -62,6 +48,7 @@ internal sealed class CreateVm
     public static Command Build(Func<ParseResult, Session> open)
     {
         var flags = new CreateVm();
+        VmFlags fields = flags._fields;
         var command = new CommandWithExamples(
             "vm",
             "Create a virtual machine and start it.",
@@ -71,13 +58,14 @@ internal sealed class CreateVm
         {
             flags._name,
         };
-        command.AddGroup("Usual options", flags._image, flags._networks, flags._keys, flags._cpus, flags._memory, flags._disk, flags._wait, flags._timeout);
-        command.AddGroup("Description and login", flags._description, flags._labels, flags._password, flags._userData);
+        command.AddGroup(
+            "Usual options", [flags._image, flags._networks, flags._keys, .. fields.For(VmFieldTopic.Size), flags._wait, flags._timeout]);
+        command.AddGroup("Description and login", [.. fields.For(VmFieldTopic.Notes), flags._labels, flags._password, flags._userData]);
         command.AddGroup("Node and high availability", flags._target, flags._anyNode, flags._protect, flags._copyOn);
-        command.AddGroup("Start", flags._restart, flags._stopped, flags._start.After, flags._start.AfterTimeout);
+        command.AddGroup("Start and stop", [flags._stopped, .. fields.For(VmFieldTopic.Power)]);
         command.AddGroup("Addresses and ports", flags._ips, flags._macs, flags._publish, flags._spoofing, flags._vlans);
         command.AddGroup("Other sources of the system", flags._from, flags._sha256, flags._isos, flags._isoDigests);
-        command.AddGroup("Hardware", flags._os, flags._boot, flags._firmware, flags._start.CpuType, flags._hypervisor);
+        command.AddGroup("Hardware", [.. fields.For(VmFieldTopic.Hardware)]);
         return command.Does(open, (parsed, session) => flags.Run(session, parsed));
     }
 
@@ -176,34 +164,22 @@ internal sealed class CreateVm
                 "--password and --user-data cannot both read standard input", Remedy.Declare("kctl create vm --help"));
         }
 
-        return new CreateVmRequest
+        CreateVmRequest plain = _fields.AddTo(new CreateVmRequest { Name = name }, parsed);
+        return plain with
         {
-            Name = name,
-            Description = parsed.GetValue(_description),
             Labels = NoteOptions.Read(parsed, _labels),
-            Cpu = parsed.GetValue(_cpus),
-            MemoryBytes = Sizes.Parse("--memory", parsed.GetValue(_memory), ByteSize.MiB),
-            StorageSizeBytes = Sizes.Parse("--disk", parsed.GetValue(_disk), ByteSize.GiB),
             Nics = Nics(parsed),
             Disks = parsed.GetValue(_from) is not null ? null
-                : string.IsNullOrWhiteSpace(image) ? isos is not null || parsed.GetValue(_os) is not null ? null
+                : string.IsNullOrWhiteSpace(image) ? isos is not null || plain.Os is not null ? null
                     : throw CommandFailure.Invalid(
                         "--image is required; kctl get images lists the names", Remedy.Declare($"kctl create vm {name} --image debian-12"),
                         "--iso installs a system from an ISO file")
                 : [new VmDiskRequest { Image = image, Sha256 = parsed.GetValue(_sha256) }],
             Isos = isos,
-            Os = parsed.GetValue(_os),
-            Boot = parsed.GetValue(_boot),
-            Firmware = parsed.GetValue(_firmware),
             SshKeys = UserFiles.SshKeys(session, parsed.GetValue(_keys)),
             Password = PasswordOption.Read(session, parsed.GetValue(_password)),
             UserData = UserFiles.UserData(session, parsed.GetValue(_userData)),
             DesiredState = parsed.GetValue(_stopped) ? "stopped" : null,
-            CpuType = parsed.GetValue(_start.CpuType),
-            After = parsed.GetValue(_start.After),
-            AfterTimeoutSeconds = _start.AfterSeconds(parsed),
-            Restart = parsed.GetValue(_restart),
-            Hypervisor = parsed.GetValue(_hypervisor),
             Protect = parsed.GetValue(_protect),
             CopyOn = parsed.GetValue(_copyOn),
             TargetNode = parsed.GetValue(_target),

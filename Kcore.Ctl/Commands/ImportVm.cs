@@ -43,7 +43,7 @@ internal static class ImportVm
             HelpName = "NAME=ID",
         };
         var bootDisk = new Option<string?>("--boot-disk") { Description = "the disk with the system, by its old name, such as scsi1", HelpName = "NAME" };
-        Option<string?> cpuType = new StartOptions().CpuType;
+        var cpuType = (Option<string?>)VmFlags.OptionOf(VmField.Find("cpuType")!);
         var target = new Option<string?>("--target-node") { Description = "the node that gets the VM (default: this one)", HelpName = "NODE" };
         var dryRun = new Option<bool>("--dry-run") { Description = "only make the checks, and list what is kept, changed and lost" };
         var limit = new RateOption();

@@ -12,8 +12,6 @@ internal static class IsoOptions
     public static Option<string[]> Digests() =>
         new("--iso-sha256") { Description = "64 hexadecimal digits; required if --iso is a URL. Repeat the flag for the second one", HelpName = "SHA256" };
 
-    public static Option<string?> Boot() => new("--boot") { Description = "disk (default) or iso: which of the two the VM tries first", HelpName = "DEVICE" };
-
     /// <returns>Null if no file was given.</returns>
     public static ImmutableArray<VmDiskRequest>? Read(Session session, ParseResult parsed, Option<string[]> files, Option<string[]> digests)
     {

@@ -5,12 +5,9 @@ using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
 
-/// <summary>The options of <c>kctl create vm</c> and <c>kctl set vm</c> for the description and the labels. The daemon validates the values.</summary>
+/// <summary>The options of <c>kctl create vm</c> and <c>kctl set vm</c> for the labels. The daemon validates them.</summary>
 internal static class NoteOptions
 {
-    public static Option<string?> Description() =>
-        new("--description") { Description = "one line that says what the VM is for. '' removes it", HelpName = "TEXT" };
-
     public static Option<string[]> Labels() =>
         new("--label") { Description = "a label such as env=prod, for kctl get vms -l; repeatable", HelpName = "KEY=VALUE" };
 

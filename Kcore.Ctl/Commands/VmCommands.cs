@@ -49,16 +49,11 @@ internal static class VmCommands
     public static Command BuildSet(Func<ParseResult, Session> open)
     {
         Argument<string?> name = Name();
-        var cpus = new Option<int?>("--cpus", "--cpu") { Description = "vCPUs, from the next start", HelpName = "COUNT" };
-        var memory = new Option<string?>("--memory") { Description = "4G or 4096M, from the next start; a bare number is MiB", HelpName = "SIZE" };
-        var disk = new Option<string?>("--disk") { Description = "40G, at once; a bare number is GiB. A disk can only grow", HelpName = "SIZE" };
-        var restart = new Option<string?>("--restart") { Description = "on-failure: start the VM again after a crash of the hypervisor; always: also after its guest has shut itself down; never: do not start it again", HelpName = "WHEN" };
         var machine = new Option<string?>("--machine") { Description = "hardware that QEMU shows to the guest, from the next start: newest, or a type such as pc-q35-7.2", HelpName = "TYPE" };
         Option<string[]> isos = IsoOptions.Files("insert this ISO file into the CD drive, at once; twice for both drives. What was in them is ejected");
         Option<string[]> isoDigests = IsoOptions.Digests();
         var eject = new Option<bool>("--eject") { Description = "empty the CD drives" };
-        var start = new StartOptions();
-        Option<string?> boot = IsoOptions.Boot();
+        var fields = new VmFlags(row => row.ChangeHelp);
         Option<bool?> protect = ProtectOptions.Protect();
         Option<string?> copyOn = ProtectOptions.CopyOn();
         var spoofing = new Option<bool?>("--allow-spoofing")
@@ -75,7 +70,6 @@ internal static class VmCommands
         };
         var link = new Option<string?>("--link") { Description = "down unplugs the cable of the NICs at once, and up plugs it in", HelpName = "STATE" };
         var hardware = new HardwareOptions();
-        Option<string?> description = NoteOptions.Description();
         Option<string[]> labels = NoteOptions.Labels(), removals = NoteOptions.Removals();
         var keys = new Option<string[]>("--ssh-key")
         {
@@ -92,10 +86,12 @@ internal static class VmCommands
         {
             name,
         };
-        command.AddGroup("Size", cpus, memory, disk);
-        command.AddGroup("Description and login", description, labels, removals, keys, password);
-        command.AddGroup("High availability and start", protect, copyOn, restart, start.After, start.AfterTimeout);
-        command.AddGroup("Hardware and addresses", isos, isoDigests, eject, boot, machine, start.CpuType, spoofing, vlans, link, network);
+        command.AddGroup("Size", [.. fields.For(VmFieldTopic.Size)]);
+        command.AddGroup("Description and login", [.. fields.For(VmFieldTopic.Notes), labels, removals, keys, password]);
+        command.AddGroup("High availability, start and stop", [protect, copyOn, .. fields.For(VmFieldTopic.Power)]);
+        command.AddGroup(
+            "Hardware and addresses",
+            [isos, isoDigests, eject, .. fields.For(VmFieldTopic.Hardware), machine, spoofing, vlans, link, network]);
         command.AddGroup("Hardware of a stopped imported VM", [.. hardware.All]);
         return command.Does(open, (parsed, session) =>
         {
@@ -115,23 +111,14 @@ internal static class VmCommands
                     $"the key of a label cannot end with '-': {dashed}", Remedy.Run($"kctl set vm {vm} --remove-label {dashed[..^1]}"));
             }
 
-            SetVmRequest request = hardware.Read(parsed) with
+            SetVmRequest request = fields.AddTo(hardware.Read(parsed), parsed) with
             {
-                Description = parsed.GetValue(description),
                 Labels = added,
                 RemoveLabels = NoteOptions.Read(parsed, removals) is { } removed ? [.. removed.Keys] : null,
                 SshKeys = UserFiles.SshKeys(session, parsed.GetValue(keys)),
                 Password = PasswordOption.Read(session, parsed.GetValue(password)),
-                Cpu = parsed.GetValue(cpus),
-                MemoryBytes = Sizes.Parse("--memory", parsed.GetValue(memory), ByteSize.MiB),
-                StorageSizeBytes = Sizes.Parse("--disk", parsed.GetValue(disk), ByteSize.GiB),
-                CpuType = parsed.GetValue(start.CpuType),
-                After = parsed.GetValue(start.After),
-                AfterTimeoutSeconds = start.AfterSeconds(parsed),
-                Restart = parsed.GetValue(restart),
                 Machine = parsed.GetValue(machine),
                 Isos = inserted is { } files ? IsoOptions.Pull(session, vm, files) : parsed.GetValue(eject) ? [] : null,
-                Boot = parsed.GetValue(boot),
                 Protect = parsed.GetValue(protect),
                 CopyOn = parsed.GetValue(copyOn),
                 AllowSpoofing = parsed.GetValue(spoofing),
@@ -142,9 +129,7 @@ internal static class VmCommands
             if (request == new SetVmRequest())
             {
                 throw CommandFailure.Invalid(
-                    "nothing to change was given: --cpus, --memory, --disk, --description, --label, --remove-label, --ssh-key, --password, --restart, "
-                        + "--after, --cpu-type, --machine, --iso, --eject, --boot, --protect, --copy-on, --allow-spoofing, --vlans, --link, "
-                        + "--controller, --boot-disk, --nic-model or --tpm",
+                    $"nothing to change was given: {string.Join(", ", command.Groups.SelectMany(g => g.Options).Select(o => o.Name))}",
                     Remedy.Run($"kctl set vm {vm} --memory 4G"));
             }
 

@@ -12,9 +12,6 @@ internal static partial class FlagNames
     /// <summary>The fields whose flag has another name. Several flags change the hardware.</summary>
     private static readonly FrozenDictionary<string, string> Others = new Dictionary<string, string>
     {
-        ["cpu"] = "--cpus",
-        ["memoryBytes"] = "--memory",
-        ["storageSizeBytes"] = "--disk",
         ["isos"] = "--iso",
         ["disks"] = "--image",
         ["nics"] = "--network",
@@ -28,7 +25,8 @@ internal static partial class FlagNames
     }.ToFrozenDictionary(StringComparer.Ordinal);
 
     /// <param name="field">Name of a field, such as <c>gatewayIp</c>.</param>
-    public static string Of(string? field) => field is null ? "" : Others.GetValueOrDefault(field) ?? $"--{Capital().Replace(field, letter => $"-{letter.Value.ToLowerInvariant()}")}";
+    public static string Of(string? field) => field is null ? "" : VmField.Find(field)?.Flag ?? Others.GetValueOrDefault(field)
+        ?? $"--{Capital().Replace(field, letter => $"-{letter.Value.ToLowerInvariant()}")}";
 
     /// <summary>Replaces the names of fields in an error.</summary>
     /// <param name="problem">The error.</param>

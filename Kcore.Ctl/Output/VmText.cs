@@ -129,9 +129,12 @@ internal static class VmText
             .Add("Restart", $"{vm.Restart}, {vm.Restarts} so far")
             .Add("Created", Time(vm.CreatedAt))
             .Add("Started", vm.StartedAt is { } started ? Time(started) : "-");
-        if (vm.Spec?.After is { } after)
+        foreach (VmField row in VmField.All)
         {
-            labels.Add("After", after);
+            if (row.Label is { } label && vm.Spec is not null && row.TextIn(vm.Spec) is { } value)
+            {
+                labels.Add(label, value);
+            }
         }
 
         if (vm.CpuType is { } type)

@@ -74,17 +74,13 @@ internal sealed class VmAdmission(
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public void CheckVersions(VmRecord wanted, VmRecord? present)
     {
-        // The highest level comes first.
-        (string? added, int level) = wanted.Hardware?.BootDisk is { } boot && boot != present?.Hardware?.BootDisk ? ("another boot disk", VmRecord.WiringLevel)
-            : wanted.After is not null && wanted.After != present?.After ? ("a start order", StartOrder.Level)
-            : wanted.Processor is { Model: not VmProcessor.OfHost } && wanted.Processor != present?.Processor ? ("a CPU type", VmProcessor.Level)
-            : wanted.Hardware is not null && present is null ? ("imported hardware", VmRecord.HardwareLevel)
-            : wanted.Description is not null && wanted.Description != present?.Description ? ("a description", VmRecord.LabelsLevel)
-            : wanted.Labels is not null && wanted.Labels != present?.Labels ? ("labels", VmRecord.LabelsLevel)
-            : wanted.SshKeysRevision > (present?.SshKeysRevision ?? 0) ? ("other SSH keys", VmRecord.LabelsLevel)
-            : wanted.PasswordHash != present?.PasswordHash ? ("a password", VmRecord.LabelsLevel)
-            : (null, 0);
-        CheckKnown(wanted.Name, added, level);
+        bool hasOtherBootDisk = wanted.Hardware?.BootDisk is { } boot && boot != present?.Hardware?.BootDisk;
+        CheckKnown(wanted.Name, hasOtherBootDisk ? "another boot disk" : null, VmRecord.WiringLevel);
+        CheckKnown(wanted.Name, wanted.Hardware is not null && present is null ? "imported hardware" : null, VmRecord.HardwareLevel);
+        foreach (Feature feature in VmSetting.FeaturesFor(wanted.Spec, present?.Spec))
+        {
+            catalog.Current.Current.Require(feature, $"VM '{wanted.Name}' was not {(present is null ? "created" : "changed")}");
+        }
     }
 
     /// <param name="added">What the VM would get. Null if nothing needs the level.</param>
@@ -104,10 +100,10 @@ internal sealed class VmAdmission(
     /// <param name="present">Null if no VM has this name yet.</param>
     public void CheckOrder(VmRecord wanted, VmRecord? present)
     {
-        if (wanted.After?.Vm is { } after && after != present?.After?.Vm)
+        if (wanted.Spec.After?.Vm is { } after && after != present?.Spec.After?.Vm)
         {
             StartOrders.CheckAcyclic(wanted.Name, after, name => table.Current.Current.Find(name) is { IsHere: true } own
-                ? own.After?.Vm
+                ? own.Spec.After?.Vm
                 : catalog.Current.Current.View.Vms.FirstOrDefault(v => v.Fact.Name == name && v.Node != self.Id)?.Fact.After);
         }
     }

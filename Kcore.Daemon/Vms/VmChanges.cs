@@ -11,7 +11,6 @@ using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
 using Kcore.Daemon.Vms.Running;
-using Kcore.Daemon.Vms.Seed;
 
 namespace Kcore.Daemon.Vms;
 
@@ -50,8 +49,7 @@ internal sealed class VmChanges(
         }
 
         VmProcessor? processor = await ProcessorAsync(vm, asked.CpuType, token);
-        StartOrder? after = StartOrders.Check(asked.After, asked.AfterTimeoutSeconds, vm.After);
-        VmComparison difference = VmComparison.Of(vm, asked, request).AndStart(vm, processor, after);
+        VmComparison difference = VmComparison.Of(vm, asked, request).AndProcessor(processor);
         if (difference.Immutable.Length > 0)
         {
             throw new RefusedException(
@@ -65,7 +63,8 @@ internal sealed class VmChanges(
         admission.CheckVersions(difference.Apply(vm), vm);
         if (difference.Changed.Contains("isos") && !dryRun)
         {
-            difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) }).AndStart(vm, processor, after);
+            difference = VmComparison.Of(vm, asked, request with { Isos = await FetchAsync(vm, request.Isos, token) })
+                .AndProcessor(processor);
         }
 
         return await ApplyAsync(vm, difference, request.Protect, request.CopyOn, dryRun, token);
@@ -80,17 +79,15 @@ internal sealed class VmChanges(
             request = request with { Network = new NicChoice(vm, nics.Of(vm)).Find(selected)?.Key ?? selected };
         }
 
-        int? cpus = VmRequest.CheckCpus(request.Cpu);
-        long? memory = VmRequest.CheckMemory(request.MemoryBytes, next: Remedy.Run($"kctl set vm {name} --memory 2G"));
-        long? disk = VmRequest.CheckDisk(request.StorageSizeBytes, next: Remedy.ShowVm(name));
-        VmRestart? restart = VmRequest.CheckRestart(request.Restart);
+        VmRequest.CheckMemory(request.MemoryBytes, next: Remedy.Run($"kctl set vm {name} --memory 2G"));
+        VmRequest.CheckDisk(request.StorageSizeBytes, next: Remedy.ShowVm(name));
         string? machine = request.Machine is null ? null
             : HardwareChoice.CheckMachine(name, request.Machine, (await hypervisors.CapabilitiesAsync(token)).For(vm.Hardware));
         ImmutableArray<VmImage>? isos = VmRequest.CheckIsos(request.Isos, caller);
         bool? bootsFromIso = VmRequest.CheckBoot(request.Boot, vm.Os is not null || isos is { IsEmpty: false });
         bool asksNewest = HardwareChoice.Newest.Equals(request.Machine?.Trim(), StringComparison.OrdinalIgnoreCase);
         MachineIdentity? identity = asksNewest ? admission.NewIdentity() : null;
-        ImmutableDictionary<string, bool>? spoofing = VmRequest.CheckSpoofing(vm, request);
+        ImmutableArray<VmNic> spoofing = VmRequest.CheckSpoofing(vm, request);
         ImmutableArray<VmNic> trunks = VmTrunks.Requested(vm, request, catalog.Current.Current.View);
         ImmutableArray<VmNic> links = VmRequest.CheckLink(request.Link) is { } isDown
             ? [.. NicChoice.WithKey(vm, request.Network).Select(n => n.WithLink(isDown))]
@@ -98,14 +95,10 @@ internal sealed class VmChanges(
         VmHardware? hardware = HardwareChanges.Requested(vm, request);
         string? model = request.NicModel is null ? null : HardwareRequest.CheckModel(request.NicModel, "nicModel", DeviceModels.Nics).Name;
         ImmutableArray<VmNic> models = model is null ? [] : [.. NicChoice.WithKey(vm, request.Network).Select(n => n with { Model = model })];
-        ImmutableArray<string>? keys = VmRequest.CheckNewKeys(request.SshKeys);
-        string? passwordHash = request.Password is null ? null : GuestPassword.Hash(request.Password);
         VmProcessor? processor = await ProcessorAsync(vm, request.CpuType, token);
-        StartOrder? after = StartOrders.Check(request.After, request.AfterTimeoutSeconds, vm.After);
-        VmComparison Compare() =>
-            VmComparison.Of(vm, cpus, memory, disk, restart, machine: machine, isos: isos, bootsFromIso: bootsFromIso, identity: identity, spoofing: spoofing)
-                .AndVlans(vm, trunks).AndNotes(vm, request).AndLogin(vm, keys, passwordHash).AndStart(vm, processor, after)
-                .AndLinks(vm, links).AndHardware(vm, hardware, models, HardwareChanges.AsksNewTpm(request));
+        VmComparison Compare() => VmComparison.Of(vm, request).AndProcessor(processor).AndMachine(machine, identity)
+            .AndDrives(isos, bootsFromIso).AndNics(spoofing, trunks, links)
+            .AndHardware(hardware, models, HardwareChanges.AsksNewTpm(request));
         VmComparison difference = Compare();
         admission.CheckPermissions(name, difference.Apply(vm).Nics, vm.Nics);
         admission.CheckVersions(difference.Apply(vm), vm);
@@ -121,7 +114,8 @@ internal sealed class VmChanges(
 
     /// <param name="asked">Null keeps the processor.</param>
     private async Task<VmProcessor?> ProcessorAsync(VmRecord vm, string? asked, CancellationToken token) =>
-        asked is null ? vm.Processor : ProcessorChoice.Of(catalog.Current.Current).For(vm, asked, self.Name, await hypervisors.CapabilitiesAsync(token));
+        asked is null ? vm.Spec.Processor
+        : ProcessorChoice.Of(catalog.Current.Current).For(vm, asked, self.Name, await hypervisors.CapabilitiesAsync(token));
 
     /// <summary>Refuses changes of the hardware that this node or the firmware cannot follow.</summary>
     private async Task CheckHardwareAsync(VmRecord vm, VmComparison difference, CancellationToken token)

@@ -61,13 +61,14 @@ internal sealed class VmFacts(
     }
 
     private VmFact FactOf(VmRecord vm, VmStatus status) => new(
-        vm.Id, vm.Name, vm.Cpus, vm.MemoryBytes, vm.DiskBytes ?? 0, status.State, status.Reason, nics.AttachmentsOf(vm), vm.CreatedAt.ToUnixTimeMilliseconds())
+        vm.Id, vm.Name, vm.Spec.Cpus, vm.Spec.MemoryBytes, vm.DiskBytes ?? 0, status.State, status.Reason, nics.AttachmentsOf(vm),
+        vm.CreatedAt.ToUnixTimeMilliseconds())
     {
         DrainedFrom = vm.DrainedFrom,
         UntilRestart = status.SizeUntilRestart(vm),
-        Description = vm.Description,
-        Labels = vm.Labels,
-        After = vm.After?.Vm,
+        Description = vm.Spec.Description,
+        Labels = vm.Spec.Labels,
+        After = vm.Spec.After?.Vm,
         Instance = FactText.Shortened(nics.InstanceOf(vm)),
         StartedAt = Math.Max(0, status.StartedAt?.ToUnixTimeSeconds() ?? 0),
         Cover = protection.Describe(vm) switch { null => VmCover.None, { IsComplete: true } => VmCover.Complete, _ => VmCover.Incomplete },

@@ -46,8 +46,9 @@ internal sealed class VmHealth(VmTable table, LocalVms locals, VmDirectories dir
     {
         VmRecord[] others = [.. table.Current.Current.Records.Values.Where(v => v.IsWanted && v.Id != created?.Id)];
         VmRecord[] vms = created is { IsWanted: true } ? [.. others, created] : others;
-        long growth = vms.Sum(v => v.MemoryBytes) - others.Sum(v => Math.Min(v.MemoryBytes, locals.Of(v).Status.Current.Process?.MemoryBytes() ?? 0));
-        return vms.Length == 0 ? null : Memory(vms.Length, vms.Sum(v => v.MemoryBytes), growth, Host.Current.AvailableMemory);
+        long growth = vms.Sum(v => v.Spec.MemoryBytes)
+            - others.Sum(v => Math.Min(v.Spec.MemoryBytes, locals.Of(v).Status.Current.Process?.MemoryBytes() ?? 0));
+        return vms.Length == 0 ? null : Memory(vms.Length, vms.Sum(v => v.Spec.MemoryBytes), growth, Host.Current.AvailableMemory);
     }
 
     /// <param name="memory">The memory of all VMs that should run, in bytes.</param>

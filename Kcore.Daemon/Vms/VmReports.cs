@@ -71,15 +71,17 @@ internal sealed class VmReports(
     {
         VmStatus status = locals.Of(vm).Status.Current;
         NicInfo? first = nics.Of(vm).FirstOrDefault();
-        return new VmSummary(vm.ShortId, vm.Name, vm.Cpus, vm.MemoryBytes, vm.DiskBytes ?? 0, status.State.ToString(), status.Reason, self.Name, first?.Address?.Split('/')[0])
+        return new VmSummary(
+            vm.ShortId, vm.Name, vm.Spec.Cpus, vm.Spec.MemoryBytes, vm.DiskBytes ?? 0, status.State.ToString(), status.Reason, self.Name,
+            first?.Address?.Split('/')[0])
         {
             Ipv6Address = first?.Ipv6Address?.Split('/')[0],
             DrainedFrom = vm.DrainedFrom is { } node ? catalog.Current.Current.NameOf(node) : null,
             CreatedAt = vm.CreatedAt,
             Networks = [.. vm.Nics.Select(n => n.Network).Distinct(StringComparer.Ordinal)],
             UntilRestart = status.SizeUntilRestart(vm),
-            Description = vm.Description,
-            Labels = VmNotes.LabelsIn(vm.Labels),
+            Description = vm.Spec.Description,
+            Labels = VmNotes.LabelsIn(vm.Spec.Labels),
         };
     }
 
@@ -95,10 +97,10 @@ internal sealed class VmReports(
         {
             Summary = Summarise(vm) with { Protected = copyInfo?.IsComplete, StartedAt = status.StartedAt },
             DesiredState = vm.IsWanted ? "running" : "stopped",
-            Restart = VmRequest.NameOf(vm.Restart),
+            Restart = VmRequest.NameOf(vm.Spec.Restart),
             Hypervisor = NameOf(RunningKind(vm, status)) + (status.HypervisorVersion is { } version ? $", {version}" : ""),
-            CpuType = vm.Hypervisor == HypervisorKind.QemuTcg ? null : vm.Processor?.Model ?? VmProcessor.OfHost,
-            CpuLevel = vm.Hypervisor == HypervisorKind.QemuTcg ? null : vm.Processor?.LevelName(),
+            CpuType = vm.Hypervisor == HypervisorKind.QemuTcg ? null : vm.Spec.Processor?.Model ?? VmProcessor.OfHost,
+            CpuLevel = vm.Hypervisor == HypervisorKind.QemuTcg ? null : vm.Spec.Processor?.LevelName(),
             Restarts = status.Restarts,
             StartedAt = status.StartedAt,
             CreatedAt = vm.CreatedAt,
@@ -209,13 +211,14 @@ internal sealed class VmReports(
 
     /// <param name="hasUsers">Whether the VM has just been created with the disk of an earlier one, whose keys the request need not repeat.</param>
     public static ImmutableArray<string> WarningsOf(VmRecord vm, bool hasUsers = false) =>
-        !hasUsers && vm is { SshKeys.IsEmpty: true, Image.IsNone: false, Hardware: null, UserData: null, PasswordHash: null or GuestPassword.Removed }
+        !hasUsers && vm is { Image.IsNone: false, Hardware: null }
+        && vm.Spec is { SshKeys.IsEmpty: true, UserData: null, PasswordHash: null or GuestPassword.Removed }
         ? [$"nobody can log in: the VM has no SSH key and no password; it gets a key with: kctl set vm {vm.Name} --ssh-key ~/.ssh/id_ed25519.pub"]
-        : vm.SshKeys.Any(SshKeyLine.HasSeveralKeys) ? [$"an entry of the SSH keys {SshKeyLine.SeveralKeys}"]
+        : vm.Spec.SshKeys.Any(SshKeyLine.HasSeveralKeys) ? [$"an entry of the SSH keys {SshKeyLine.SeveralKeys}"]
         : [];
 
     /// <summary>Returns a warning if the VM waits for one that cannot answer, or null.</summary>
-    public string? OrderWarning(VmRecord vm) => vm.After is not { } order ? null : List().FirstOrDefault(other => other.Name == order.Vm) switch
+    public string? OrderWarning(VmRecord vm) => vm.Spec.After is not { } order ? null : List().FirstOrDefault(v => v.Name == order.Vm) switch
     {
         null => $"VM '{order.Vm}' does not exist, so each start of VM '{vm.Name}' waits for {order.Seconds} s",
         { Address: null } => $"Kcore knows no address of VM '{order.Vm}' to ping, so each start of VM '{vm.Name}' waits for {order.Seconds} s",

@@ -34,13 +34,15 @@ internal sealed class VmService(
         await admission.RefreshAsync(request.Name, token);
         admission.Check(request);
         disks.CheckMounted(table.Current.Current);
-        ImmutableArray<string> keys = request.SshKeys ?? (request is { UserData: null, Hardware: null } ? SshKeys.OfNode() : []);
-        VmRecord asked = NewRecord(request, choice.Kind, keys) with
+        VmRecord asked = request.ToRecord(Uid.NewRandom(), choice.Kind, time.GetUtcNow()) with
         {
+            Spec = request.TakesKeysOfNode ? request.Spec with { SshKeys = SshKeys.OfNode() } : request.Spec,
+            Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
             Machine = request.Hardware is null ? null : host.Machines?.Nearest(request.Hardware.Machine),
             Protection = protection.Begin(request.Name, request.Nics.Select(n => n.Network), request.Protect, request.CopyOn),
         };
-        asked = asked with { Processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host) };
+        VmProcessor? processor = ProcessorChoice.Of(catalog.Current.Current).For(asked, request.CpuType, self.Name, host);
+        asked = asked with { Spec = asked.Spec with { Processor = processor } };
         admission.CheckOrder(asked, present: null);
         ImportedVmRules.Check(NicChoice.CheckLinks(asked));
         admission.CheckVersions(asked, present: null);
@@ -152,35 +154,4 @@ internal sealed class VmService(
         vm.Id,
         isClone: DiskLabel.Read(directories.Of(vm.Name).Label)?.IsRestored == true,
         hasOlderNodes: OlderNodes.Below(DhcpIdentity.Level, catalog.Current.Current) is not null);
-
-    private VmRecord NewRecord(VmRequest request, HypervisorKind hypervisor, ImmutableArray<string> keys) => new()
-    {
-        Id = Uid.NewRandom(),
-        Name = request.Name,
-        Description = request.Description,
-        Labels = request.Labels,
-        Cpus = request.Cpus,
-        MemoryBytes = request.MemoryBytes,
-        DiskBytes = request.DiskBytes,
-        Hypervisor = hypervisor,
-        Identity = request.Hardware?.IdentityOr(MachineIdentity.New()) ?? admission.NewIdentity(),
-        Hardware = request.Hardware?.Fixed,
-        Image = request.Image,
-        Disks = [.. request.Disks.Select(d => d with { Bytes = VmDisk.SizeFor(d.Bytes).Value })],
-        HasPorts = hypervisor != HypervisorKind.CloudHypervisor,
-        Nics = request.Nics,
-        SshKeys = keys,
-        SshKeysRevision = request.SshKeysRevision,
-        PasswordHash = request.PasswordHash,
-        UserData = request.UserData,
-        Os = request.Os,
-        Isos = request.Isos,
-        BootsFromIso = request.BootsFromIso,
-        Firmware = request.Firmware,
-        IsFirmwareRequested = request.Firmware is not null,
-        Restart = request.Restart,
-        After = request.After,
-        IsWanted = request.IsWanted,
-        CreatedAt = time.GetUtcNow(),
-    };
 }

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
+using Kcore.Contracts;
 using Kcore.Tofu.Schemas;
 
 namespace Kcore.Tofu.Codecs;
@@ -9,8 +10,6 @@ namespace Kcore.Tofu.Codecs;
 /// <summary>Converts objects to and from two forms of JSON: the one of a state file, and the one of the API. They differ in the names and in sizes.</summary>
 internal static class JsonValues
 {
-    private const string Units = "KMGT";
-
     /// <summary>Reads a state, which another version of the provider may have written. Missing attributes are null, and unknown ones are dropped.</summary>
     /// <param name="json">Empty for null.</param>
     /// <exception cref="FormatException">The bytes are not an object of this schema.</exception>
@@ -50,7 +49,7 @@ internal static class JsonValues
 
     private static Value Read(Shape shape, JsonElement json, Func<Field, string?> nameOf) => json.ValueKind == JsonValueKind.Null ? Value.Null : shape switch
     {
-        Shape.Size when json.ValueKind == JsonValueKind.Number => new Value.Text(SizeText(json.GetInt64())),
+        Shape.Size when json.ValueKind == JsonValueKind.Number => new Value.Text(ByteSize.Exact(json.GetInt64(), bareUnit: 1)),
         Shape.Number => new Value.Number(json.GetInt64()),
         Shape.Flag => new Value.Flag(json.GetBoolean()),
         Shape.List list => Value.ListOf(json.EnumerateArray().Select(item => Read(list.Element, item, nameOf))),
@@ -75,16 +74,4 @@ internal static class JsonValues
             select KeyValuePair.Create<string, JsonNode?>(name!, member)),
         _ => null,
     };
-
-    /// <summary>Writes a size with the largest unit that keeps it exact.</summary>
-    private static string SizeText(long bytes)
-    {
-        int steps = 0;
-        for (; bytes > 0 && bytes % 1024 == 0 && steps < Units.Length; steps++)
-        {
-            bytes /= 1024;
-        }
-
-        return steps == 0 ? $"{bytes}" : $"{bytes}{Units[steps - 1]}";
-    }
 }

@@ -18,19 +18,21 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
     {
         string original = source.Split('/')[0];
         CreateVmRequest known = SpecOf(client, original);
-        return given with
+        return RequestFor(
+            source == original ? known
+                : known with { Disks = [.. (known.Disks ?? []).Where(d => d.Name is null), .. RemoteDisk.FurtherOf(client, source)] },
+            given);
+    }
+
+    internal static CreateVmRequest RequestFor(CreateVmRequest known, CreateVmRequest given) =>
+        VmField.FillFrom(given, known) with
         {
-            Description = given.Description ?? known.Description,
             Labels = known.Labels?.SetItems(given.Labels ?? LabelText.None) ?? given.Labels,
-            Cpu = given.Cpu ?? known.Cpu,
-            MemoryBytes = given.MemoryBytes ?? known.MemoryBytes,
-            StorageSizeBytes = given.StorageSizeBytes ?? known.StorageSizeBytes,
             Nics = given.Nics is { } nics
                 ? [.. nics.Select((nic, i) => InPlaceOf(known.Nics?.ElementAtOrDefault(i), nic))]
                 : [.. (known.Nics ?? []).Select(n => n with { Ip = null, MacAddress = null })],
-            Disks = source == original ? known.Disks : [.. (known.Disks ?? []).Where(d => d.Name is null), .. RemoteDisk.FurtherOf(client, source)],
-            Os = given.Os ?? known.Os,
-            Firmware = given.Firmware ?? known.Firmware,
+            Disks = known.Disks,
+            Boot = given.Boot,
             Hardware = given.Hardware ?? known.Hardware,
             SshKeys = given.SshKeys ?? known.SshKeys,
 
@@ -38,13 +40,8 @@ public sealed record CloneJob(string Source, CreateVmRequest Settings)
             SshKeysRevision = given.UserData is null ? known.SshKeysRevision : null,
             PasswordHash = given.PasswordHash ?? (given.Password is null ? known.PasswordHash : null),
             UserData = given.UserData ?? known.UserData,
-            CpuType = given.CpuType ?? known.CpuType,
-            After = given.After ?? known.After,
             AfterTimeoutSeconds = given.AfterTimeoutSeconds ?? (given.After is null ? known.AfterTimeoutSeconds : null),
-            Restart = given.Restart ?? known.Restart,
-            Hypervisor = given.Hypervisor ?? known.Hypervisor,
         };
-    }
 
     /// <summary>Gives a NIC the card of the original, so that an imported guest recognises it.</summary>
     public static VmNicRequest InPlaceOf(VmNicRequest? original, VmNicRequest nic) =>

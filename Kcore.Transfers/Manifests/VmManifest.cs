@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Transfers.Formats;
 
@@ -18,32 +19,19 @@ internal static class VmManifest
 
     private static CreateVmRequest Request(string name, Fields spec)
     {
-        var request = new CreateVmRequest
+        CreateVmRequest request = VmField.Fill(new CreateVmRequest { Name = name }, row => ValueOf(row, spec)) with
         {
-            Name = name,
-            Description = spec.RemovableText("description"),
-            Cpu = spec.Number("cpu"),
-            MemoryBytes = spec.Size("memoryBytes"),
             StorageBackend = spec.Text("storageBackend"),
-            StorageSizeBytes = spec.Size("storageSizeBytes"),
             Nics = spec.Each("nics", Nic),
             Disks = Disks(spec),
             Isos = spec.Each("isos", Disk),
             Devices = spec.Each("devices", Device),
-            Os = spec.Text("os"),
-            Boot = spec.Text("boot"),
-            Firmware = spec.Text("firmware"),
             Hardware = spec.One("hardware", HardwareManifest.Read),
             SshKeys = Keys(spec),
             SshKeysRevision = spec.Number("sshKeysRevision"),
             PasswordHash = spec.Text("passwordHash"),
             UserData = spec.Text("userData", "cloudInitUserData"),
             DesiredState = spec.Text("desiredState"),
-            CpuType = spec.Text("cpuType"),
-            After = spec.RemovableText("after"),
-            AfterTimeoutSeconds = spec.Number("afterTimeoutSeconds"),
-            Restart = spec.Text("restart"),
-            Hypervisor = spec.Text("hypervisor"),
             Protect = spec.Flag("protect"),
             CopyOn = spec.Text("copyOn"),
             TargetNode = spec.Text("targetNode"),
@@ -75,6 +63,14 @@ internal static class VmManifest
         metadata.Refuse("description", "belongs into spec", Remedy.Declare("spec:"), "for example: spec: {description: Web shop}");
         return metadata.Labels("labels");
     }
+
+    private static JsonNode? ValueOf(VmField row, Fields spec) => row.Kind switch
+    {
+        VmFieldKind.Word => spec.Text(row.Member),
+        VmFieldKind.RemovableText => spec.RemovableText(row.Member),
+        VmFieldKind.Bytes => spec.Size(row.Member),
+        _ => spec.Number(row.Member),
+    };
 
     /// <summary>A number without a unit means bytes in a manifest. People who write it for another field mean the unit of the flag.</summary>
     private static string WithUnit(string size, char unit) => size.All(char.IsAsciiDigit) ? $"{size}{unit}" : size;

@@ -18,7 +18,7 @@ internal sealed class GuestMetrics(UsageMeter meter, VmTable table, VmReports re
 
         text.Gauge("kcore_vm_cpus", "vCPUs of a running VM.", OfGuests("vm", g => g.Processors));
         text.Counter("kcore_vm_cpu_seconds_total", "CPU time of the hypervisor of a VM.", OfGuests("vm", g => g.CpuTime?.TotalSeconds));
-        text.Gauge("kcore_vm_memory_bytes", "Configured memory of a VM.", vms.Select(v => new Sample(v.MemoryBytes, ("vm", v.Name))));
+        text.Gauge("kcore_vm_memory_bytes", "Configured memory of a VM.", vms.Select(v => new Sample(v.Spec.MemoryBytes, ("vm", v.Name))));
         text.Gauge("kcore_vm_memory_used_bytes", "Memory of the host that the hypervisor of a VM uses.", OfGuests("vm", g => g.MemoryBytes));
         text.Gauge("kcore_vm_disk_bytes", "Size of a disk as the guest sees it.", OfDisks(d => d.SizeBytes));
         text.Gauge("kcore_vm_disk_used_bytes", "Space that a disk uses on the host.", OfDisks(d => d.UsedBytes));

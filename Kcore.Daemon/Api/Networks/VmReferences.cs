@@ -31,7 +31,7 @@ internal sealed class VmReferences(
         }
 
         // The catalog shows the VMs of this node a moment later than the table.
-        IEnumerable<VmRecord> own = table.Current.Current.Records.Values.Where(v => v.IsHere && v.After?.Vm == vm.Name);
+        IEnumerable<VmRecord> own = table.Current.Current.Records.Values.Where(v => v.IsHere && v.Spec.After?.Vm == vm.Name);
         IEnumerable<HostedVm> others = rules.Waiting.Where(v => v.Node != self.Id && now.MemberOf(v.Node) is { IsActive: true });
         var order = new SetVmRequest { After = newName };
         await Task.WhenAll(

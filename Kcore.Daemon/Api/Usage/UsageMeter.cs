@@ -63,7 +63,8 @@ internal sealed class UsageMeter(
             guests[vm.Name] = new GuestCounters(status.Process?.CpuTime(), status.Process?.MemoryBytes(), 0, 0, 0)
             {
                 Processors = status.Size?.Cpu,
-                GuestMemoryBytes = guestMemory.UsedBy(local) is { } used ? Math.Min(used, status.Size?.MemoryBytes ?? vm.MemoryBytes) : null,
+                GuestMemoryBytes =
+                    guestMemory.UsedBy(local) is { } used ? Math.Min(used, status.Size?.MemoryBytes ?? vm.Spec.MemoryBytes) : null,
             };
         }
 

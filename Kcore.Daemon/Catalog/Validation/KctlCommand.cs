@@ -57,49 +57,45 @@ internal static class KctlCommand
     public static Remedy? Of(CreateVmRequest request)
     {
         ImmutableArray<VmNicRequest> nics = request.Nics is { IsDefault: false } given ? given : [];
-        bool isChosen = nics.Any(n => n.Ip is not null || n.MacAddress is not null);
-        int spoofing = nics.Count(n => n.AllowSpoofing == true);
-        bool hasSecrets = (request.UserData ?? request.Password ?? request.PasswordHash) is not null
-            || (request.Disks ?? []).Concat(request.Isos ?? []).Any(disk => ShownUrl.Of(disk.Image) != disk.Image);
-        bool needsFile = hasSecrets || request.SshKeysRevision is not null || (spoofing > 0 && spoofing < nics.Length) || (isChosen && nics.Length > 1);
-        return needsFile || (request.Disks ?? []).Length > 1 || (request.Disks is null && request.Isos is null && request.Os is null) ? null : Text(
+        return !HasFlags(request) || !HasFlags(nics) || !HasFlags(request.Disks ?? []) || !HasFlags(request.Isos ?? []) ? null : Text(
         [
             "kctl", "create", "vm", request.Name,
             .. nics.SelectMany(n => Option("--network", n.Network)),
             .. nics.SelectMany(n => Option("--ip", n.Ip)),
             .. nics.SelectMany(n => Option("--mac", n.MacAddress)),
-            .. Flag("--allow-spoofing", spoofing > 0),
+            .. Flag("--allow-spoofing", nics.Any(n => n.AllowSpoofing == true)),
             .. nics.SelectMany(n => Option("--vlans", n.Vlans is null || nics.Length == 1 ? n.Vlans : $"{n.Network}={n.Vlans}")),
             .. (request.Disks ?? []).SelectMany(disk => Option("--image", disk.Image).AddRange(Option("--image-sha256", disk.Sha256))),
             .. (request.Isos ?? []).SelectMany(iso => Option("--iso", iso.Image)),
             .. (request.Isos ?? []).SelectMany(iso => Option("--iso-sha256", iso.Sha256)),
-            .. Option("--os", request.Os),
-            .. Option("--boot", request.Boot),
-            .. Option("--firmware", request.Firmware),
-            .. Option("--cpus", request.Cpu?.ToString(CultureInfo.InvariantCulture)),
-            .. Option("--memory", Size(request.MemoryBytes)),
-            .. Option("--disk", Size(request.StorageSizeBytes)),
+            .. VmField.All.SelectMany(row => Option(row.Flag, row.TextIn(request))),
             .. (request.SshKeys ?? []).SelectMany(key => Option("--ssh-key", key)),
-            .. Option("--restart", request.Restart),
-            .. Option("--cpu-type", request.CpuType),
-            .. Option("--after", request.After),
-            .. Option("--after-timeout", request.AfterTimeoutSeconds is { } seconds ? $"{seconds}s" : null),
-            .. Option("--hypervisor", request.Hypervisor),
-            .. Flag("--stopped", request.DesiredState == "stopped"),
+            .. Flag("--stopped", "stopped".Equals(request.DesiredState?.Trim(), StringComparison.OrdinalIgnoreCase)),
             .. Flag("--protect", request.Protect == true && request.CopyOn is null),
             .. Option("--copy-on", request.CopyOn),
             .. Option("--target-node", request.TargetNode),
             .. Flag("--any-node", request.AnyNode),
-            .. Option("--description", request.Description),
             .. Option("--label", LabelText.Write(request.Labels)),
         ]);
     }
 
-    /// <summary>Writes a size in the largest unit that needs no decimals. The smallest unit is 1 KiB.</summary>
-    private static string? Size(long? bytes) => bytes is not { } size ? null
-        : size % (1L << 30) == 0 ? string.Create(CultureInfo.InvariantCulture, $"{size >> 30}G")
-        : size % (1L << 20) == 0 ? string.Create(CultureInfo.InvariantCulture, $"{size >> 20}M")
-        : string.Create(CultureInfo.InvariantCulture, $"{(size + 1023) >> 10}K");
+    /// <summary>Lists what flags can express, so that a new member prevents the command instead of being dropped from it.</summary>
+    private static bool HasFlags(CreateVmRequest request) =>
+        request is { Disks.Length: 1 } or { Disks: null } and ({ Isos: not null } or { Os: not null })
+        && request with { Nics = null, Disks = null, Isos = null, SshKeys = null, Labels = null, StorageBackend = null }
+            with { DesiredState = null, Protect = null, CopyOn = null, TargetNode = null, AnyNode = null }
+            == VmField.FillFrom(new CreateVmRequest { Name = request.Name }, request);
+
+    /// <summary>With several NICs, --allow-spoofing is for all, and --vlans selects one by its network.</summary>
+    private static bool HasFlags(ImmutableArray<VmNicRequest> nics) => nics.All(nic =>
+        nic with { Network = null, Ip = null, MacAddress = null, AllowSpoofing = null, Vlans = null } == new VmNicRequest()
+        && (nics.Length == 1 || nic is { Network: not null, Ip: null, MacAddress: null })
+        && (nic.AllowSpoofing ?? false) == (nics[0].AllowSpoofing ?? false)
+        && (nic.Vlans is null || nics.Count(other => other.Network == nic.Network) == 1));
+
+    /// <summary>A command must not show the credentials of a URL. Digests belong to the images in their order.</summary>
+    private static bool HasFlags(ImmutableArray<VmDiskRequest> images) => images.All(image =>
+        image == new VmDiskRequest { Image = ShownUrl.Of(image.Image), Sha256 = images[0].Sha256 is null ? null : image.Sha256 });
 
     private static Remedy Text(IEnumerable<string> words) => Remedy.Declare(string.Join(' ', words.Select(w => ShellWord.Of(w.Trim()))));
 

@@ -15,7 +15,7 @@ internal static class NicQueues
     /// <summary>Returns the number of queue pairs for the NICs that a VM gets now.</summary>
     public static int For(VmRecord vm) =>
         vm is { Identity: not null, Hardware: null, Hypervisor: not HypervisorKind.CloudHypervisor } && GuestHardware.HasVirtio(vm.Os)
-            ? Math.Clamp(vm.Cpus, 1, Max)
+            ? Math.Clamp(vm.Spec.Cpus, 1, Max)
             : 1;
 
     /// <summary>Returns the number of interrupts: two for each pair, one for the control queue, and one for changes of the configuration.</summary>

@@ -110,11 +110,12 @@ internal sealed class VmArrivals(
     public async Task<ImmutableArray<string>> AnnounceAsync(NodeId from, VmRecord vm, ImmutableArray<long> dataBytes, Architecture architecture, CancellationToken token)
     {
         HypervisorKind kind = await CheckAsync(vm, vm.Move is { HasTpm: true }, architecture, token);
-        if (Host.Current.AvailableMemory is var memory && memory < vm.MemoryBytes)
+        if (Host.Current.AvailableMemory is var memory && memory < vm.Spec.MemoryBytes)
         {
             throw new RefusedException(
                 ErrorCode.ResourceExhausted,
-                $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {self.Name} has {DiskSpace.Text(memory)} free",
+                $"VM '{vm.Name}' has {DiskSpace.Text(vm.Spec.MemoryBytes)} of memory, "
+                    + $"and node {self.Name} has {DiskSpace.Text(memory)} free",
                 ["--to can name another node", "kctl set vm --memory makes the VM smaller"],
                 Remedy.ShowNodeUsage);
         }

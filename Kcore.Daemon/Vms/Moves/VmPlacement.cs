@@ -6,6 +6,7 @@ using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Nics;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Moves;
@@ -46,10 +47,11 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
 
             return free is not { } bytes
                 ? new Problem(ErrorCode.Unavailable, $"node {node.Name} does not report its free memory", [], Remedy.ShowNode(node.Name))
-                : bytes >= vm.MemoryBytes ? null
+                : bytes >= vm.Spec.MemoryBytes ? null
                 : new Problem(
                     ErrorCode.ResourceExhausted,
-                    $"VM '{vm.Name}' has {DiskSpace.Text(vm.MemoryBytes)} of memory, and node {node.Name} has {DiskSpace.Text(bytes)} free",
+                    $"VM '{vm.Name}' has {DiskSpace.Text(vm.Spec.MemoryBytes)} of memory, "
+                        + $"and node {node.Name} has {DiskSpace.Text(bytes)} free",
                     [], Remedy.ShowNodeUsage);
         }
     }
@@ -94,6 +96,11 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 $"node {now.NameOf(to)} runs version {target.Version} of Kcore, which does not know the {unknown} of VM '{vm.Name}'",
                 [$"it can take the VM after an upgrade of kcored on {now.NameOf(to)}"],
                 Remedy.ListVersions);
+        }
+
+        foreach (Feature feature in VmSetting.FeaturesFor(vm.Spec))
+        {
+            now.Require(feature, $"VM '{vm.Name}' would lose a setting", to);
         }
 
         if (!vm.Isos.IsEmpty)
@@ -177,7 +184,7 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
 
     /// <summary>Returns what a node of this level would drop from the record of a VM, or null.</summary>
     private static string? UnknownTo(int level, VmRecord vm) =>
-        level < VmProcessor.FeaturesLevel && vm.Processor?.Features is not null ? "CPU features"
+        level < VmProcessor.FeaturesLevel && vm.Spec.Processor?.Features is not null ? "CPU features"
         : level >= VmRecord.WiringLevel ? null
         : vm.Nics.Any(n => n.Number > 0 || n.IsLinkDown == true) ? "NICs"
         : vm.Hardware?.BootDisk is not null ? "boot disk"

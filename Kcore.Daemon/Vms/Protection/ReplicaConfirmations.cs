@@ -48,7 +48,7 @@ internal sealed class ReplicaConfirmations(
     /// <summary>Returns why the memory of this node is not enough for a VM and the others of its owner. Null if it is.</summary>
     /// <param name="together">The VMs that would start here if the owner failed.</param>
     internal static string? LackOfMemory(IReadOnlyCollection<VmRecord> together, string node, long free) =>
-        together.Sum(v => v.MemoryBytes) is var needed && needed <= free ? null
+        together.Sum(v => v.Spec.MemoryBytes) is var needed && needed <= free ? null
         : $"{(together.Count == 1 ? "it needs" : $"{together.Count} VMs of its node need")} {DiskSpace.Text(needed)} of memory, "
             + $"and node {node} with {(together.Count == 1 ? "its replica" : "their replicas")} has {DiskSpace.Text(free)} free";
 

@@ -5,9 +5,6 @@ namespace Kcore.Daemon.Vms.Records;
 /// <param name="Seconds">The longest delay.</param>
 internal sealed record StartOrder(string Vm, int Seconds)
 {
-    /// <summary>Nodes below this <see cref="Cluster.FeatureLevel"/> would drop the order from the record.</summary>
-    public const int Level = 13;
-
     public const int UsualSeconds = 300;
     public const int MaxSeconds = 3600;
 }

@@ -1,8 +1,10 @@
+using System.Buffers;
 using System.Globalization;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
@@ -13,23 +15,67 @@ namespace Kcore.Daemon.Vms.Records;
 /// <summary>Encodes records of VMs as JSON, for the state database and for transfers to other nodes.</summary>
 internal static class VmJson
 {
-    public static byte[] Write(VmRecord r) => JsonSerializer.SerializeToUtf8Bytes(
-        new Row(
-            r.Id.ToString("x32", CultureInfo.InvariantCulture), r.Name, r.Cpus, r.MemoryBytes, r.DiskBytes, (int)r.Hypervisor,
+    /// <summary>Every record has these members. All others are omitted while they have their default.</summary>
+    private static readonly string[] Always =
+    [
+        "Id", "Name", "Cpus", "MemoryBytes", "DiskBytes", "Hypervisor", "Image", "Nics", "SshKeys", "UserData", "Restart", "IsWanted",
+        "Phase", "KeepDisk", "CreatedAt", "Starts", "Move", "IsRestarting", "InstanceId", "StopSeconds", "Machine", "Firmware",
+        "DrainedFrom", "Continued", "RollbackSnapshot", "Protection", "Disks", "HasPorts", "Os", "Isos", "BootsFromIso",
+    ];
+
+    /// <summary>The order of version 0.2.0. Newer members follow, and need no entry.</summary>
+    private static readonly string[] Order =
+    [
+        .. Always, "IsFirmwareRequested", "Predecessor", "Identity", "Description", "Labels", "SshKeysRevision", "PasswordHash", "NewName",
+        "Hardware", "Processor", "After", "Devices",
+    ];
+
+    private static readonly JsonPropertyInfo[] Members =
+    [
+        .. VmRowContext.Default.Row.Properties.Concat(VmRowContext.Default.VmSpec.Properties)
+            .OrderBy(member => Array.IndexOf(Order, member.Name) is >= 0 and var place ? place : Order.Length),
+    ];
+
+    public static byte[] Write(VmSpec spec) => JsonSerializer.SerializeToUtf8Bytes(spec, VmRowContext.Default.VmSpec);
+
+    /// <summary>Writes the record and its settings as one flat object, which released nodes can read.</summary>
+    public static byte[] Write(VmRecord vm)
+    {
+        Row row = RowOf(vm);
+        var bytes = new ArrayBufferWriter<byte>();
+        using var json = new Utf8JsonWriter(bytes);
+        json.WriteStartObject();
+        foreach ((int place, JsonPropertyInfo member) in Members.Index())
+        {
+            object? value = member.Get!(member.DeclaringType == typeof(Row) ? row : vm.Spec);
+            bool isDefault = value is null || (value is false or 0 && Nullable.GetUnderlyingType(member.PropertyType) is null);
+            if (place < Always.Length || !isDefault)
+            {
+                json.WritePropertyName(member.Name);
+                JsonSerializer.Serialize(json, value, member.PropertyType, VmRowContext.Default);
+            }
+        }
+
+        json.WriteEndObject();
+        json.Flush();
+        return bytes.WrittenSpan.ToArray();
+    }
+
+    private static Row RowOf(VmRecord r) =>
+        new(
+            r.Id.ToString("x32", CultureInfo.InvariantCulture), r.Name, r.DiskBytes, (int)r.Hypervisor,
             RowOf(r.Image),
             [.. r.Nics.Select(n => new NicRow(
                 n.Network, n.Mac?.ToString(), n.Address?.ToString(), n.Port, (int)n.Stage, n.AllowSpoofing, n.Model, n.PciAddress, n.Vlans.Text,
                 n.Number, n.IsLinkDown))],
-            [.. r.SshKeys], r.UserData, (int)r.Restart, r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
+            r.IsWanted, (int)r.Phase, r.KeepDisk, r.CreatedAt, r.Starts,
             r.Move is { } m ? new MoveRow(m.Attempt.ToString("x32", CultureInfo.InvariantCulture), m.Peer.ToString(), (int)m.Stage, m.IsLive,
                 m.Decision?.ToString(), m.DrainedFrom?.ToString(), m.Guest, m.IsReceived, m.IsShutDown, m.HasTpm, m.History, m.Limits) : null,
             r.IsRestarting, r.InstanceId, r.StopSeconds, r.Machine, (int?)r.Firmware, r.DrainedFrom?.ToString(), r.Continued, r.RollbackSnapshot,
             r.Protection is { } p ? new ProtectionRow(p.Peer?.ToString(), p.Copy.ToString("x32", CultureInfo.InvariantCulture), p.IsChosen, p.IsAlone, p.FlushedSinceBoot) : null,
             r.Disks.IsEmpty ? null : [.. r.Disks], r.HasPorts,
             (int?)r.Os, r.Isos.IsEmpty ? null : [.. r.Isos.Select(RowOf)], r.BootsFromIso, r.IsFirmwareRequested, r.Predecessor?.ToString(),
-            r.Identity, r.Description, r.Labels, r.SshKeysRevision, r.PasswordHash, r.NewName, r.Hardware, r.Processor, r.After,
-            r.Devices.IsEmpty ? null : [.. r.Devices]),
-        VmRowContext.Default.Row);
+            r.Identity, r.NewName, r.Hardware, r.Devices.IsEmpty ? null : [.. r.Devices]);
 
     /// <summary>Returns null if the data is damaged or has a format that this version does not know.</summary>
     public static VmRecord? Read(ReadOnlySpan<byte> json)
@@ -46,10 +92,7 @@ internal static class VmJson
                 Id = UInt128.Parse(row.Id, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
                 Name = row.Name,
                 NewName = row.NewName,
-                Cpus = row.Cpus,
-                Processor = row.Processor,
-                After = row.After,
-                MemoryBytes = row.MemoryBytes,
+                Spec = JsonSerializer.Deserialize(json, VmRowContext.Default.VmSpec)!,
                 DiskBytes = row.DiskBytes,
                 Hypervisor = (HypervisorKind)row.Hypervisor,
                 Image = ImageOf(row.Image),
@@ -70,13 +113,6 @@ internal static class VmJson
                 Disks = [.. row.Disks ?? []],
                 Devices = [.. row.Devices ?? []],
                 HasPorts = row.HasPorts,
-                SshKeys = [.. row.SshKeys],
-                SshKeysRevision = row.SshKeysRevision,
-                PasswordHash = row.PasswordHash,
-                UserData = row.UserData,
-                Description = row.Description,
-                Labels = row.Labels,
-                Restart = (VmRestart)row.Restart,
                 IsWanted = row.IsWanted,
                 IsRestarting = row.IsRestarting,
                 Phase = (VmPhase)row.Phase,
@@ -132,12 +168,10 @@ internal static class VmJson
     {
         Id = id,
         Name = name,
-        Cpus = 0,
-        MemoryBytes = 0,
+        Spec = new VmSpec { Cpus = 0, MemoryBytes = 0, SshKeys = [] },
         Hypervisor = HypervisorKind.QemuKvm,
         Image = new VmImage("unknown", null, null),
         Nics = [],
-        SshKeys = [],
         IsWanted = false,
         Phase = VmPhase.Unreadable,
         CreatedAt = DateTimeOffset.UnixEpoch,
@@ -172,23 +206,12 @@ internal static class VmJson
     }
 
     internal sealed record Row(
-        string Id, string Name, int Cpus, long MemoryBytes, long? DiskBytes, int Hypervisor, ImageRow Image, NicRow[] Nics, string[] SshKeys,
-        string? UserData, int Restart, bool IsWanted, int Phase, bool KeepDisk, DateTimeOffset CreatedAt, int Starts = 0, MoveRow? Move = null,
+        string Id, string Name, long? DiskBytes, int Hypervisor, ImageRow Image, NicRow[] Nics,
+        bool IsWanted, int Phase, bool KeepDisk, DateTimeOffset CreatedAt, int Starts = 0, MoveRow? Move = null,
         bool IsRestarting = false, string? InstanceId = null, int? StopSeconds = null, string? Machine = null, int? Firmware = null, string? DrainedFrom = null, ContinuedGuest? Continued = null,
         string? RollbackSnapshot = null, ProtectionRow? Protection = null, VmDisk[]? Disks = null, bool HasPorts = false,
-        int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsFirmwareRequested = false,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Predecessor = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] MachineIdentity? Identity = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Description = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? Labels = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] int SshKeysRevision = 0,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? PasswordHash = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] string? NewName = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmHardware? Hardware = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmProcessor? Processor = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] StartOrder? After = null,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] VmDevice[]? Devices = null);
+        int? Os = null, ImageRow[]? Isos = null, bool BootsFromIso = false, bool IsFirmwareRequested = false, string? Predecessor = null,
+        MachineIdentity? Identity = null, string? NewName = null, VmHardware? Hardware = null, VmDevice[]? Devices = null);
 
     internal sealed record ImageRow(string Asked, string? Format, uint? UserId, uint? GroupId, string? Sha256, string? Source);
 
@@ -212,4 +235,5 @@ internal static class VmJson
 
 [JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
 [JsonSerializable(typeof(VmJson.Row))]
+[JsonSerializable(typeof(VmSpec))]
 internal sealed partial class VmRowContext : JsonSerializerContext;

@@ -54,12 +54,6 @@ internal sealed record VmRecord
     /// <summary>Number of PCIe ports for data disks and NICs.</summary>
     public const int Ports = 16;
 
-    /// <summary>
-    /// Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="Description"/>, <see cref="Labels"/>, <see cref="SshKeysRevision"/> and
-    /// <see cref="PasswordHash"/>.
-    /// </summary>
-    public const int LabelsLevel = 12;
-
     /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="Hardware"/>.</summary>
     public const int HardwareLevel = 13;
 
@@ -76,17 +70,7 @@ internal sealed record VmRecord
     /// <summary>Null unless the phase is <see cref="VmPhase.Renaming"/>.</summary>
     public string? NewName { get; init; }
 
-    public string? Description { get; init; }
-
-    /// <summary>As from <see cref="LabelText.Write"/>.</summary>
-    public string? Labels { get; init; }
-
-    public required int Cpus { get; init; }
-
-    /// <summary>Null is the processor of the host, as for all VMs of older versions.</summary>
-    public VmProcessor? Processor { get; init; }
-
-    public required long MemoryBytes { get; init; }
+    public required VmSpec Spec { get; init; }
 
     /// <summary>Size of the disk. If null, it is the larger one of the default and the image, whose size is known only after the download.</summary>
     public long? DiskBytes { get; init; }
@@ -111,20 +95,6 @@ internal sealed record VmRecord
     /// until then.
     /// </summary>
     public bool HasPorts { get; init; }
-
-    public required ImmutableArray<string> SshKeys { get; init; }
-
-    /// <summary>How often a user has replaced <see cref="SshKeys"/>. With 0, cloud-init installs them at the first boot, and never again.</summary>
-    public int SshKeysRevision { get; init; }
-
-    /// <summary>The password of the guest's default user, in the format of crypt(5). Null if Kcore has never set one.</summary>
-    public string? PasswordHash { get; init; }
-
-    public string? UserData { get; init; }
-
-    public VmRestart Restart { get; init; }
-
-    public StartOrder? After { get; init; }
 
     /// <summary>Whether the VM should run. Set to false when the guest shuts down by itself.</summary>
     public required bool IsWanted { get; init; }

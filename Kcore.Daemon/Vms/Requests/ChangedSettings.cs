@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
-using Kcore.Daemon.Vms.Seed;
 using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Requests;
@@ -10,9 +9,6 @@ namespace Kcore.Daemon.Vms.Requests;
 /// <summary>Selects the values of a VM that <see cref="ChangeText"/> shows. Its JSON would reveal secrets and internal state. Pure.</summary>
 internal static class ChangedSettings
 {
-    /// <summary>Number of characters at its end by which a key without a comment is named.</summary>
-    private const int KeyEnd = 8;
-
     /// <summary>Returns the settings that differ.</summary>
     /// <param name="fields">As in <see cref="VmReceipt.Fields"/>. Other commands may have changed other fields meanwhile.</param>
     public static IEnumerable<ChangedValue> Of(VmRecord before, VmRecord after, ImmutableArray<string> fields, Func<NodeId, string> nameOf)
@@ -21,12 +17,7 @@ internal static class ChangedSettings
 
         ChangedValue? ChangeOf(string field) => field switch
         {
-            "cpu" => Change("CPUs", v => $"{v.Cpus}"),
-            "cpuType" => Change("CPU type", v => v.Processor?.Describe() ?? VmProcessor.OfHost),
-            "after" => Change("starts after", v => v.After is { } order ? $"{order.Vm} or {order.Seconds} s" : null),
-            "memoryBytes" => Change("memory", v => ByteSize.Text(v.MemoryBytes)),
             "storageSizeBytes" => Change("disk", v => ByteSize.Text(v.DiskBytes ?? 0)),
-            "restart" => Change("restart", v => VmRequest.NameOf(v.Restart)),
             "desiredState" => Change("desired state", v => v.IsWanted ? "running" : "stopped"),
             "machine" => Change("machine", v => v.Machine + (v.Identity is not null && before.Identity is null ? " with a UUID" : "")),
             "isos" => Change(
@@ -41,14 +32,7 @@ internal static class ChangedSettings
             HardwareChanges.Field => Change("hardware", HardwareOf, isRenewed: true),
             HardwareChanges.NewTpm => new ChangedValue("TPM state", "old", "new"),
             "protect" or "copyOn" => Change("high availability", ProtectionOf),
-            "description" => Change("description", v => v.Description is null ? null : $"\"{v.Description}\""),
-            "labels" => Change("labels", v => v.Labels),
-            "sshKeys" => Change("SSH keys", KeysOf, isRenewed: before.SshKeysRevision != after.SshKeysRevision),
-            "password" when before.PasswordHash != after.PasswordHash => new ChangedValue(
-                "password",
-                before.PasswordHash is null or GuestPassword.Removed ? null : "old",
-                after.PasswordHash == GuestPassword.Removed ? "removed" : "new"),
-            _ => null,
+            _ => VmSetting.All.FirstOrDefault(setting => setting.Field == field)?.ChangeOf(before.Spec, after.Spec),
         };
 
         ChangedValue? Change(string name, Func<VmRecord, string?> value, bool isRenewed = false) =>
@@ -65,15 +49,4 @@ internal static class ChangedSettings
     private static string? HardwareOf(VmRecord vm) => vm.Hardware is not { } hardware ? null : string.Join(
         ", ",
         [.. (hardware.Disks ?? []).Select(d => $"{d.Name} on {d.Controller}"), $"boots {hardware.BootDisk ?? VmDisk.Boot}", $"TPM {hardware.Tpm ?? "none"}"]);
-
-    private static string KeysOf(VmRecord vm) => vm is { SshKeys.IsEmpty: true, UserData: not null }
-        ? "those of the user data"
-        : FactText.Shortened(string.Join(", ", vm.SshKeys.Select(NameOf))) ?? "";
-
-    /// <summary>Returns the comment of a key, which usually names its owner.</summary>
-    private static string NameOf(string key) => key.Split(' ', '\t').SkipWhile(word => !word.StartsWith("AAAA", StringComparison.Ordinal)).ToArray() switch
-    {
-        [_, _, ..] words => string.Join(' ', words.Skip(1)),
-        _ => "…" + string.Concat(key.TakeLast(KeyEnd)),
-    };
 }

@@ -17,7 +17,7 @@ internal static class ImportedVmRules
             return vm;
         }
 
-        if (vm is not { SshKeys.IsEmpty: true, PasswordHash: null, UserData: null })
+        if (vm.Spec is not { SshKeys.IsEmpty: true, PasswordHash: null, UserData: null })
         {
             throw new RefusedException(
                 ErrorCode.InvalidArgument,

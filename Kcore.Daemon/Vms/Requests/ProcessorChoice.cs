@@ -39,7 +39,8 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
     public static void CheckUsable(VmRecord vm, string node, HostCapabilities host)
     {
-        if (vm.Processor is { IsRequested: true, Model: not VmProcessor.OfHost and var model } && host.Processors is { } known && known.Find(model) is null)
+        if (vm.Spec.Processor is { IsRequested: true, Model: not VmProcessor.OfHost and var model }
+            && host.Processors is { } known && known.Find(model) is null)
         {
             throw new RefusedException(
                 ErrorCode.FailedPrecondition,
@@ -64,20 +65,20 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
                 next: Remedy.RunChecks),
             _ => new VmProcessor(host.Processors?.Find(word) ?? word, IsRequested: true),
         };
-        CheckUsable(vm with { Processor = chosen }, node, host);
+        CheckUsable(vm with { Spec = vm.Spec with { Processor = chosen } }, node, host);
         return chosen;
     }
 
     /// <summary>Returns the processor for the next start. One that Kcore has chosen stays for as long as the VM can start with it.</summary>
     public VmProcessor? ForStart(VmRecord vm, HostCapabilities host)
     {
-        if (vm.Processor is not { IsRequested: false } chosen || host.Processors is not { } own)
+        if (vm.Spec.Processor is not { IsRequested: false } chosen || host.Processors is not { } own)
         {
-            return vm.Processor;
+            return vm.Spec.Processor;
         }
 
         string[] present = CpuFeatures.Split(chosen.Features);
-        bool hasModel = own.Ranked.Contains(chosen.Model) && vm.MemoryBytes <= MaxMemory;
+        bool hasModel = own.Ranked.Contains(chosen.Model) && vm.Spec.MemoryBytes <= MaxMemory;
         if (hasModel && own.Missing(present).Length == 0)
         {
             return chosen;
@@ -122,7 +123,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     }
 
     private VmProcessor? Common(VmRecord vm, HostCapabilities host) =>
-        !HasOlderNodes && vm is { Hypervisor: not HypervisorKind.CloudHypervisor, MemoryBytes: <= MaxMemory }
+        !HasOlderNodes && vm is { Hypervisor: not HypervisorKind.CloudHypervisor, Spec.MemoryBytes: <= MaxMemory }
         && host.Processors is { } own && Best(own.Vendor, own.Ranked) is { } model
             ? new VmProcessor(model, IsRequested: false) { Features = CpuFeatures.Join(Shared(own)) }
             : null;

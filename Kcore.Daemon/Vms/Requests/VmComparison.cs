@@ -1,79 +1,31 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Seed;
 
 namespace Kcore.Daemon.Vms.Requests;
 
 /// <summary>The differences between a VM and a request for it. Fields that the request omits do not count as different. Pure.</summary>
-/// <param name="Changed">Names of differing fields that can be changed.</param>
-/// <param name="Immutable">Names of differing fields that cannot be changed.</param>
-/// <param name="Apply">Applies the changes to a record.</param>
-internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArray<string> Immutable, Func<VmRecord, VmRecord> Apply)
+internal sealed record VmComparison(VmRecord Present)
 {
-    /// <param name="isos">The ISO files for the CD drives. Files without a digest equal those that were requested in the same way.</param>
-    /// <param name="identity">For a VM that has none yet.</param>
-    /// <param name="spoofing">Values of <see cref="VmNic.AllowSpoofing"/> by <see cref="VmNic.Key"/>.</param>
-    public static VmComparison Of(
-        VmRecord vm, int? cpus, long? memory, long? disk, VmRestart? restart, bool? wanted = null, string? machine = null,
-        ImmutableArray<VmImage>? isos = null,
-        bool? bootsFromIso = null, MachineIdentity? identity = null, ImmutableDictionary<string, bool>? spoofing = null)
-    {
-        VmNic Wanted(VmNic nic) => spoofing is not null && spoofing.TryGetValue(nic.Key, out bool allow) ? nic with { AllowSpoofing = allow } : nic;
-        disk = VmDisk.SizeFor(disk, vm.DiskBytes);
-        ImmutableArray<string> changed = Differing(
-            ("cpu", cpus is not null && cpus != vm.Cpus),
-            ("memoryBytes", memory is not null && memory != vm.MemoryBytes),
-            ("storageSizeBytes", disk is not null && disk != vm.DiskBytes),
-            ("restart", restart is not null && restart != vm.Restart),
-            ("desiredState", wanted is not null && wanted != vm.IsWanted),
-            ("machine", (machine is not null && machine != vm.Machine) || (identity is not null && vm.Identity is null)),
-            ("isos", isos is { } files && !(files.Length == vm.Isos.Length && files.Zip(vm.Isos).All(p =>
-                ShownUrl.Names(p.First.Asked, p.Second.Asked) && (p.First.Sha256 ?? p.Second.Sha256) == p.Second.Sha256))),
-            ("allowSpoofing", vm.Nics.Any(n => n != Wanted(n))),
-            ("boot", bootsFromIso is not null && bootsFromIso != vm.BootsFromIso));
-        return new VmComparison(changed, [], v => (wanted == true && !v.IsWanted ? v.Started() : v) with
-        {
-            Cpus = cpus ?? v.Cpus,
-            MemoryBytes = memory ?? v.MemoryBytes,
-            DiskBytes = changed.Contains("storageSizeBytes") ? disk : v.DiskBytes,
-            Restart = restart ?? v.Restart,
-            IsWanted = wanted ?? v.IsWanted,
-            Machine = machine ?? v.Machine,
-            Identity = v.Identity ?? identity,
-            Isos = changed.Contains("isos") ? isos!.Value : v.Isos,
-            BootsFromIso = bootsFromIso ?? v.BootsFromIso,
-            Nics = changed.Contains("allowSpoofing") ? [.. v.Nics.Select(Wanted)] : v.Nics,
+    /// <summary>Names of differing fields that can be changed.</summary>
+    public ImmutableArray<string> Changed { get; private init; } = [];
 
-            // The VM of a cloud image gets its CD drives with the first ISO file.
-            Os = v.Os ?? (isos is { IsEmpty: false } ? GuestSystem.Linux : null),
-        });
-    }
+    /// <summary>Names of differing fields that cannot be changed.</summary>
+    public ImmutableArray<string> Immutable { get; private init; } = [];
+
+    /// <summary>Applies the changes to a record. It keeps what other commands have changed meanwhile.</summary>
+    public Func<VmRecord, VmRecord> Apply { get; private init; } = vm => vm;
 
     /// <param name="asked">The original request, which shows which fields were given.</param>
     /// <param name="request">The same request after validation.</param>
     public static VmComparison Of(VmRecord vm, CreateVmRequest asked, VmRequest request)
     {
-        bool hasOtherKeys = request.SshKeys is { IsEmpty: false } keys && !keys.SequenceEqual(vm.SshKeys, StringComparer.Ordinal);
-        VmComparison changes = Of(
-            vm,
-            asked.Cpu is null ? null : request.Cpus,
-            asked.MemoryBytes is null ? null : request.MemoryBytes,
-            request.DiskBytes,
-            asked.Restart is null ? null : request.Restart,
-            asked.DesiredState is null ? null : request.IsWanted,
-            machine: request.Hardware?.Machine,
-            isos: asked.Isos is null ? null : request.Isos,
-            bootsFromIso: asked.Boot is null ? null : request.BootsFromIso,
-            spoofing: (asked.Nics is { IsDefault: false } nics ? nics : []).Zip(request.Nics).Where(n => n.First.AllowSpoofing is not null)
-                .ToImmutableDictionary(n => n.Second.Key, n => n.Second.AllowSpoofing, StringComparer.Ordinal))
-            .AndVlans(vm, [.. (asked.Nics is { IsDefault: false } listed ? listed : []).Zip(request.Nics)
-                .Where(n => n.First.Vlans is not null).Select(n => n.Second)])
-            .AndLinks(vm, [.. (asked.Nics is { IsDefault: false } wired ? wired : []).Zip(request.Nics)
-                .Where(n => n.First.Link is not null).Select(n => n.Second)])
-            .AndHardware(vm, request.Hardware?.Fixed, vm.Hardware is null ? [] : request.Nics)
-            .And(vm, "description", v => asked.Description is null ? v : v with { Description = request.Description })
-            .And(vm, "labels", v => asked.Labels is null ? v : v with { Labels = request.Labels })
-            .AndLogin(vm, hasOtherKeys ? request.SshKeys : null, request.PasswordHash);
+        VmComparison changes = new VmComparison(vm).AndSettings(asked).AndDisk(request.DiskBytes)
+            .AndState(asked.DesiredState is null ? null : request.IsWanted).AndMachine(request.Hardware?.Machine, identity: null)
+            .AndDrives(asked.Isos is null ? null : request.Isos, asked.Boot is null ? null : request.BootsFromIso)
+            .AndNics(Having(n => n.AllowSpoofing), Having(n => n.Vlans), Having(n => n.Link))
+            .AndHardware(request.Hardware?.Fixed, vm.Hardware is null ? [] : request.Nics);
         ImmutableArray<string> different = Differing(
 
             // The list itself can change (Networking.VmNicService).
@@ -84,50 +36,73 @@ internal sealed record VmComparison(ImmutableArray<string> Changed, ImmutableArr
             ("disks", !ShownUrl.Names(request.Image.Asked, vm.Image.Asked)
                 || (request.Image.Sha256 is { } sha256 && sha256 != vm.Image.Sha256)),
             ("os", asked.Os is not null && request.Os != vm.Os),
-            ("firmware", request.Firmware is { } firmware && firmware != vm.Firmware),
+            ("firmware", request.Firmware is { } firmware && firmware != vm.Firmware));
+        IEnumerable<VmSetting> settings = VmSetting.Added(vm.Spec, VmSetting.Wanted(vm.Spec, asked));
+        return changes with { Immutable = [.. different, .. settings.Where(row => row.IsFixed).Select(row => row.Field)] };
 
-            // Earlier versions stored tabs that the validation replaces by blanks.
-            ("userData", request.UserData is { } userData && userData.Replace('\t', ' ') != vm.UserData?.Replace('\t', ' ')));
-        return changes with { Immutable = different };
+        ImmutableArray<VmNic> Having(Func<VmNicRequest, object?> member) =>
+            [.. (asked.Nics ?? []).Zip(request.Nics).Where(n => member(n.First) is not null).Select(n => n.Second)];
     }
 
-    /// <summary>Adds the changes of the description and the labels that a request asks for.</summary>
+    /// <summary>Unlike a manifest, this request adds to the labels. Equal keys are a change, because the guest may have others.</summary>
     /// <exception cref="Catalog.RefusedException">InvalidArgument.</exception>
-    public VmComparison AndNotes(VmRecord vm, SetVmRequest request) =>
-        And(vm, "description", v => request.Description is null ? v : v with { Description = VmNotes.CheckDescription(request.Description) })
-            .And(vm, "labels", v => v with { Labels = VmNotes.Changed(v.Labels, request) });
+    public static VmComparison Of(VmRecord vm, SetVmRequest request)
+    {
+        string? hash = request.Password is null ? null : GuestPassword.Hash(request.Password);
+        return new VmComparison(vm).AndSettings(VmField.FillFrom(new CreateVmRequest { Name = vm.Name }, request))
+            .AndSpec("labels", s => s with { Labels = VmNotes.Changed(s.Labels, request) })
+            .AndSpec("sshKeys", s => VmRequest.CheckNewKeys(request.SshKeys) is { } keys ? s.WithKeys(keys) : s)
+            .AndSpec("password", s => s with { PasswordHash = hash ?? s.PasswordHash })
+            .AndDisk(request.StorageSizeBytes);
+    }
 
-    /// <param name="keys">Also a change if the VM has these keys, because somebody may have added or deleted one in the guest.</param>
-    public VmComparison AndLogin(VmRecord vm, ImmutableArray<string>? keys, string? passwordHash) =>
-        And(vm, "sshKeys", v => keys is { } wanted ? v with { SshKeys = wanted, SshKeysRevision = v.SshKeysRevision + 1 } : v)
-            .And(vm, "password", v => v with { PasswordHash = passwordHash ?? v.PasswordHash });
+    public VmComparison AndProcessor(VmProcessor? processor) => AndSpec("cpuType", s => s with { Processor = processor });
 
-    /// <summary>Adds the changes of the VLANs of these NICs.</summary>
-    public VmComparison AndVlans(VmRecord vm, ImmutableArray<VmNic> wanted) => And(vm, "vlans", v => VmTrunks.With(v, wanted));
+    public VmComparison AndState(bool? isWanted) => And("desiredState", v =>
+        isWanted is null || isWanted == v.IsWanted ? v : v.IsWanted ? v with { IsWanted = false } : v.Started());
 
-    /// <summary>Adds the changes of the links of these NICs.</summary>
-    public VmComparison AndLinks(VmRecord vm, ImmutableArray<VmNic> wanted) =>
-        And(vm, "link", v => WithNics(v, wanted, (nic, asked) => nic.WithLink(isDown: asked.IsLinkDown == true)));
+    /// <param name="identity">For a VM that has none yet.</param>
+    public VmComparison AndMachine(string? machine, MachineIdentity? identity) =>
+        And("machine", v => v with { Machine = machine ?? v.Machine, Identity = v.Identity ?? identity });
+
+    /// <summary>The VM of a cloud image gets its CD drives with the first ISO file.</summary>
+    /// <param name="isos">Files without a digest equal those that were requested in the same way.</param>
+    public VmComparison AndDrives(ImmutableArray<VmImage>? isos, bool? bootsFromIso = null) =>
+        And("isos", v => isos is { } files && !HasIsos(files) ? v with { Isos = files, Os = v.Os ?? GuestSystem.Linux } : v)
+            .And("boot", v => v with { BootsFromIso = bootsFromIso ?? v.BootsFromIso });
+
+    /// <summary>Each list has the NICs for which the request has that value.</summary>
+    public VmComparison AndNics(ImmutableArray<VmNic> spoofing, ImmutableArray<VmNic> vlans, ImmutableArray<VmNic> links) =>
+        And("allowSpoofing", v => WithNics(v, spoofing, (nic, asked) => nic with { AllowSpoofing = asked.AllowSpoofing }))
+            .And("vlans", v => VmTrunks.With(v, vlans))
+            .And("link", v => WithNics(v, links, (nic, asked) => nic.WithLink(isDown: asked.IsLinkDown == true)));
 
     /// <summary>Adds the changes that need a stopped VM.</summary>
     /// <param name="nics">NICs with their wanted models. A missing model is no change.</param>
-    public VmComparison AndHardware(VmRecord vm, VmHardware? hardware, ImmutableArray<VmNic> nics, bool asksNewTpm = false)
+    public VmComparison AndHardware(VmHardware? hardware, ImmutableArray<VmNic> nics, bool asksNewTpm = false)
     {
-        VmComparison all = And(vm, HardwareChanges.Field, v => HardwareChanges.With(v, hardware))
-            .And(vm, HardwareChanges.NicModel, v => WithNics(v, nics, (nic, asked) => nic with { Model = asked.Model ?? nic.Model }));
+        VmComparison all = And(HardwareChanges.Field, v => HardwareChanges.With(v, hardware))
+            .And(HardwareChanges.NicModel, v => WithNics(v, nics, (nic, asked) => nic with { Model = asked.Model ?? nic.Model }));
 
         // A TPM cannot read the state of another version.
-        return asksNewTpm || all.Apply(vm).Hardware?.TpmVersion != vm.Hardware?.TpmVersion
+        return asksNewTpm || all.Apply(Present).Hardware?.TpmVersion != Present.Hardware?.TpmVersion
             ? all with { Changed = all.Changed.Add(HardwareChanges.NewTpm) }
             : all;
     }
 
-    /// <summary>Adds the changes of the processor and of the start order.</summary>
-    public VmComparison AndStart(VmRecord vm, VmProcessor? processor, StartOrder? after) =>
-        And(vm, "cpuType", v => v with { Processor = processor }).And(vm, "after", v => v with { After = after });
+    private VmComparison AndSettings(CreateVmRequest asked) =>
+        VmSetting.All.Where(row => !row.IsFixed).Aggregate(this, (all, row) => all.AndSpec(row.Field, spec => row.Read(spec, asked)));
 
-    private VmComparison And(VmRecord vm, string field, Func<VmRecord, VmRecord> change) =>
-        change(vm).Equals(vm) ? this : this with { Changed = Changed.Add(field), Apply = v => change(Apply(v)) };
+    private VmComparison AndDisk(long? bytes) =>
+        And("storageSizeBytes", v => v with { DiskBytes = VmDisk.SizeFor(bytes, Present.DiskBytes) ?? v.DiskBytes });
+
+    private bool HasIsos(ImmutableArray<VmImage> files) => files.Length == Present.Isos.Length && files.Zip(Present.Isos)
+        .All(p => ShownUrl.Names(p.First.Asked, p.Second.Asked) && (p.First.Sha256 ?? p.Second.Sha256) == p.Second.Sha256);
+
+    private VmComparison AndSpec(string field, Func<VmSpec, VmSpec> change) => And(field, v => v with { Spec = change(v.Spec) });
+
+    private VmComparison And(string field, Func<VmRecord, VmRecord> change) =>
+        change(Present).Equals(Present) ? this : this with { Changed = Changed.Add(field), Apply = v => change(Apply(v)) };
 
     private static VmRecord WithNics(VmRecord vm, ImmutableArray<VmNic> wanted, Func<VmNic, VmNic, VmNic> change) =>
         vm with { Nics = [.. vm.Nics.Select(nic => wanted.FirstOrDefault(w => w.Key == nic.Key) is { } asked ? change(nic, asked) : nic)] };

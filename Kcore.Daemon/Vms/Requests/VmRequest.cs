@@ -22,25 +22,14 @@ internal sealed record VmRequest
     public const long MaxDisk = 64L << 40;
 
     private const int MaxRevision = 1_000_000_000;
-    private const int DefaultCpus = 2;
-    private const long DefaultMemory = 2L << 30;
     private const string DefaultNetwork = "default";
 
     public required string Name { get; init; }
 
-    public string? Description { get; init; }
-
-    /// <inheritdoc cref="VmRecord.Labels"/>
-    public string? Labels { get; init; }
-
-    public required int Cpus { get; init; }
+    public required VmSpec Spec { get; init; }
 
     /// <summary>As the user wrote it. <see cref="ProcessorChoice"/> checks it.</summary>
     public string? CpuType { get; init; }
-
-    public StartOrder? After { get; init; }
-
-    public required long MemoryBytes { get; init; }
 
     public required long? DiskBytes { get; init; }
 
@@ -51,20 +40,10 @@ internal sealed record VmRequest
     /// <summary>The disks besides the one from which the VM boots.</summary>
     public ImmutableArray<VmDisk> Disks { get; init; } = [];
 
-    /// <summary>If null, the VM gets the default keys of the node, unless it has user data.</summary>
-    public required ImmutableArray<string>? SshKeys { get; init; }
-
-    /// <inheritdoc cref="VmRecord.SshKeysRevision"/>
-    public int SshKeysRevision { get; init; }
-
-    /// <inheritdoc cref="VmRecord.PasswordHash"/>
-    public string? PasswordHash { get; init; }
-
-    public required string? UserData { get; init; }
+    /// <summary>Whether a new VM gets the default keys of the node.</summary>
+    public required bool TakesKeysOfNode { get; init; }
 
     public required bool IsWanted { get; init; }
-
-    public required VmRestart Restart { get; init; }
 
     /// <summary><c>cloud-hypervisor</c>, <c>qemu</c>, or null for QEMU.</summary>
     public required string? Hypervisor { get; init; }
@@ -100,15 +79,15 @@ internal sealed record VmRequest
     {
         string name = ObjectName.CheckNew(request.Name, "VM");
         CheckBackend(request.StorageBackend);
-        ImmutableArray<string>? keys = request.SshKeys is { IsDefaultOrEmpty: false } given ? Seed.SshKeys.Parse(string.Join('\n', given), "sshKeys") : null;
+        VmSpec spec = VmSetting.Wanted(VmSpec.Default, request);
+        bool hasKeys = request.SshKeys is { IsDefaultOrEmpty: false };
         int revision = request.SshKeysRevision ?? 0;
-        if (revision is < 0 or > MaxRevision || (revision > 0 && keys is not { IsEmpty: false }))
+        if (revision is < 0 or > MaxRevision || (revision > 0 && spec.SshKeys.IsEmpty))
         {
             throw Invalid($"sshKeysRevision must be 0 to {MaxRevision}, and needs sshKeys");
         }
 
-        string? userData = string.IsNullOrWhiteSpace(request.UserData) ? null : Seed.UserData.Check(request.UserData);
-        if (keys is not null && userData is not null && revision == 0)
+        if (hasKeys && spec.UserData is not null && revision == 0)
         {
             throw Invalid(
                 "sshKeys and userData exclude each other", Remedy.Declare("kctl create vm --help"),
@@ -125,15 +104,13 @@ internal sealed record VmRequest
 
         // The first disk of a system that a user installs has no image. All given disks are then data disks.
         bool isEmpty = system is not null && (request.Disks is not { IsDefaultOrEmpty: false } disks || string.IsNullOrWhiteSpace(disks[0].Image));
+        CheckMemory(request.MemoryBytes, KctlCommand.Of(request with { MemoryBytes = VmSpec.Default.MemoryBytes }));
         return new VmRequest
         {
             Name = name,
-            Description = VmNotes.CheckDescription(request.Description),
-            Labels = VmNotes.CheckLabels(request.Labels),
-            Cpus = CheckCpus(request.Cpu) ?? DefaultCpus,
+            Spec = spec with { SshKeysRevision = revision },
+            TakesKeysOfNode = !hasKeys && spec.UserData is null && request.Hardware is null,
             CpuType = request.CpuType,
-            After = StartOrders.Check(request.After, request.AfterTimeoutSeconds),
-            MemoryBytes = CheckMemory(request.MemoryBytes, KctlCommand.Of(request with { MemoryBytes = DefaultMemory })) ?? DefaultMemory,
             DiskBytes = CheckDisk(request.StorageSizeBytes, KctlCommand.Of(request with { StorageSizeBytes = null })),
             Nics = CheckNics(request.Nics, isImported: request.Hardware is not null),
             Hardware = request.Hardware is null ? null : HardwareRequest.Check(request.Hardware),
@@ -150,33 +127,40 @@ internal sealed record VmRequest
                 HardwareChoice.SecureBoot => VmFirmware.SecureUefi,
                 _ => VmFirmware.Uefi,
             },
-            SshKeys = keys,
-            SshKeysRevision = revision,
-            PasswordHash = Seed.GuestPassword.CheckHash(request.PasswordHash),
-            UserData = userData,
             IsWanted = Word(request.DesiredState, "desiredState", "running", "stopped") != "stopped",
-            Restart = CheckRestart(request.Restart) ?? VmRestart.OnFailure,
             Hypervisor = Word(request.Hypervisor, "hypervisor", "cloud-hypervisor", "qemu"),
             Protect = request.Protect,
             CopyOn = string.IsNullOrWhiteSpace(request.CopyOn) ? null : request.CopyOn.Trim(),
         };
     }
 
+    /// <summary>Returns the record of a new VM, without what depends on the host and on the cluster.</summary>
+    public VmRecord ToRecord(UInt128 id, HypervisorKind hypervisor, DateTimeOffset now) => new()
+    {
+        Id = id,
+        Name = Name,
+        Spec = Spec,
+        DiskBytes = DiskBytes,
+        Hypervisor = hypervisor,
+        Hardware = Hardware?.Fixed,
+        Image = Image,
+        Disks = [.. Disks.Select(d => d with { Bytes = VmDisk.SizeFor(d.Bytes).Value })],
+        HasPorts = hypervisor != HypervisorKind.CloudHypervisor,
+        Nics = Nics,
+        Os = Os,
+        Isos = Isos,
+        BootsFromIso = BootsFromIso,
+        Firmware = Firmware,
+        IsFirmwareRequested = Firmware is not null,
+        IsWanted = IsWanted,
+        CreatedAt = now,
+    };
+
     /// <summary>The reverse of <see cref="Check"/>: returns the request that creates a VM like this one.</summary>
     /// <param name="node">Name of the VM's node.</param>
     /// <param name="copyOn">Name of the node that a user has chosen for the copy of the disk, or null.</param>
-    public static CreateVmRequest Of(VmRecord vm, string node, string? copyOn = null) => new()
+    public static CreateVmRequest Of(VmRecord vm, string node, string? copyOn = null) => VmSetting.RequestFor(vm.Name, vm.Spec) with
     {
-        Name = vm.Name,
-        Description = vm.Description,
-        Labels = VmNotes.LabelsIn(vm.Labels),
-        Cpu = vm.Cpus,
-
-        // A backup must be restorable on other processors.
-        CpuType = vm.Processor is { IsRequested: true } ? vm.Processor.Model : null,
-        After = vm.After?.Vm,
-        AfterTimeoutSeconds = vm.After?.Seconds is StartOrder.UsualSeconds ? null : vm.After?.Seconds,
-        MemoryBytes = vm.MemoryBytes,
         StorageSizeBytes = vm.DiskBytes,
         Nics = [.. vm.Nics.Where(n => n.Stage != VmNicStage.Leaving).Select(RequestFor)],
 
@@ -193,12 +177,7 @@ internal sealed record VmRequest
 
         // The firmware of a cloud image follows from the image, unless the user has asked for one.
         Firmware = vm.Firmware is { } firmware && (vm.Os is not null || vm.IsFirmwareRequested || firmware == VmFirmware.SecureUefi) ? HardwareChoice.WordFor(firmware) : null,
-        SshKeys = vm.SshKeys.IsEmpty ? null : vm.SshKeys,
-        SshKeysRevision = vm.SshKeysRevision == 0 ? null : vm.SshKeysRevision,
-        PasswordHash = vm.PasswordHash,
-        UserData = vm.UserData,
         DesiredState = vm.IsWanted ? "running" : "stopped",
-        Restart = NameOf(vm.Restart),
         Hypervisor = vm.Hypervisor == HypervisorKind.CloudHypervisor ? "cloud-hypervisor" : "qemu",
         TargetNode = node,
         Protect = vm.Protection is null ? null : true,
@@ -221,20 +200,20 @@ internal sealed record VmRequest
     /// <summary>Returns whether a link is down. Null if nothing was given.</summary>
     public static bool? CheckLink(string? text) => Word(text, "link", "up", "down") is { } word ? word == "down" : null;
 
-    /// <summary>Returns the requested values of <see cref="VmNic.AllowSpoofing"/> by <see cref="VmNic.Key"/>.</summary>
+    /// <summary>Returns the selected NICs with the requested value of <see cref="VmNic.AllowSpoofing"/>.</summary>
     /// <exception cref="RefusedException">The request names a network without a value, or one on which the VM has no NIC.</exception>
-    public static ImmutableDictionary<string, bool>? CheckSpoofing(VmRecord vm, SetVmRequest request)
+    public static ImmutableArray<VmNic> CheckSpoofing(VmRecord vm, SetVmRequest request)
     {
         string? network = request.Network?.Trim();
         if (request.AllowSpoofing is not { } isAllowed)
         {
-            return network is null || request is not { Vlans: null, Link: null, NicModel: null } ? null : throw Invalid(
+            return network is null || request is not { Vlans: null, Link: null, NicModel: null } ? [] : throw Invalid(
                 "network only selects the NIC for allowSpoofing, vlans, link and nicModel",
                 Remedy.ShowVm(vm.Name),
                 "kctl attach nic --vm gives a VM another network");
         }
 
-        return NicChoice.WithKey(vm, network).ToImmutableDictionary(n => n.Key, _ => isAllowed, StringComparer.Ordinal);
+        return [.. NicChoice.WithKey(vm, network).Select(n => n with { AllowSpoofing = isAllowed })];
     }
 
     // Only a URL needs a digest. An alias stands for the newest image, which has another digest.

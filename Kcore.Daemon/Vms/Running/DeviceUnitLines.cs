@@ -29,7 +29,8 @@ internal static class DeviceUnitLines
     [
         .. Taken(vm).Where(d => d.IsDisk).Select(d => $"DeviceAllow={UnitText.Quote(d.Place)} rw"),
         .. Taken(vm).Any(d => d.IsPci)
-            ? ["DeviceAllow=/dev/vfio/vfio rw", "DeviceAllow=char-vfio rw", FormattableString.Invariant($"LimitMEMLOCK={vm.MemoryBytes + LockedExtra}")]
+            ? ["DeviceAllow=/dev/vfio/vfio rw", "DeviceAllow=char-vfio rw",
+                FormattableString.Invariant($"LimitMEMLOCK={vm.Spec.MemoryBytes + LockedExtra}")]
             : Array.Empty<string>(),
     ];
 

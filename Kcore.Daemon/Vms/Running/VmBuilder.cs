@@ -134,7 +134,9 @@ internal sealed class VmBuilder(
         HardwareChoice.CheckKnown(vm, host, Remedy.SetMachine(vm.Name, HardwareChoice.Newest));
         ProcessorChoice.CheckUsable(vm, self.Name, host);
         string instance = vm.InstanceId ?? ordered[0].AttachmentId;
-        SeedImage.Write(files.Seed, SeedText.For(vm.Name, instance, [.. ordered.Select(NicOf)], vm.SshKeys, vm.UserData, GuestLogin.ScriptFor(vm)));
+        SeedImage.Write(
+            files.Seed,
+            SeedText.For(vm.Name, instance, [.. ordered.Select(NicOf)], vm.Spec.SshKeys, vm.Spec.UserData, GuestLogin.ScriptFor(vm)));
         UefiFirmware? uefi = vm.Hypervisor == HypervisorKind.CloudHypervisor || vm.Firmware == VmFirmware.Bios ? null : (vm.Firmware == VmFirmware.SecureUefi ? host.SecureUefi : host.Uefi) ?? throw new RefusedException(
             ErrorCode.FailedPrecondition, $"VM '{vm.Name}' boots by UEFI, and its firmware is not installed", [.. host.Faults], HypervisorChoice.InstallQemu(host.Architecture));
         if (uefi is not null)
@@ -150,13 +152,13 @@ internal sealed class VmBuilder(
         }
 
         var launch = new VmLaunch(
-            vm.Name, vm.Hypervisor, vm.Cpus, vm.MemoryBytes, files.Disk, files.Seed,
+            vm.Name, vm.Hypervisor, vm.Spec.Cpus, vm.Spec.MemoryBytes, files.Disk, files.Seed,
             vm.Hypervisor == HypervisorKind.CloudHypervisor ? host.CloudHypervisorFirmware : uefi?.Code,
             uefi is null ? null : files.FirmwareVariables, files.ConsoleLog, files.Sockets,
             [.. wanted.Select(n => nics.LaunchOf(n.Nic, n.Info!))])
         {
             Machine = vm.Machine,
-            Processor = ProcessorOption.For(vm.Processor, host.Processors),
+            Processor = ProcessorOption.For(vm.Spec.Processor, host.Processors),
             Identity = vm.Identity,
             Hardware = vm.Hardware,
             HasDirectIo = Host.Files.HasDirectIo(files.Disk),
@@ -191,7 +193,9 @@ internal sealed class VmBuilder(
         }
 
         return new VmStart(
-            vm.Name, vm.Hypervisor, vm.MemoryBytes, [.. launch.Nics.Select(n => n.Device)], [files.Disk, files.Seed, .. data.Select(d => d.Path), .. launch.Isos.OfType<string>()], files.Sockets, command.Program, command.Arguments)
+            vm.Name, vm.Hypervisor, vm.Spec.MemoryBytes, [.. launch.Nics.Select(n => n.Device)],
+            [files.Disk, files.Seed, .. data.Select(d => d.Path), .. launch.Isos.OfType<string>()], files.Sockets, command.Program,
+            command.Arguments)
         {
             DiskBytes = new(attached.ToDictionary(d => d.Path, d => d.Spec.Bytes, StringComparer.Ordinal), StringComparer.Ordinal),
         };
@@ -232,7 +236,12 @@ internal sealed class VmBuilder(
         VmFirmware firmware = vm.Firmware ?? HardwareChoice.Firmware(vm, BootWaysOf(vm, files), host);
         string? machine = vm.Machine ?? (vm.Hypervisor == HypervisorKind.CloudHypervisor ? null : await RunningMachineAsync(vm, files, token) ?? host.Machines?.Newest);
         var choice = ProcessorChoice.Of(catalog.Current.Current);
-        return table.Change(vm, v => v with { Firmware = v.Firmware ?? firmware, Machine = v.Machine ?? machine, Processor = choice.ForStart(v, host) }) ?? vm;
+        return table.Change(vm, v => v with
+        {
+            Firmware = v.Firmware ?? firmware,
+            Machine = v.Machine ?? machine,
+            Spec = v.Spec with { Processor = choice.ForStart(v, host) },
+        }) ?? vm;
     }
 
     /// <summary>

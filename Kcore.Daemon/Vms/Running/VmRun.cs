@@ -67,7 +67,7 @@ internal static class VmRules
         _ when vm.IsRestarting => VmStep.AcceptRestart,
         _ when run.IsStarting => VmStep.Nothing,
         _ when isAsked => VmStep.Start,
-        _ => AfterEnd(vm.Restart, run.End),
+        _ => AfterEnd(vm.Spec.Restart, run.End),
     };
 
     private static VmStep AfterEnd(VmRestart restart, VmEnd end) => (end, restart) switch

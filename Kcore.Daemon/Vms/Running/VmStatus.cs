@@ -73,5 +73,5 @@ internal sealed record VmStatus(VmState State, string? Reason = null)
     public string? HypervisorVersion { get; init; }
 
     /// <summary>Returns the size of the running guest if it differs from that of the next start, and otherwise null.</summary>
-    public VmSize? SizeUntilRestart(VmRecord vm) => Size != new VmSize(vm.Cpus, vm.MemoryBytes >> 20 << 20) ? Size : null;
+    public VmSize? SizeUntilRestart(VmRecord vm) => Size != new VmSize(vm.Spec.Cpus, vm.Spec.MemoryBytes >> 20 << 20) ? Size : null;
 }

@@ -120,7 +120,7 @@ internal sealed partial class VmSupervision(
             case VmStep.Start when protection.IsWaiting(vm):
                 local.Report(s => s with { State = VmState.Starting, Reason = "it waits some seconds for the Raft log" });
                 return GuestLook;
-            case VmStep.Start when !await _delay.IsOverAsync(vm.After, token):
+            case VmStep.Start when !await _delay.IsOverAsync(vm.Spec.After, token):
                 await RenewAsync(vm, token);
                 return GuestLook;
             case VmStep.Start:

@@ -66,7 +66,8 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
     public ProgramDescription Vm(VmRecord vm) => new(NameOf(vm.Name), $"Kcore VM {vm.Name}", Daemon, ["vm-exec", .. Places, vm.Name])
     {
         // Only the daemon can wait for another VM.
-        Lifetime = vm is { IsWanted: true, Phase: VmPhase.Ready, After: null } ? UnitLifetime.StartsAtBoot : UnitLifetime.Installed,
+        Lifetime = vm is { IsWanted: true, Phase: VmPhase.Ready, Spec.After: null }
+            ? UnitLifetime.StartsAtBoot : UnitLifetime.Installed,
         UnitLines =
         [
             $"Wants={TapOf(vm.Name)}",
@@ -79,7 +80,9 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             .. new DiskStore(Directories).Of(vm).Attached.Reachable.Select(d => $"ConditionPathExists={UnitText.Words(d.Path)}"),
 
             // If the guest powers itself off while the daemon is down, the unit is still enabled at the next boot.
-            .. vm.Restart == VmRestart.Always ? (string[])[] : [$"ConditionPathExists=!{UnitText.Words(Directories.Of(vm.Name).PoweredOff)}"],
+            .. vm.Spec.Restart == VmRestart.Always
+                ? (string[])[]
+                : [$"ConditionPathExists=!{UnitText.Words(Directories.Of(vm.Name).PoweredOff)}"],
         ],
         ServiceLines =
         [
@@ -96,7 +99,7 @@ internal sealed record VmUnits(string Daemon, VmDirectories Directories)
             // The daemon kills the guest at that time. This limit counts if the daemon does not run.
             string.Create(CultureInfo.InvariantCulture, $"TimeoutStopSec={Math.Max(DeviceUnitLines.ShortestStop(vm), vm.StopLimit.TotalSeconds)}"),
             "KillMode=mixed",
-            $"Restart={(vm.Restart == VmRestart.Never ? "no" : VmRequest.NameOf(vm.Restart))}",
+            $"Restart={(vm.Spec.Restart == VmRestart.Never ? "no" : VmRequest.NameOf(vm.Spec.Restart))}",
             "RestartSec=5",
             "Slice=kcore.slice",
             "OOMPolicy=continue",

@@ -71,8 +71,8 @@ internal static class GuestLogin
     {
         ImmutableArray<string> calls =
         [
-            .. vm.SshKeysRevision == 0 ? [] : (string[])[Call("keys", string.Join('\n', vm.SshKeys), vm.SshKeysRevision)],
-            .. vm.PasswordHash is null ? [] : (string[])[Call("password", vm.PasswordHash, revision: 0)],
+            .. vm.Spec.SshKeysRevision == 0 ? [] : (string[])[Call("keys", string.Join('\n', vm.Spec.SshKeys), vm.Spec.SshKeysRevision)],
+            .. vm.Spec.PasswordHash is null ? [] : (string[])[Call("password", vm.Spec.PasswordHash, revision: 0)],
         ];
         return calls.IsEmpty ? null : Functions + string.Concat(calls);
     }

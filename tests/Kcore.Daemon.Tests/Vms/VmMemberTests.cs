@@ -2,6 +2,9 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Validation;
+using Kcore.Daemon.Vms.Records;
+using Kcore.Daemon.Vms.Requests;
+using Kcore.Transfers.Clones;
 using Kcore.Transfers.Manifests;
 
 namespace Kcore.Daemon.Tests.Vms;
@@ -26,6 +29,39 @@ public sealed class VmMemberTests
     [Fact]
     public void Every_member_has_an_example() =>
         Assert.Empty(ApiJson.Default.CreateVmRequest.Properties.Select(member => member.Name).Except(Examples.Select(MemberOf)));
+
+    /// <summary>The node decides about the exceptions, or replaces them.</summary>
+    [Fact]
+    public void A_stored_VM_has_every_member() => Assert.Equal(
+        ["cpuType", "storageBackend", "devices", "password", "hypervisor", "protect", "copyOn", "targetNode", "anyNode"],
+        LostBy(request => VmRequest.Of(VmJson.Read(VmJson.Write(RecordOf(request)))!, "node-a")));
+
+    [Fact]
+    public void A_clone_has_every_member_that_is_not_about_its_host_or_its_state() => Assert.Equal(
+        ["name", "storageBackend", "isos", "boot", "devices", "password", "desiredState", "protect", "copyOn", "targetNode", "anyNode"],
+        LostBy(request => CloneJob.RequestFor(request, new CreateVmRequest { Name = "clone" })));
+
+    [Fact]
+    public void Set_and_apply_give_a_VM_the_same_settings_as_create() => Assert.All(VmField.All, row =>
+    {
+        CreateVmRequest asked = RequestOf(Examples.Single(example => MemberOf(example) == row.Member));
+        SetVmRequest set = VmField.Fill(new SetVmRequest(), other => other.ChangeHelp is null ? null : JsonOf(asked)[other.Member]);
+        VmRecord plain = RecordOf(VmSample.Request), created = RecordOf(asked);
+
+        Assert.Equal(created.Spec, VmComparison.Of(plain, set).Apply(plain).Spec);
+        Assert.Equal(created.Spec, VmComparison.Of(plain, asked, VmRequest.Check(asked, null)).Apply(plain).Spec);
+        Assert.Empty(VmComparison.Of(created, VmSample.Request, VmRequest.Check(VmSample.Request, null)).Changed);
+    });
+
+    [Fact]
+    public void Equal_keys_are_a_change_only_for_set()
+    {
+        CreateVmRequest asked = RequestOf(Key);
+
+        Assert.Equal(RecordOf(asked).Spec, RecordOf(asked).Spec);
+        Assert.Empty(VmComparison.Of(RecordOf(asked), asked, VmRequest.Check(asked, null)).Changed);
+        Assert.Equal("sshKeys", Assert.Single(VmComparison.Of(RecordOf(asked), new SetVmRequest { SshKeys = asked.SshKeys }).Changed));
+    }
 
     /// <summary>A backup describes its VM with such a manifest.</summary>
     [Fact]
@@ -63,6 +99,8 @@ public sealed class VmMemberTests
         let member = MemberOf(example)
         where !JsonNode.DeepEquals(JsonOf(RequestOf(example))[member], JsonOf(convert(RequestOf(example)))[member])
         select member;
+
+    private static VmRecord RecordOf(CreateVmRequest asked) => VmRequest.Check(asked, null).ToRecord(1, HypervisorKind.QemuKvm, default);
 
     private static string MemberOf(string example) => example.Split('\'')[1];
 

@@ -19,13 +19,12 @@ public sealed class VmRecordTests : IDisposable
     {
         VmRecord record = VmSample.Record with
         {
-            UserData = "#!/bin/sh\necho ü",
+            Spec = VmSample.Spec with { UserData = "#!/bin/sh\necho ü", Restart = VmRestart.Never },
             Phase = VmPhase.Deleting,
             KeepDisk = true,
             Nics = VmSample.Record.Nics.SetItem(0, VmSample.Record.Nics[0] with { AllowSpoofing = true, Vlans = VlanList.Read("10,20-29").List }),
             IsRestarting = true,
             Starts = 3,
-            Restart = VmRestart.Never,
             StopSeconds = 300,
             Machine = "pc-q35-7.2",
             Firmware = VmFirmware.Bios,
@@ -83,8 +82,8 @@ public sealed class VmRecordTests : IDisposable
         // A late change of a deleted VM must not affect a new VM with the same name.
         found.Remove(VmSample.Record);
         found.Change(_ => VmSample.Record with { Id = 8 });
-        Assert.Null(found.Change(VmSample.Record, v => v with { Cpus = 9 }));
-        Assert.Equal(2, found.Current.Current.Find("web-01")!.Cpus);
+        Assert.Null(found.Change(VmSample.Record, v => v.With(s => s with { Cpus = 9 })));
+        Assert.Equal(2, found.Current.Current.Find("web-01")!.Spec.Cpus);
     }
 
     [Fact]
@@ -105,8 +104,8 @@ public sealed class VmRecordTests : IDisposable
     [Fact]
     public void User_data_that_an_earlier_version_stored_with_tabs_is_unchanged()
     {
-        VmRecord stored = VmSample.Record with { UserData = "#cloud-config\na: b\t# c\n" };
-        CreateVmRequest asked = VmSample.Request with { UserData = stored.UserData };
+        VmRecord stored = VmSample.Record.With(s => s with { UserData = "#cloud-config\na: b\t# c\n" });
+        CreateVmRequest asked = VmSample.Request with { UserData = stored.Spec.UserData };
 
         Assert.DoesNotContain("userData", VmComparison.Of(stored, asked, VmRequest.Check(asked, new PathCaller(0, 0))).Immutable);
     }
@@ -126,7 +125,7 @@ public sealed class VmRecordTests : IDisposable
         Assert.Equal(["cpu", "restart", "desiredState"], difference.Changed.ToArray());
         Assert.Equal(["disks"], difference.Immutable.ToArray());
         VmRecord changed = difference.Apply(VmSample.Record);
-        Assert.Equal((4, VmRestart.Always, false), (changed.Cpus, changed.Restart, changed.IsWanted));
+        Assert.Equal((4, VmRestart.Always, false), (changed.Spec.Cpus, changed.Spec.Restart, changed.IsWanted));
     }
 
     [Fact]
@@ -135,14 +134,12 @@ public sealed class VmRecordTests : IDisposable
         VmRecord before = VmSample.Record with { Machine = "pc-q35-7.2" };
         VmRecord after = before with
         {
-            Cpus = 4,
-            MemoryBytes = 1L << 30,
+            Spec = VmSample.Spec with { Cpus = 4, MemoryBytes = 1L << 30, PasswordHash = "!" },
             Protection = new VmProtection(TestFacts.B, 1) { IsChosen = true },
             Machine = "pc-q35-10.0",
             Isos = [new VmImage("rescue", null, null)],
             BootsFromIso = true,
             IsWanted = false,
-            PasswordHash = "!",
         };
         Assert.Equal(
             "high availability: off → on, with the replica on node-b; CPUs: 2 → 4; machine: pc-q35-7.2 → pc-q35-10.0; ISO files: none → rescue; boot: "
@@ -170,11 +167,11 @@ public sealed class VmRecordTests : IDisposable
     public void A_VM_of_a_cloud_image_gets_drives_with_its_first_ISO_file_and_keeps_them_when_it_is_ejected()
     {
         VmImage iso = new("/srv/rescue.iso", null, null, new string('c', 64));
-        VmRecord with = VmComparison.Of(VmSample.Record, null, null, null, null, isos: [iso], bootsFromIso: true).Apply(VmSample.Record);
+        VmRecord with = new VmComparison(VmSample.Record).AndDrives([iso], bootsFromIso: true).Apply(VmSample.Record);
         Assert.Equal((GuestSystem.Linux, true, iso), (with.Os, with.BootsFromIso, Assert.Single(with.Isos)));
-        Assert.Empty(VmComparison.Of(with, null, null, null, null, isos: [iso with { Sha256 = null }]).Changed);
-        Assert.Equal("isos", Assert.Single(VmComparison.Of(with, null, null, null, null, isos: [iso with { Sha256 = new string('d', 64) }]).Changed));
-        VmRecord ejected = VmComparison.Of(with, null, null, null, null, isos: []).Apply(with);
+        Assert.Empty(new VmComparison(with).AndDrives([iso with { Sha256 = null }]).Changed);
+        Assert.Equal("isos", Assert.Single(new VmComparison(with).AndDrives([iso with { Sha256 = new string('d', 64) }]).Changed));
+        VmRecord ejected = new VmComparison(with).AndDrives([]).Apply(with);
         Assert.Equal((GuestSystem.Linux, 0), (ejected.Os, ejected.Isos.Length));
     }
 
@@ -184,7 +181,7 @@ public sealed class VmRecordTests : IDisposable
         VmRecord stopping = VmSample.Record with { IsWanted = false, Starts = 3 };
 
         VmRecord byCommand = stopping.Started();
-        VmRecord byManifest = VmComparison.Of(stopping, cpus: null, memory: null, disk: null, restart: null, wanted: true).Apply(stopping);
+        VmRecord byManifest = new VmComparison(stopping).AndState(isWanted: true).Apply(stopping);
 
         Assert.Equal((true, true, 4), (byCommand.IsWanted, byCommand.IsRestarting, byCommand.Starts));
         Assert.Equal(byCommand, byManifest);

@@ -12,9 +12,11 @@ public sealed class VmRequestTests
     public void What_is_left_out_has_the_documented_defaults()
     {
         var request = VmRequest.Check(VmSample.Request, null);
-        Assert.Equal((2, 2L << 30, (long?)null, true, VmRestart.OnFailure), (request.Cpus, request.MemoryBytes, request.DiskBytes, request.IsWanted, request.Restart));
+        Assert.Equal(
+            (2, 2L << 30, (long?)null, true, VmRestart.OnFailure),
+            (request.Spec.Cpus, request.Spec.MemoryBytes, request.DiskBytes, request.IsWanted, request.Spec.Restart));
         Assert.Equal(new VmNic("default", null, null), Assert.Single(request.Nics));
-        Assert.Null(request.SshKeys);
+        Assert.True(request.TakesKeysOfNode);
     }
 
     public static TheoryData<string, Func<CreateVmRequest, CreateVmRequest>> Wrong => new()
@@ -91,7 +93,7 @@ public sealed class VmRequestTests
     {
         var request = VmRequest.Check(
             VmSample.Request with { Name = " web-01 ", DesiredState = " Stopped", Restart = "ALWAYS", StorageBackend = "Filesystem", SshKeys = [$"\ufeff{Key}\r\n"] }, null);
-        Assert.Equal(("web-01", false, VmRestart.Always), (request.Name, request.IsWanted, request.Restart));
-        Assert.Equal(Key, Assert.Single(request.SshKeys!.Value));
+        Assert.Equal(("web-01", false, VmRestart.Always), (request.Name, request.IsWanted, request.Spec.Restart));
+        Assert.Equal(Key, Assert.Single(request.Spec.SshKeys));
     }
 }

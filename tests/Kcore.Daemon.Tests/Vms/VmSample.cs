@@ -13,21 +13,23 @@ internal static class VmSample
 {
     public static CreateVmRequest Request { get; } = new() { Name = "web-01", Disks = [new VmDiskRequest { Image = "debian-12" }] };
 
+    public static VmSpec Spec { get; } = VmSpec.Default with { SshKeys = ["ssh-ed25519 AAAA me"] };
+
     public static VmRecord Record { get; } = new()
     {
         Id = 7,
         Name = "web-01",
-        Cpus = 2,
-        MemoryBytes = 2L << 30,
+        Spec = Spec,
         DiskBytes = 10L << 30,
         Hypervisor = HypervisorKind.QemuTcg,
         Image = new VmImage("debian-12", "qcow2", new PathCaller(1000, 100), new string('a', 64), "https://example.org/debian.qcow2"),
         Nics = [new VmNic("private", PhysicalAddress.Parse("525400000001"), IPAddress.Parse("10.250.0.9")), new VmNic("default", null, null)],
-        SshKeys = ["ssh-ed25519 AAAA me"],
         IsWanted = true,
         Phase = VmPhase.Ready,
         CreatedAt = DateTimeOffset.UnixEpoch,
     };
+
+    public static VmRecord With(this VmRecord vm, Func<VmSpec, VmSpec> change) => vm with { Spec = change(vm.Spec) };
 
     public static Disk DiskAt(string name, string path) => new(new VmDisk(name, 0, 0), path);
 

@@ -109,30 +109,7 @@ internal static class CtlTargets
         {
             CreateVmRequest asked = RequestJson.Parse(bytes, ApiJson.Default.CreateVmRequest) ?? throw new JsonException("null");
             var request = VmRequest.Check(asked, caller: null);
-            var vm = new VmRecord
-            {
-                Id = 1,
-                Name = request.Name,
-                Cpus = request.Cpus,
-                MemoryBytes = request.MemoryBytes,
-                DiskBytes = request.DiskBytes ?? 1 << 30,
-                Hypervisor = HypervisorKind.QemuKvm,
-                Image = request.Image,
-                Os = request.Os,
-                Isos = request.Isos,
-                BootsFromIso = request.BootsFromIso,
-                Firmware = request.Firmware,
-                Nics = request.Nics,
-                SshKeys = request.SshKeys ?? [],
-                SshKeysRevision = request.SshKeysRevision,
-                PasswordHash = request.PasswordHash,
-                UserData = request.UserData,
-                Description = request.Description,
-                Labels = request.Labels,
-                Restart = request.Restart,
-                IsWanted = request.IsWanted,
-                CreatedAt = default,
-            };
+            VmRecord vm = request.ToRecord(1, HypervisorKind.QemuKvm, default) with { DiskBytes = request.DiskBytes ?? 1 << 30 };
             JsonNode printed = JsonSerializer.SerializeToNode(VmRequest.Of(vm, "node-a"), ApiJson.Default.CreateVmRequest)!;
             CreateVmRequest again = ((Manifest.Vm)Again("VM", vm.Name, printed)).Request;
             var difference = VmComparison.Of(vm, again, VmRequest.Check(again, caller: null));

@@ -145,7 +145,9 @@ public sealed class ReleasedStateTests : IDisposable
     private void CheckVms(string[] expected, string node, StateDatabase database)
     {
         VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values.Where(v => v.IsHere)];
-        Assert.Equal(expected, vms.Select(v => $"{v.Name} {node} {(v is { IsWanted: false, Phase: VmPhase.Ready } ? "Stopped" : v.Phase)} {v.Cpus}"));
+        Assert.Equal(
+            expected,
+            vms.Select(v => $"{v.Name} {node} {(v is { IsWanted: false, Phase: VmPhase.Ready } ? "Stopped" : v.Phase)} {v.Spec.Cpus}"));
         var directories = new VmDirectories(Path.Combine(Root, node, "state-vm"), Root);
         foreach (VmRecord vm in vms)
         {
@@ -160,7 +162,7 @@ public sealed class ReleasedStateTests : IDisposable
                 continue;
             }
 
-            Assert.Contains(Assert.Single(vm.SshKeys), Encoding.UTF8.GetString(seed["user-data;1"]), StringComparison.Ordinal);
+            Assert.Contains(Assert.Single(vm.Spec.SshKeys), Encoding.UTF8.GetString(seed["user-data;1"]), StringComparison.Ordinal);
             using var images = new ImageFolder(directories.Images, TimeProvider.System, NullLogger.Instance);
             Assert.Equal(vm.Image.Sha256, Assert.Single(images.Images).Sha256);
         }
@@ -219,7 +221,8 @@ public sealed class ReleasedStateTests : IDisposable
     private void CheckLabelsAndHardware(JsonNode team, string node, StateDatabase database)
     {
         VmRecord[] vms = [.. new VmTable(database).Current.Current.Records.Values.OrderBy(v => v.Name, StringComparer.Ordinal)];
-        Assert.Equal(node == "n1" ? ["off-1 env=prod"] : [], vms.Where(v => v.Labels is not null).Select(v => $"{v.Name} {v.Labels}"));
+        Assert.Equal(
+            node == "n1" ? ["off-1 env=prod"] : [], vms.Where(v => v.Spec.Labels is not null).Select(v => $"{v.Name} {v.Spec.Labels}"));
         Assert.Equal(node == "n1" ? ["off-2"] : [], vms.Where(v => v.Phase == VmPhase.Standby).Select(v => v.Name));
         foreach (VmRecord vm in vms)
         {

@@ -95,8 +95,8 @@ public sealed class SetCommandTests
         Assert.NotEqual(0, (await bench.TryAsync("set vm web --cpus 2 --disk 16M")).ExitCode);
 
         Assert.Equal(
-            "VM web was changed: memory: 160 MiB → 256 MiB; disk: 16 MiB → 32 MiB; restart: on-failure → never; spoofing allowed on: none → private; "
-                + "description: none → \"Shop\"; labels: none → env=prod",
+            "VM web was changed: memory: 160 MiB → 256 MiB; restart: on-failure → never; description: none → \"Shop\"; "
+                + "labels: none → env=prod; disk: 16 MiB → 32 MiB; spoofing allowed on: none → private",
             Assert.Single(await ChangesAsync(bench)));
     }
 

@@ -12,9 +12,7 @@ public sealed class HardwareChangesTests
 {
     private static readonly VmRecord Imported = VmSample.Record with
     {
-        SshKeys = [],
-        PasswordHash = null,
-        UserData = null,
+        Spec = VmSpec.Default,
         Disks = [.. Enumerable.Range(0, 7).Select(i => new VmDisk($"disk{i + 1}", 1, i))],
         Hardware = new VmHardware { Machine = "q35", Disks = [new DiskHardware("disk0", "mptsas") { PciAddress = "05.0" }] },
     };

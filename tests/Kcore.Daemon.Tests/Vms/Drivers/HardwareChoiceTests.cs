@@ -52,7 +52,7 @@ public sealed class HardwareChoiceTests
     [Fact]
     public void A_disk_that_cannot_boot_is_refused_with_a_remedy()
     {
-        VmRecord cloud = VmSample.Record with { Hypervisor = HypervisorKind.CloudHypervisor, Nics = [new VmNic("private", null, null)], SshKeys = [] };
+        VmRecord cloud = VmSample.Record with { Hypervisor = HypervisorKind.CloudHypervisor, Nics = [], Image = new("a", null, null) };
 
         Assert.Equal("apt-get install qemu-system-x86 ovmf", Refusal(() => HardwareChoice.Firmware(VmSample.Record, BootWays.Uefi, BiosOnly)).Next);
         Assert.Contains("--hypervisor qemu", Refusal(() => HardwareChoice.Firmware(cloud, BootWays.Bios, Launches.Full)).Next, StringComparison.Ordinal);

@@ -33,7 +33,7 @@ public sealed class MachineIdentityTests : IDisposable
     [Fact]
     public void The_newest_hardware_gives_a_VM_its_ids_once()
     {
-        static VmComparison Newest(VmRecord vm, MachineIdentity ids) => VmComparison.Of(vm, null, null, null, null, machine: vm.Machine, identity: ids);
+        static VmComparison Newest(VmRecord vm, MachineIdentity ids) => new VmComparison(vm).AndMachine(vm.Machine, ids);
         VmRecord older = VmSample.Record with { Machine = "pc-q35-7.2" };
 
         VmComparison first = Newest(older, Identity), second = Newest(first.Apply(older), MachineIdentity.New());
@@ -46,10 +46,11 @@ public sealed class MachineIdentityTests : IDisposable
     [Fact]
     public void Only_virtio_NICs_of_the_newest_hardware_have_several_queues()
     {
-        VmRecord vm = VmSample.Record with { Identity = Identity, Cpus = 3 };
+        VmRecord vm = VmSample.Record with { Identity = Identity, Spec = VmSample.Spec with { Cpus = 3 } };
         VmRecord[] all =
         [
-            vm, vm with { Cpus = 64 }, vm with { Cpus = 1 }, vm with { Identity = null }, vm with { Os = GuestSystem.Windows },
+            vm, vm.With(s => s with { Cpus = 64 }), vm.With(s => s with { Cpus = 1 }), vm with { Identity = null },
+            vm with { Os = GuestSystem.Windows },
             vm with { Hypervisor = HypervisorKind.CloudHypervisor },
         ];
         VmLaunchNic nic = Launches.Web.Nics[0];

@@ -19,12 +19,10 @@ public sealed class ProcessorChoiceTests
     {
         Id = 1,
         Name = "db",
-        Cpus = 1,
-        MemoryBytes = 1 << 30,
         Hypervisor = HypervisorKind.QemuKvm,
         Image = VmImage.None,
         Nics = [],
-        SshKeys = [],
+        Spec = VmSpec.Default,
         IsWanted = true,
         CreatedAt = DateTimeOffset.UnixEpoch,
     };
@@ -36,7 +34,7 @@ public sealed class ProcessorChoiceTests
         Assert.Equal("EPYC-Rome-v2", Cluster.For(Vm, " Common", "amd", With(Amd))?.Model);
         Assert.Equal("Icelake-Server-v10", new ProcessorChoice([]).For(Vm, null, "new", With(New))?.Model);
         Assert.Null((Cluster with { HasOlderNodes = true }).For(Vm, null, "new", With(New)));
-        Assert.Null(Cluster.For(Vm with { MemoryBytes = 1L << 40 }, null, "new", With(New)));
+        Assert.Null(Cluster.For(Vm.With(s => s with { MemoryBytes = 1L << 40 }), null, "new", With(New)));
     }
 
     [Fact]
@@ -51,9 +49,9 @@ public sealed class ProcessorChoiceTests
     [Fact]
     public void A_VM_keeps_its_processor_unless_Kcore_has_chosen_one_that_the_node_lacks()
     {
-        VmRecord vm = Vm with { Processor = new VmProcessor("Broadwell-v4", false) };
+        VmRecord vm = Vm.With(s => s with { Processor = new VmProcessor("Broadwell-v4", false) });
         Assert.Null(Cluster.ForStart(Vm, With(New)));
-        Assert.Equal(vm.Processor, Cluster.ForStart(VmJson.Read(VmJson.Write(vm))!, With(New)));
+        Assert.Equal(vm.Spec.Processor, Cluster.ForStart(VmJson.Read(VmJson.Write(vm))!, With(New)));
         Assert.Equal("Haswell-v4", Cluster.ForStart(vm, With(Old))?.Model);
         Assert.Equal("EPYC-Rome-v2", Cluster.ForStart(vm, With(Amd))?.Model);
     }

@@ -121,7 +121,8 @@ public sealed class PublicSampleTests(ITestOutputHelper output)
         var choices = new ImportChoices { Name = "vm", Networks = ImportChoices.Pairs("--network", [.. foreign.Nics.Select(n => $"{n.Key}={n.Key}")]) };
         var request = VmRequest.Check(new ImportPlan(foreign, choices, [.. foreign.Disks.Select(_ => ByteSize.GiB)]).Request, caller: null);
         VmHardware hardware = request.Hardware!.Fixed;
-        ImportedVmRules.Check(VmSample.Record with { Hardware = hardware, Nics = request.Nics, Disks = request.Disks, SshKeys = [], UserData = null });
+        ImportedVmRules.Check(
+            VmSample.Record with { Hardware = hardware, Nics = request.Nics, Disks = request.Disks, Spec = request.Spec });
         VmLaunch launch = Launches.Web with
         {
             Machine = null,

@@ -31,7 +31,7 @@ public sealed class SharedFeaturesTests
 
                 (RecordedCpu Cpu, HostCapabilities Host, ProcessorFact Fact)[] peers = [.. nodes.Where(node => node.Cpu.Vendor == cpu.Vendor)];
                 Assert.Equal($"x86-64-v{peers.Min(peer => peer.Cpu.Level)}", chosen.LevelName());
-                Assert.All(peers, peer => Assert.Same(chosen, cluster.ForStart(Vm with { Processor = chosen }, peer.Host)));
+                Assert.All(peers, peer => Assert.Same(chosen, cluster.ForStart(Vm.With(s => s with { Processor = chosen }), peer.Host)));
             }
         }
     }
@@ -66,8 +66,8 @@ public sealed class SharedFeaturesTests
 
         Assert.All(clusters, cluster =>
         {
-            VmRecord vm = Vm with { Processor = cluster.For(Vm, null, "mini", HostOf(Mini)) };
-            Assert.Equal(new VmProcessor("IvyBridge-v2", false), vm.Processor);
+            VmRecord vm = Vm.With(s => s with { Processor = cluster.For(Vm, null, "mini", HostOf(Mini)) });
+            Assert.Equal(new VmProcessor("IvyBridge-v2", false), vm.Spec.Processor);
             Assert.DoesNotContain("Features", Encoding.UTF8.GetString(VmJson.Write(vm)), StringComparison.Ordinal);
         });
     }
@@ -75,11 +75,12 @@ public sealed class SharedFeaturesTests
     [Fact]
     public void A_VM_keeps_its_CPU_when_nodes_come_and_go_until_the_user_chooses_again()
     {
-        VmRecord released = Vm with { Processor = new VmProcessor("IvyBridge-v2", false) }, rich = Vm with { Processor = Chosen(Mini) };
+        VmRecord released = Vm.With(s => s with { Processor = new VmProcessor("IvyBridge-v2", false) });
+        VmRecord rich = Vm.With(s => s with { Processor = Chosen(Mini) });
 
-        Assert.Equal(released.Processor, ClusterOf(Mini).ForStart(VmJson.Read(VmJson.Write(released))!, HostOf(Mini)));
-        Assert.Equal(rich.Processor, ClusterOf(Mini, Old).ForStart(VmJson.Read(VmJson.Write(rich))!, HostOf(Mini)));
-        Assert.Equal(rich.Processor, ClusterOf(Mini).For(released, "common", "mini", HostOf(Mini)));
+        Assert.Equal(released.Spec.Processor, ClusterOf(Mini).ForStart(VmJson.Read(VmJson.Write(released))!, HostOf(Mini)));
+        Assert.Equal(rich.Spec.Processor, ClusterOf(Mini, Old).ForStart(VmJson.Read(VmJson.Write(rich))!, HostOf(Mini)));
+        Assert.Equal(rich.Spec.Processor, ClusterOf(Mini).For(released, "common", "mini", HostOf(Mini)));
         Assert.Equal("x86-64-v2", ClusterOf(Mini, Old).For(rich, "common", "mini", HostOf(Mini))?.LevelName());
     }
 
@@ -91,7 +92,7 @@ public sealed class SharedFeaturesTests
         var target = RecordedCpu.Named(name);
         ProcessorChoice cluster = ClusterOf(Server, Old, RecordedCpu.Named("Opteron-6234"), target);
 
-        VmProcessor next = cluster.ForStart(Vm with { Processor = Chosen(Server) }, HostOf(target))!;
+        VmProcessor next = cluster.ForStart(Vm.With(s => s with { Processor = Chosen(Server) }), HostOf(target))!;
 
         Assert.Equal("x86-64-v3", next.LevelName());
         Assert.Contains(next.Model, target.Probe().Ranked);

@@ -164,7 +164,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     {
         using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
-        VmRecord vm = VmSample.Record with { MemoryBytes = 1 };
+        VmRecord vm = VmSample.Record.With(s => s with { MemoryBytes = 1 });
         VmRecord copy = _table.Change(_ => vm with { Phase = VmPhase.Standby, Protection = new VmProtection(TestFacts.B, 1) { FlushedSinceBoot = "boot" } })!;
         Directory.CreateDirectory(_directories.Of(vm.Name).Directory);
 
@@ -178,7 +178,7 @@ public sealed class VmMoveTests : IAsyncLifetime
     {
         using HypervisorHost hypervisors = Hypervisors();
         using VmArrivals arrivals = Arrivals(hypervisors);
-        VmRecord vm = VmSample.Record with { MemoryBytes = 1 };
+        VmRecord vm = VmSample.Record.With(s => s with { MemoryBytes = 1 });
         VmRecord arriving = _table.Change(_ => vm with { Phase = VmPhase.Arriving, Move = new VmMove(5, TestFacts.B, MoveStage.Copying) })!;
 
         await arrivals.AnnounceAsync(TestFacts.B, vm with { Move = new VmMove(0, _node.Self.Id, MoveStage.Copying) }, [1], RuntimeInformation.OSArchitecture, default);
@@ -195,7 +195,7 @@ public sealed class VmMoveTests : IAsyncLifetime
         var files = new DiskStore(_directories);
         VmRecord vm = VmSample.Record with
         {
-            MemoryBytes = 1,
+            Spec = VmSample.Spec with { MemoryBytes = 1 },
             DiskBytes = 4,
             Disks = [new VmDisk("data", 5, 0) { Storage = "fast" }, new VmDisk("log", 3, 1) { Storage = "absent" }],
             Move = new VmMove(5, _node.Self.Id, MoveStage.Copying),

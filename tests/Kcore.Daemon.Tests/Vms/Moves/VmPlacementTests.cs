@@ -38,7 +38,11 @@ public sealed class VmPlacementTests
     {
         NodeFact newer = Now([]).View.Nodes[C] with { Level = VmRecord.WiringLevel };
         CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
-        VmRecord[] vms = [Vm with { Nics = [Vm.Nics[0].WithLink(isDown: true)] }, Vm with { Processor = new("Nehalem-v2", false) { Features = "avx2" } }];
+        VmRecord[] vms =
+        [
+            Vm with { Nics = [Vm.Nics[0].WithLink(isDown: true)] },
+            Vm.With(s => s with { Processor = new("Nehalem-v2", false) { Features = "avx2" } }),
+        ];
 
         Assert.All(vms, vm => Assert.Equal([C], VmPlacement.Of(vm, A, UsageOf(Free), now).Nodes.ToArray()));
     }

@@ -17,7 +17,7 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         await _node.CopyAsync("boot", "data1", "log");
-        Change(vm => vm with { Nics = [], MemoryBytes = 1 << 20 });
+        Change(vm => vm with { Nics = [], Spec = VmSample.Spec with { MemoryBytes = 1 << 20 } });
     }
 
     public async Task DisposeAsync() => await _node.DisposeAsync();
@@ -33,7 +33,7 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
     [Fact]
     public void VMs_that_fit_one_by_one_can_lack_memory_together()
     {
-        VmRecord large = CopyNode.Vm with { MemoryBytes = 13L << 30 };
+        VmRecord large = CopyNode.Vm.With(s => s with { MemoryBytes = 13L << 30 });
 
         Assert.Null(ReplicaConfirmations.LackOfMemory([large], "n2", 22L << 30));
         Assert.Equal(
@@ -52,7 +52,7 @@ public sealed class ReplicaConfirmationsTests : IAsyncLifetime
         {
             Id = 8,
             Name = "db-01",
-            MemoryBytes = 1L << 50,
+            Spec = VmSample.Spec with { MemoryBytes = 1L << 50 },
             IsWanted = other != "is off",
             Protection = new VmProtection(other == "has another owner" ? TestFacts.C : TestFacts.B, 1),
         };

@@ -16,8 +16,9 @@ public sealed class LocalVmsTests
             table.Change(_ => VmSample.Record with { Phase = phase });
 
             // The command has found the VM while it was ready.
-            Exception? refusal = Record.Exception(() => VmSample.OwnerOf(table).Edit(VmSample.Record, vm => vm with { Cpus = 7 }));
-            bool isChanged = table.Current.Current.Find(VmSample.Record.Id)!.Cpus == 7;
+            Exception? refusal =
+                Record.Exception(() => VmSample.OwnerOf(table).Edit(VmSample.Record, vm => vm.With(s => s with { Cpus = 7 })));
+            bool isChanged = table.Current.Current.Find(VmSample.Record.Id)!.Spec.Cpus == 7;
             Assert.Equal((phase, phase == VmPhase.Ready, phase != VmPhase.Ready), (phase, isChanged, refusal is RefusedException));
         }
     }

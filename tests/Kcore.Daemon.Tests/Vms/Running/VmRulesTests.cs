@@ -22,7 +22,7 @@ public sealed class VmRulesTests
     [Fact]
     public void A_restart_ends_the_hypervisor_and_then_starts_a_new_one_whatever_the_policy_is()
     {
-        VmRecord restarting = VmSample.Record with { IsRestarting = true, Restart = VmRestart.Never };
+        VmRecord restarting = VmSample.Record with { IsRestarting = true, Spec = VmSample.Spec with { Restart = VmRestart.Never } };
 
         Assert.Equal(VmStep.Stop, VmRules.Next(restarting, Running, isAsked: false));
         Assert.Equal(VmStep.AcceptRestart, VmRules.Next(restarting, new VmRun(null, false, VmEnd.GuestOff), isAsked: false));
@@ -41,7 +41,9 @@ public sealed class VmRulesTests
     [InlineData(VmRestart.Never, VmEnd.GuestOff, VmStep.AcceptEnd)]
     [InlineData(VmRestart.Never, VmEnd.Unknown, VmStep.Start)]
     public void After_an_end_the_policy_decides(object restart, object end, object step) => Assert.Equal(
-        (VmStep)step, VmRules.Next(VmSample.Record with { Restart = (VmRestart)restart }, new VmRun(null, false, (VmEnd)end), isAsked: false));
+        (VmStep)step,
+        VmRules.Next(
+            VmSample.Record.With(s => s with { Restart = (VmRestart)restart }), new VmRun(null, false, (VmEnd)end), isAsked: false));
 
     [Theory]
     [InlineData(VmEnd.GuestOff)]

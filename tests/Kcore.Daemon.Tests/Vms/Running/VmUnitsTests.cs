@@ -50,7 +50,8 @@ public sealed class VmUnitsTests
     [InlineData(VmRestart.Always, false)]
     public void A_booting_host_skips_a_guest_that_has_powered_itself_off(object restart, bool isSkipped) => Assert.Equal(
         isSkipped,
-        new VmUnits("/usr/sbin/kcored", VmDirectories.Usual).Vm(VmSample.Record with { Restart = (VmRestart)restart }).UnitLines
+        new VmUnits("/usr/sbin/kcored", VmDirectories.Usual)
+            .Vm(VmSample.Record.With(s => s with { Restart = (VmRestart)restart })).UnitLines
             .Contains("ConditionPathExists=!/var/lib/kcore-vm/vms/web-01/powered-off", StringComparer.Ordinal));
 
     [Fact]

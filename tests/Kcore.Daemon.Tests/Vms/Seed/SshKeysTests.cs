@@ -27,7 +27,8 @@ public sealed class SshKeysTests
     [InlineData(Ed25519 + " AAAA", false)]
     [InlineData("command=\"greet \\\" " + Ecdsa + "\" " + Ed25519, false)]
     public void A_VM_with_joined_keys_has_a_warning(string line, bool isJoined) => Assert.Equal(
-        isJoined ? 1 : 0, Daemon.Vms.VmReports.WarningsOf(VmSample.Record with { SshKeys = SshKeys.Parse(line, "sshKeys") }).Length);
+        isJoined ? 1 : 0,
+        Daemon.Vms.VmReports.WarningsOf(VmSample.Record.With(s => s with { SshKeys = SshKeys.Parse(line, "sshKeys") })).Length);
 
     [Fact]
     public void Files_have_comments_blank_lines_other_line_endings_and_duplicates() => Assert.Equal(

@@ -1,0 +1,31 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Kcore.Contracts;
+
+namespace Kcore.Ctl.Commands;
+
+/// <summary>The options for all <see cref="VmField"/>s.</summary>
+/// <param name="helpOf">Returns null for a field that the command lacks.</param>
+internal sealed class VmFlags(Func<VmField, string?> helpOf)
+{
+    private readonly Dictionary<VmField, Option> _options =
+        VmField.All.Where(row => helpOf(row) is not null).ToDictionary(row => row, row => OptionOf(row, helpOf(row)));
+
+    public IEnumerable<Option> For(VmFieldTopic topic) => _options.Where(o => o.Key.Topic == topic).Select(o => o.Value);
+
+    public T AddTo<T>(T request, ParseResult parsed) => VmField.Fill(request, row => _options.GetValueOrDefault(row) switch
+    {
+        Option<int?> count => (JsonNode?)parsed.GetValue(count),
+        Option<string?> option when parsed.GetValue(option) is { } text => row.Kind switch
+        {
+            VmFieldKind.Bytes => (JsonNode?)Sizes.Parse(row.Flag, text, row.BareUnit),
+            VmFieldKind.Seconds => (int)Math.Ceiling(Durations.Parse(text, TimeSpan.FromHours(1)).TotalSeconds),
+            _ => text,
+        },
+        _ => null,
+    });
+
+    public static Option OptionOf(VmField row, string? help = null) => row.Kind == VmFieldKind.Count
+        ? new Option<int?>(row.Flag, [.. row.Aliases]) { Description = help ?? row.Help, HelpName = row.Placeholder }
+        : new Option<string?>(row.Flag, [.. row.Aliases]) { Description = help ?? row.Help, HelpName = row.Placeholder };
+}
