@@ -41,7 +41,7 @@ public static class ProgramPath
             start.Environment[Variable] = string.Join(':', Directories(path));
         }
 
-        return process.Start();
+        return ForkLock.Share(process, process.Start);
     }
 
     /// <returns>The running process. The caller disposes it.</returns>

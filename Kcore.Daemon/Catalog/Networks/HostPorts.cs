@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Kcore.Daemon.Catalog.Facts;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Catalog.Networks;
 
@@ -47,7 +48,7 @@ internal sealed class HostPorts
             foreach (Listener listener in Parse(Lines(file), state))
             {
                 // Test the port by binding to it only if the table has a match. Otherwise the test could block the port of a program that is just starting.
-                if (listener.Port == port && listener.MayAnswerAt(address) && IsTaken(protocol, address, port))
+                if (listener.Port == port && listener.MayAnswerAt(address) && ForkLock.Hold(() => IsTaken(protocol, address, port)))
                 {
                     yield return Describe(listener.Inode);
                 }
@@ -168,7 +169,10 @@ internal sealed class HostPorts
     private static string? Find(ulong inode)
     {
         string socket = string.Create(CultureInfo.InvariantCulture, $"socket:[{inode}]");
-        foreach (string directory in Directory.EnumerateDirectories("/proc").Where(d => char.IsAsciiDigit(Path.GetFileName(d)[0])))
+        IEnumerable<string> processes = Directory.EnumerateDirectories("/proc").Where(d => char.IsAsciiDigit(Path.GetFileName(d)[0]));
+
+        // This process comes first, because a child that it is just starting has its sockets too.
+        foreach (string directory in processes.Prepend(string.Create(CultureInfo.InvariantCulture, $"/proc/{Environment.ProcessId}")))
         {
             try
             {

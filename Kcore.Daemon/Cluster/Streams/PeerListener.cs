@@ -6,6 +6,7 @@ using Kcore.Daemon.Platform;
 using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire;
+using Kcore.Transfers.Programs;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Cluster.Streams;
@@ -89,6 +90,10 @@ internal sealed partial class PeerListener(
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {
             await Task.WhenAll(running.Keys);
+        }
+        finally
+        {
+            ForkLock.Hold(socket.Dispose);
         }
     }
 

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
+using Kcore.Transfers.Programs;
 using Microsoft.Extensions.Logging;
 
 namespace Kcore.Daemon.Cluster.Trust;
@@ -126,7 +127,7 @@ internal sealed partial class SealedSocket : IDisposable
 
     public void Dispose()
     {
-        _socket.Dispose();
+        ForkLock.Hold(_socket.Dispose);
         _channel.Dispose();
     }
 

@@ -4,6 +4,7 @@ using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Programs;
 using Kcore.Netlink;
 using Kcore.Netlink.Nftables;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Dataplane.Apply;
 
@@ -114,7 +115,7 @@ internal sealed class LockedTables(HomeNamespace home, NftProcess nft, bool isWa
     /// <summary>The tables stay in the kernel without an owner.</summary>
     public void Dispose()
     {
-        _socket?.Dispose();
+        ForkLock.Hold(() => _socket?.Dispose());
         (_socket, _port) = (null, 0);
     }
 

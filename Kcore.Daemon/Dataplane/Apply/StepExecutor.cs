@@ -9,6 +9,7 @@ using Kcore.Netlink.Conntrack;
 using Kcore.Netlink.Namespaces;
 using Kcore.Netlink.Route;
 using Kcore.Netlink.Tap;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Dataplane.Apply;
 
@@ -191,7 +192,7 @@ internal sealed class StepExecutor(HomeNamespace home, RouteSocket socket, Sysct
     {
         home.Run(() =>
         {
-            TapDevice.Create(tap.Name, tap.IsMultiQueue);
+            ForkLock.Hold(() => TapDevice.Create(tap.Name, tap.IsMultiQueue));
             return true;
         });
         LinkInfo? made = socket.FindLink(tap.Name);

@@ -6,6 +6,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Netlink;
 using Kcore.Netlink.Route;
 using Kcore.Netlink.Tap;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Dataplane.Mesh;
 
@@ -32,7 +33,7 @@ internal sealed class MeshLink(RouteSocket socket)
     {
         home.Run(() =>
         {
-            TapDevice.CreateTun(MeshIntent.Device);
+            ForkLock.Hold(() => TapDevice.CreateTun(MeshIntent.Device));
             return true;
         });
         if (Find() is { } made)

@@ -4,6 +4,7 @@ using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Files;
 using Kcore.Netlink;
 using Kcore.Netlink.Tap;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Vms.Drivers;
 
@@ -35,7 +36,7 @@ internal static class GuestTaps
             {
                 if (Read(device, "owner") != owner.ToString(CultureInfo.InvariantCulture))
                 {
-                    TapDevice.SetOwner(device, owner);
+                    ForkLock.Hold(() => TapDevice.SetOwner(device, owner));
                 }
             }
             catch (NetlinkException)
