@@ -58,13 +58,7 @@ internal sealed class RuntimeRun(SystemdHost host, string runtime)
             return;
         }
 
-        string root = AppContext.BaseDirectory;
-        while (!File.Exists(Path.Combine(root, "Kcore.sln")))
-        {
-            root = Path.GetDirectoryName(root) ?? throw new InvalidOperationException("the repository is not above the program");
-        }
-
-        (await Command.RunAsync(Path.Combine(root, "packaging", "build-deb"), [], limit: TimeSpan.FromMinutes(5))).OrThrow();
+        (await Command.RunAsync(Path.Combine(Repository.Root, "packaging/build-deb"), [], limit: TimeSpan.FromMinutes(5))).OrThrow();
     }
 
     private async Task PrepareAsync(SystemdHost other)

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Bench.Membership;
 
@@ -44,8 +45,7 @@ internal sealed partial class SerfAgents(NodeLan lan, bool isInstalled = false) 
             arguments.AddRange([$"-encrypt={_key}", $"-snapshot={snapshot}", "-retry-interval=1s"]);
         }
 
-        ProcessStartInfo start = new("ip", arguments) { RedirectStandardOutput = true, RedirectStandardError = true, UseShellExecute = false };
-        Process process = Process.Start(start) ?? throw new InvalidOperationException("serf was not started");
+        Process process = Command.Start("ip", arguments);
         Sightings.Forget(SpeakerOf(agent));
         _processes[agent] = process;
         _up[agent] = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -71,8 +71,7 @@ internal sealed partial class SerfAgents(NodeLan lan, bool isInstalled = false) 
     public void Leave(int agent)
     {
         // The command returns when the agent has left, but the time is measured from its start.
-        Process leave = Process.Start(new ProcessStartInfo("ip", ["netns", "exec", lan.Nodes[agent].Namespace, "serf", "leave"]) { RedirectStandardOutput = true, UseShellExecute = false })!;
-        _readers[agent] = Task.WhenAll(_readers[agent], leave.WaitForExitAsync());
+        _readers[agent] = Task.WhenAll(_readers[agent], Netns.ExecAsync(lan.Nodes[agent].Namespace, "serf", "leave"));
     }
 
     public int PidOf(int agent) => _processes[agent].Id;

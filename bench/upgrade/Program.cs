@@ -43,12 +43,7 @@ for (int i = isOnlyProtection ? 1 : 0; i < args.Length; i += 2)
     }
 }
 
-string root = AppContext.BaseDirectory;
-while (!File.Exists(Path.Combine(root, "bench", "upgrade", "release")))
-{
-    root = Path.GetDirectoryName(root) ?? throw new InvalidOperationException("bench/upgrade/release is not above the program");
-}
-
+string root = Repository.Root;
 int wrong = 0;
 if (releases.Contains(WithoutFlushes))
 {

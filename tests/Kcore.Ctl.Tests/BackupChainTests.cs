@@ -1,8 +1,10 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers;
 using Kcore.Transfers.Formats;
+using Kcore.Transfers.Programs;
 using Kcore.Transfers.Store;
 
 namespace Kcore.Ctl.Tests;
@@ -114,7 +116,7 @@ public sealed class BackupChainTests : IDisposable
         string first = Disk(new DateTimeOffset(2026, 12, 1, 1, 0, 0, TimeSpan.Zero), null, random);
         Disk(new DateTimeOffset(2026, 12, 2, 1, 0, 0, TimeSpan.Zero), first, random);
         string own = Path.Combine(_directory.FullName, Vm, "my-copy.qcow2");
-        Run("qemu-img", "create", "-q", "-f", "qcow2", "-b", first, "-F", "qcow2", own);
+        Command.Output("qemu-img", "create", "-q", "-f", "qcow2", "-b", first, "-F", "qcow2", own);
         string before = HashOf(own);
 
         using var chain = new BackupChain(Context(), _directory.FullName, Vm);
@@ -164,9 +166,9 @@ public sealed class BackupChainTests : IDisposable
     {
         Skip.IfNot(File.Exists("/usr/bin/qemu-io"), "needs qemu-io (./dev setup installs it)");
         string path = Path.Combine(_directory.FullName, "disk.qcow2");
-        Run("qemu-img", "create", "-q", "-f", "qcow2", path, "2G");
+        Command.Output("qemu-img", "create", "-q", "-f", "qcow2", path, "2G");
         string write = isCompressed ? "write -c" : "write";
-        Run("qemu-io", "-f", "qcow2", "-c", $"{write} 0 64k", "-c", $"{write} 1G 64k", path);
+        Command.Output("qemu-io", "-f", "qcow2", "-c", $"{write} 0 64k", "-c", $"{write} 1G 64k", path);
         byte[] whole = File.ReadAllBytes(path);
 
         Assert.Equal(2L << 30, DiskLayer.ReadWhole(path, new MemoryStream(whole)).Bytes);
@@ -215,7 +217,7 @@ public sealed class BackupChainTests : IDisposable
     /// <summary>Runs a program and kills it after a time. Null lets it end.</summary>
     private static void Kill(ProcessStartInfo call, TimeSpan? after)
     {
-        using Process process = Process.Start(call)!;
+        using Process process = ProgramPath.Start(call);
         if (after is { } time)
         {
             process.WaitForExit(time);
@@ -238,7 +240,8 @@ public sealed class BackupChainTests : IDisposable
     {
         int blocks = random.Next(100, 200);
         string[] based = last is null ? [] : ["-b", Path.GetFileName(last), "-F", "qcow2"];
-        Run("qemu-img", ["create", "-q", "-f", "qcow2", .. based, path, (blocks * BlockBytes).ToString(CultureInfo.InvariantCulture)]);
+        Command.Output(
+            "qemu-img", ["create", "-q", "-f", "qcow2", .. based, path, (blocks * BlockBytes).ToString(CultureInfo.InvariantCulture)]);
         List<string> writes = [];
         for (int i = 0; i < 20; i++)
         {
@@ -246,23 +249,14 @@ public sealed class BackupChainTests : IDisposable
             writes.AddRange(["-c", string.Create(CultureInfo.InvariantCulture, $"write {(random.Next(4) == 0 ? "-z" : $"-P {random.Next(1, 256)}")} {at * BlockBytes} {random.Next(1, 10) * BlockBytes}")]);
         }
 
-        Run("qemu-io", ["-f", "qcow2", .. writes, path]);
+        Command.Output("qemu-io", ["-f", "qcow2", .. writes, path]);
     }
 
     private string HashOf(string disk)
     {
         string raw = Path.Combine(_directory.FullName, "raw");
-        Run("qemu-img", "convert", "-O", "raw", disk, raw);
+        Command.Output("qemu-img", "convert", "-O", "raw", disk, raw);
         using FileStream file = File.OpenRead(raw);
         return Convert.ToHexString(SHA256.HashData(file));
-    }
-
-    private static void Run(string program, params string[] arguments)
-    {
-        using var process = new Process { StartInfo = new ProcessStartInfo(program, arguments) { UseShellExecute = false, RedirectStandardOutput = true } };
-        process.Start();
-        process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        Assert.Equal(0, process.ExitCode);
     }
 }

@@ -1,4 +1,4 @@
-using System.Diagnostics;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 
@@ -127,14 +127,7 @@ public sealed class LayerWriterTests : IDisposable
         Assert.True(expected.AsSpan().SequenceEqual(read));
     }
 
-    private static void QemuImg(params string[] arguments)
-    {
-        var start = new ProcessStartInfo("qemu-img", arguments) { UseShellExecute = false, RedirectStandardOutput = true, RedirectStandardError = true };
-        using Process program = Process.Start(start)!;
-        string said = program.StandardError.ReadToEnd() + program.StandardOutput.ReadToEnd();
-        program.WaitForExit();
-        Assert.True(program.ExitCode == 0, $"qemu-img {string.Join(' ', arguments)}: {said}");
-    }
+    private static void QemuImg(params string[] arguments) => Command.Output("qemu-img", arguments);
 
     private string PathOf(string name) => Path.Combine(_directory.FullName, name);
 

@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Disks;
 using Kcore.Transfers.Formats;
 using Kcore.Transfers.Store;
@@ -109,8 +109,7 @@ public sealed class NbdClientTests : IDisposable
     private NetworkStream Serve(string disk)
     {
         string place = $"{disk}.{Guid.NewGuid():n}";
-        using Process server = Process.Start("qemu-nbd", ["--fork", "--format=raw", "--export-name=disk", $"--socket={place}", disk]);
-        server.WaitForExit();
+        Command.Output("qemu-nbd", ["--fork", "--format=raw", "--export-name=disk", $"--socket={place}", disk]);
         var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         socket.Connect(new UnixDomainSocketEndPoint(place));
         return new NetworkStream(socket, ownsSocket: true);

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Diagnostics;
 using Kcore.Ctl.Commands;
 
 namespace Kcore.Ctl.Tests;
@@ -34,13 +33,13 @@ public sealed class ReferenceTests
     [Fact]
     public void Bash_passes_on_the_words_up_to_the_cursor()
     {
-        using Process bash = Process.Start(new ProcessStartInfo("bash", ["-c", Kctl.Run("/nowhere", "completion", "bash").Out + """
+        string words = TestKit.Processes.Command.Output("bash", "-c", Kctl.Run("/nowhere", "completion", "bash").Out + """
             kctl() { printf '%s,' "$@"; }
             COMP_WORDS=(kctl create vm '' --wait); COMP_CWORD=3
             _kctl
             echo "${COMPREPLY[*]}"
-            """]) { UseShellExecute = false, RedirectStandardOutput = true })!;
-        Assert.Equal("__complete,create,vm,,\n", bash.StandardOutput.ReadToEnd());
+            """);
+        Assert.Equal("__complete,create,vm,,\n", words);
     }
 
     [Fact]

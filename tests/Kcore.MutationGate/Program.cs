@@ -23,7 +23,7 @@ internal static class Program
             pressed.Cancel = true;
             stop.Cancel();
         };
-        return await RunAsync(options, FindRepository(), stop.Token);
+        return await RunAsync(options, Repository.Root, stop.Token);
     }
 
     private static async Task<int> RunAsync(GateOptions options, string repository, CancellationToken token)
@@ -62,16 +62,5 @@ internal static class Program
             $"{caught} caught, {trials.Count(trial => trial.Verdict == Verdict.Survived)} survived, " +
             $"{trials.Count(trial => trial.Verdict == Verdict.NotApplied)} not applied, {Stopwatch.GetElapsedTime(start).TotalSeconds:0} s");
         return wrong.IsEmpty && caught == trials.Length ? 0 : 1;
-    }
-
-    private static string FindRepository()
-    {
-        DirectoryInfo? directory = new(AppContext.BaseDirectory);
-        while (directory is not null && !File.Exists(Path.Combine(directory.FullName, "Kcore.sln")))
-        {
-            directory = directory.Parent;
-        }
-
-        return directory?.FullName ?? throw new InvalidOperationException("The gate runs outside of its repository.");
     }
 }

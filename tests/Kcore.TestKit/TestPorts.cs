@@ -8,8 +8,8 @@ namespace Kcore.TestKit;
 
 /// <summary>Ports for servers that cannot bind port 0, and for addresses on which no server listens.</summary>
 /// <remarks>
-/// Never close a port and bind it again in a test process. If another test starts a program meanwhile, the child holds a copy of each
-/// socket until its exec, and the bind fails. A server that starts again in the test process therefore needs a new port.
+/// If another test starts a program, the child holds a copy of each socket until its exec. A port can therefore be bound again only if
+/// it was closed under <see cref="Transfers.Programs.ForkLock"/>. Any other server that starts again in the test process needs a new port.
 /// </remarks>
 public static class TestPorts
 {

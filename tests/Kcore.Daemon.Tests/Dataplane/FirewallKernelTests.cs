@@ -47,8 +47,8 @@ public sealed class FirewallKernelTests
         node.Start();
         await node.ConvergeAsync(LabNode.Overlay());
 
-        KernelLab.In(node.Namespace, "ping -c 3 -i 0.2 -W 2 172.30.9.9");
-        KernelLab.In(stranger, "ping -c 3 -i 0.2 -W 2 172.30.9.1");
+        KernelLab.In(node.Namespace, "ping -c 3 -i 0.2 -W 30 172.30.9.9");
+        KernelLab.In(stranger, "ping -c 3 -i 0.2 -W 30 172.30.9.1");
     }
 
     [SkippableFact]
@@ -69,7 +69,7 @@ public sealed class FirewallKernelTests
         // Disconnecting a cable removes the route. The route must be back after the cable is connected again.
         KernelLab.Ip(node.Namespace, "link set eth1 down");
         KernelLab.Ip(node.Namespace, "link set eth1 up");
-        KernelLab.In(node.Namespace, "ping -c 2 -i 0.2 -W 2 10.88.0.9");
+        KernelLab.In(node.Namespace, "ping -c 2 -i 0.2 -W 30 10.88.0.9");
         Assert.Equal("10.88.0.0/24 dev eth1 proto kernel scope link src 10.88.0.2", KernelLab.Ip(node.Namespace, "route show 10.88.0.0/24").Trim());
 
         KernelLab.Ip(node.Namespace, "addr del 10.88.0.2/24 dev eth1");

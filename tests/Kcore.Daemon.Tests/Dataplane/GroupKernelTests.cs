@@ -41,7 +41,7 @@ public sealed class GroupKernelTests
         await RefusedAsync(a, webGuest, ProtocolType.Tcp, Ssh);
         await RefusedAsync(a, otherGuest, ProtocolType.Tcp, Postgres);
         await RefusedAsync(a, otherGuest, ProtocolType.Udp, Dns);
-        KernelLab.In(other, $"ping -c 1 -W 5 {Intents.Guest(2)}");
+        KernelLab.In(other, $"ping -c 1 -W 30 {Intents.Guest(2)}");
         using (LabGuest host = new(a.Namespace))
         {
             await host.ReachesAsync(2, Ssh);

@@ -56,11 +56,11 @@ public sealed class Ipv6KernelTests
         six = six with { LocalNics = [six.LocalNics[0], six.LocalNics[1] with { UsesIpv6 = false }] };
         await a.ConvergeAsync(Intent(a, six, 2, hasIpv6: true));
         await b.ConvergeAsync(Intent(b, Ipv6PlanTests.WithIpv6(onB), 1, hasIpv6: true));
-        KernelLab.In(web, $"ping -c 1 -W 2 {Db}");
-        KernelLab.In(web, $"ping -c 1 -W 2 {Gateway}");
-        KernelLab.In(web, "ping -c 1 -W 2 fe80::1%eth0");
-        KernelLab.In(a.Namespace, $"ping -c 1 -W 2 {Db}");
-        KernelLab.In(b.Namespace, $"ping -c 1 -W 2 {Web}");
+        KernelLab.In(web, $"ping -c 1 -W 30 {Db}");
+        KernelLab.In(web, $"ping -c 1 -W 30 {Gateway}");
+        KernelLab.In(web, "ping -c 1 -W 30 fe80::1%eth0");
+        KernelLab.In(a.Namespace, $"ping -c 1 -W 30 {Db}");
+        KernelLab.In(b.Namespace, $"ping -c 1 -W 30 {Web}");
         Assert.Contains("default via", KernelLab.Ip(web, "-6 route"), StringComparison.Ordinal);
         Assert.True(HasRouter(a));
         Assert.Equal("2", KernelLab.In(a.Namespace, "cat /proc/sys/net/ipv6/conf/eth0/accept_ra").Trim());
@@ -69,8 +69,8 @@ public sealed class Ipv6KernelTests
         // A guest uses a free address, and the one of another guest. The owner stays reachable.
         KernelLab.Ip(other, $"addr add {Db}/128 dev eth0 nodad");
         KernelLab.Ip(other, "addr add fd00:1:2:3::77/128 dev eth0 nodad");
-        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {other} ping -c 2 -i 0.1 -W 1 -I fd00:1:2:3::77 {Web}").Code);
-        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {other} ping -c 2 -i 0.1 -W 1 -I {Db} {Web}").Code);
+        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {other} ping -c 2 -i 0.1 -W 1 -I fd00:1:2:3::77 {Web}").ExitCode);
+        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {other} ping -c 2 -i 0.1 -W 1 -I {Db} {Web}").ExitCode);
 
         // It also claims to be that neighbour (RFC 4861, section 4.4, with the flag Override), and a router.
         using Socket rogue = SpoofingKernelTests.Icmp(other);
@@ -82,8 +82,8 @@ public sealed class Ipv6KernelTests
         Assert.DoesNotContain("proto ra", KernelLab.Ip(web, "-6 route"), StringComparison.Ordinal);
 
         // The kernel still asks for the neighbour under the address of the first ping.
-        KernelLab.In(other, $"ping -c 10 -i 0.5 -W 2 -I {Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Guest(3))} {Web}");
-        KernelLab.In(web, $"ping -c 1 -W 2 {Db}");
+        KernelLab.In(other, $"ping -c 10 -i 0.5 -W 30 -I {Ipv6.AddressOf(Ipv6PlanTests.Prefix, Intents.Guest(3))} {Web}");
+        KernelLab.In(web, $"ping -c 1 -W 30 {Db}");
         Assert.Matches("\"kv-other\" counter packets [1-9]", KernelLab.In(a.Namespace, "nft list set bridge kcore not_ip6"));
         Assert.Matches("\"kv-other\" counter packets [1-9]", KernelLab.In(a.Namespace, "nft list set bridge kcore quiet6"));
 

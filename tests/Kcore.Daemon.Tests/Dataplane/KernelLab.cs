@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Kcore.Daemon.Dataplane;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
@@ -8,6 +7,8 @@ using Kcore.Daemon.Programs;
 using Kcore.Gossip;
 using Kcore.Netlink.Namespaces;
 using Kcore.TestKit;
+using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kcore.Daemon.Tests.Dataplane;
@@ -15,49 +16,30 @@ namespace Kcore.Daemon.Tests.Dataplane;
 /// <summary>Network namespaces for one test: nodes with a common underlay, and guests. They are deleted after the test.</summary>
 internal sealed class KernelLab : IAsyncDisposable
 {
-    private static int _labs;
-
-    private readonly string _prefix = $"kdt{Environment.ProcessId:x}-{Interlocked.Increment(ref _labs):x}";
-    private readonly List<string> _namespaces = [];
+    private readonly LanSwitch _switch = new("br0");
     private readonly List<LabNode> _nodes = [];
 
     public KernelLab()
     {
         Skip.IfNot(Environment.IsPrivilegedProcess, "creating network namespaces needs root");
         Skip.IfNot(File.Exists("/dev/net/tun"), "there is no /dev/net/tun");
-        Underlay = AddNamespace("lan");
-        Ip(Underlay, "link add br0 type bridge");
-        Ip(Underlay, "link set br0 up");
-        Folder = Directory.CreateTempSubdirectory(_prefix).FullName;
+        Task.Run(_switch.CreateAsync).Wait();
     }
 
-    public string Underlay { get; }
+    public string Underlay => _switch.Namespace;
 
-    public string Folder { get; }
+    public string Folder => _switch.Folder;
 
-    public string AddNamespace(string name)
-    {
-        string full = $"{_prefix}-{name}";
-        Run("ip", $"netns add {full}");
-        _namespaces.Add(full);
-        return full;
-    }
+    public string AddNamespace(string name) => Task.Run(() => _switch.AddNamespaceAsync(name)).Result;
 
-    public void DeleteNamespace(string name)
-    {
-        Run("ip", $"netns del {name}");
-        _namespaces.Remove(name);
-    }
+    public void DeleteNamespace(string name) => Task.Run(() => _switch.RemoveNamespaceAsync(name)).Wait();
 
     public LabNode AddNode(int number)
     {
         string ns = AddNamespace($"n{number}");
-        Ip(Underlay, $"link add p{number} type veth peer name eth0 netns {ns}");
-        Ip(Underlay, $"link set p{number} master br0 up");
         Ip(ns, "link set lo up");
-        Ip(ns, $"addr add {Intents.Vtep(number)}/24 dev eth0");
-        Ip(ns, "link set eth0 up");
-        Run("ip", $"netns exec {ns} sysctl -qw net.ipv4.ip_forward=0");
+        Netns.Sysctl(ns, "net/ipv4/ip_forward", "0");
+        Task.Run(() => _switch.ConnectHostAsync(ns, number, Intents.Vtep(number).ToString())).Wait();
         LabNode node = new(ns, number, Path.Combine(Folder, $"n{number}.json"));
         _nodes.Add(node);
         return node;
@@ -67,26 +49,10 @@ internal sealed class KernelLab : IAsyncDisposable
 
     public static string In(string ns, string command) => Run("ip", $"netns exec {ns} {command}");
 
-    public static string Run(string program, string arguments)
-    {
-        (int code, string output, string error) = TryRun(program, arguments);
-        Assert.True(code == 0, $"{program} {arguments}: {error}");
-        return output;
-    }
+    public static string Run(string program, string arguments) => TryRun(program, arguments).OrThrow().Stdout;
 
-    public static (int Code, string Output, string Error) TryRun(string program, string arguments)
-    {
-        using Process process = Process.Start(new ProcessStartInfo(program, arguments)
-        {
-            UseShellExecute = false,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
-        Task<string> error = process.StandardError.ReadToEndAsync();
-        string output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return (process.ExitCode, output, error.Result);
-    }
+    public static CommandResult TryRun(string program, string arguments) =>
+        Command.Run(program, arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries));
 
     /// <summary>Checks more often than <see cref="Until"/>, because some conditions advance a clock or send a packet.</summary>
     public static async Task UntilAsync(Func<bool> condition, string what)
@@ -106,15 +72,7 @@ internal sealed class KernelLab : IAsyncDisposable
             await node.StopAsync();
         }
 
-        foreach (string ns in _namespaces)
-        {
-            TryRun("ip", $"netns del {ns}");
-        }
-
-        if (Folder is not null)
-        {
-            Directory.Delete(Folder, recursive: true);
-        }
+        await _switch.DisposeAsync();
     }
 }
 

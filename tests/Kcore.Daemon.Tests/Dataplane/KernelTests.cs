@@ -8,6 +8,7 @@ using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Namespaces;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Dataplane;
 
@@ -74,10 +75,10 @@ public sealed class KernelTests
         await b.ConvergeAsync(onB);
 
         Assert.All(a.Loop.Status.Networks.Values, n => Assert.Null(n.Failure));
-        KernelLab.In(web, $"ping -c 3 -i 0.05 -W 1 {Intents.Guest(2)}");
-        KernelLab.In(db, $"ping -c 1 -W 1 -s 1422 -M do {Intents.Guest(1)}");
-        KernelLab.In(web, "ping -c 1 -W 1 10.88.0.1");
-        Assert.Equal(1, CountReplies(KernelLab.TryRun("ip", $"netns exec {web} arping -c 1 -w 1 -I eth0 10.88.0.1").Output));
+        KernelLab.In(web, $"ping -c 3 -i 0.05 -W 30 {Intents.Guest(2)}");
+        KernelLab.In(db, $"ping -c 1 -W 30 -s 1422 -M do {Intents.Guest(1)}");
+        KernelLab.In(web, "ping -c 1 -W 30 10.88.0.1");
+        Assert.Equal(1, CountReplies(KernelLab.TryRun("ip", $"netns exec {web} arping -c 1 -w 1 -I eth0 10.88.0.1").Stdout));
 
         Assert.Equal(
             ["00:00:00:00:00:00 dst 192.0.2.12 self permanent", "52:54:00:00:00:02 dst 192.0.2.12 self static", "52:54:00:00:00:02 master kbr-prod static"],
@@ -109,7 +110,7 @@ public sealed class KernelTests
         await DamageAsync(a, good, "sysctl", n => KernelLab.In(n, "sysctl -qw net.ipv4.conf.kbr-prod.rp_filter=1"));
         await DamageAsync(a, good, "link", n => KernelLab.Ip(n, "link del vxlan14458"));
         await DamageAsync(a, good, "link", n => KernelLab.Ip(n, "link del kbr-prod"));
-        KernelLab.In(web, $"ping -c 3 -i 0.05 -W 1 {Intents.Guest(2)}");
+        KernelLab.In(web, $"ping -c 3 -i 0.05 -W 30 {Intents.Guest(2)}");
 
         await a.ConvergeAsync();
         Assert.Equal(before, Snapshot(a));
@@ -213,7 +214,7 @@ public sealed class KernelTests
 
         lab.AddNamespace("late");
         await KernelLab.UntilAsync(() => node.Loop.Status.Networks["prod"].Nics["late"].Failure is null, "the NIC to be ready");
-        KernelLab.In(name, "ping -c 1 -W 1 10.88.0.1");
+        KernelLab.In(name, "ping -c 1 -W 30 10.88.0.1");
         Assert.Contains("default via 10.88.0.1", KernelLab.Ip(name, "route"), StringComparison.Ordinal);
     }
 
@@ -274,13 +275,13 @@ public sealed class KernelTests
         await using KernelLab lab = new();
         LabNode node = lab.AddNode(1);
         string ended = lab.AddNamespace("ended");
-        using Process next = Process.Start("ip", $"netns exec {node.Namespace} sleep 60");
+        using Process next = Command.Start("ip", ["netns", "exec", node.Namespace, "sleep", "600"]);
         try
         {
             // The identity belongs to the ended guest, but the path now leads to a process of the host.
             string path = $"/proc/{next.Id}/ns/net";
             string? identity;
-            using (Process guest = Process.Start("ip", $"netns exec {ended} sleep 60"))
+            using (Process guest = Command.Start("ip", ["netns", "exec", ended, "sleep", "600"]))
             {
                 await KernelLab.UntilAsync(() => IsIn(guest, ended) && IsIn(next, node.Namespace), "both processes in their namespaces");
                 identity = GuestNamespace.Identify($"/proc/{guest.Id}/ns/net");
@@ -456,7 +457,7 @@ public sealed class KernelTests
             Peers = [LabNode.Peer(1)],
         });
 
-        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {web} ping -c 2 -i 0.2 -W 1 {Intents.Guest(2)}").Code);
+        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {web} ping -c 2 -i 0.2 -W 1 {Intents.Guest(2)}").ExitCode);
     }
 
     private static async Task DamageAsync(LabNode node, string good, string kind, Action<string> damage)

@@ -36,7 +36,7 @@ public sealed class LockedTablesKernelTests
         {
             // The handles show that these are the same tables, and not restored ones.
             KernelLab.In(node.Namespace, "nft flush ruleset");
-            Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {node.Namespace} nft flush chain bridge kcore guests").Code);
+            Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {node.Namespace} nft flush chain bridge kcore guests").ExitCode);
             Assert.Equal(rules, Rules(node));
             await LabGuest.TalkAsync(download);
 
@@ -70,7 +70,9 @@ public sealed class LockedTablesKernelTests
 
             // Locked tables are adopted first.
             Assert.Equal(before + (locks ? 1 : 2), kernel.ReadGeneration());
-            Assert.Equal(locks, KernelLab.TryRun("ip", $"netns exec {node.Namespace} nft add element inet kcore bridges {{ kbr-prod }}").Code != 0);
+            Assert.Equal(
+                locks,
+                KernelLab.TryRun("ip", $"netns exec {node.Namespace} nft add element inet kcore bridges {{ kbr-prod }}").ExitCode != 0);
         }
     }
 

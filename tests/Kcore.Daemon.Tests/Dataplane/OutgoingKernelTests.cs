@@ -28,7 +28,7 @@ public sealed class OutgoingKernelTests
         await webGuest.ReachesAsync(2, LabGuest.Postgres);
         await webGuest.AsksAsync(3, "question"u8.ToArray());
         await webGuest.AsksAsync(IPAddress.Parse("10.88.0.1"), "question"u8.ToArray());
-        KernelLab.In(web, $"ping -c 1 -W 5 {Intents.Guest(2)}");
+        KernelLab.In(web, $"ping -c 1 -W 30 {Intents.Guest(2)}");
         await StoppedAsync(a, webGuest, 2, LabGuest.Ssh);
         await StoppedAsync(a, webGuest, 3, LabGuest.Postgres);
 

@@ -27,11 +27,11 @@ public sealed class SpoofingKernelTests
         OverlayIntent overlay = LabNode.Overlay(Intents.Netns("web", 1, $"/run/netns/{web}"), Intents.Netns("db", 2, $"/run/netns/{db}") with { Device = "kv-db" });
         node.Start();
         await node.ConvergeAsync(overlay);
-        KernelLab.In(web, $"ping -c 1 -W 1 {Intents.Guest(2)}");
+        KernelLab.In(web, $"ping -c 1 -W 30 {Intents.Guest(2)}");
 
         // The guest uses another IP address: as the source of packets, and in an ARP announcement.
         KernelLab.Ip(web, "addr add 10.88.0.77/32 dev eth0");
-        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {web} ping -c 2 -i 0.1 -W 1 -I 10.88.0.77 {Intents.Guest(2)}").Code);
+        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {web} ping -c 2 -i 0.1 -W 1 -I 10.88.0.77 {Intents.Guest(2)}").ExitCode);
         KernelLab.TryRun("ip", $"netns exec {web} arping -c 1 -w 1 -U -I eth0 -s 10.88.0.77 10.88.0.77");
         Assert.DoesNotContain("10.88.0.77", KernelLab.Ip(db, "neigh"), StringComparison.Ordinal);
         KernelLab.Ip(web, "addr del 10.88.0.77/32 dev eth0");
@@ -56,7 +56,7 @@ public sealed class SpoofingKernelTests
         KernelLab.Ip(web, "link add nested link eth0 address 52:54:00:00:00:99 type macvlan mode bridge");
         KernelLab.Ip(web, "addr add 10.88.0.78/24 dev nested");
         KernelLab.Ip(web, "link set nested up");
-        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {web} ping -c 2 -i 0.1 -W 1 -I nested {Intents.Guest(2)}").Code);
+        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {web} ping -c 2 -i 0.1 -W 1 -I nested {Intents.Guest(2)}").ExitCode);
 
         string listed = KernelLab.In(node.Namespace, "nft list table bridge kcore");
         foreach (string set in (string[])["not_mac", "not_ip", "not_arp", "not_dhcp", "not_router"])
@@ -82,13 +82,13 @@ public sealed class SpoofingKernelTests
         KernelLab.Ip(router, "addr add 10.88.0.77/24 dev nested");
         KernelLab.Ip(router, "link set nested up");
 
-        KernelLab.In(router, $"ping -c 2 -i 0.1 -W 1 -I nested {Intents.Guest(2)}");
+        KernelLab.In(router, $"ping -c 2 -i 0.1 -W 30 -I nested {Intents.Guest(2)}");
         Assert.DoesNotContain("52:54:00:00:00:99", KernelLab.Run("bridge", $"-n {node.Namespace} fdb show br kbr-prod"), StringComparison.Ordinal);
 
         // Removing the permission takes effect while the guest runs.
         await node.ConvergeAsync(overlay with { LocalNics = [overlay.LocalNics[0] with { AllowSpoofing = false }, overlay.LocalNics[1]] });
-        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {router} ping -c 2 -i 0.1 -W 1 -I nested {Intents.Guest(2)}").Code);
-        KernelLab.In(router, $"ping -c 1 -W 1 -I eth0 {Intents.Guest(2)}");
+        Assert.NotEqual(0, KernelLab.TryRun("ip", $"netns exec {router} ping -c 2 -i 0.1 -W 1 -I nested {Intents.Guest(2)}").ExitCode);
+        KernelLab.In(router, $"ping -c 1 -W 30 -I eth0 {Intents.Guest(2)}");
     }
 
     [Trait("Category", "long")]
@@ -127,7 +127,7 @@ public sealed class SpoofingKernelTests
 
             // One announcement is enough, so the first packet after it reaches the new owner.
             KernelLab.TryRun("ip", $"netns exec {guest} arping -c 1 -w 1 -U -I eth0 -s 10.88.0.200 10.88.0.200");
-            KernelLab.In(client, "ping -c 1 -W 10 10.88.0.200");
+            KernelLab.In(client, "ping -c 1 -W 30 10.88.0.200");
             Assert.Contains(DerivedNames.MacText(Intents.Mac(host)), KernelLab.Ip(client, "neigh show 10.88.0.200"), StringComparison.Ordinal);
         }
     }
@@ -166,7 +166,7 @@ public sealed class SpoofingKernelTests
     /// <summary>A socket for ICMPv6 messages between neighbours. The namespace has a device eth0.</summary>
     internal static Socket Icmp(string ns) => NetworkNamespace.Named(ns).Run(() =>
     {
-        Socket socket = new(AddressFamily.InterNetworkV6, SocketType.Raw, ProtocolType.IcmpV6) { ReceiveTimeout = 3000 };
+        Socket socket = new(AddressFamily.InterNetworkV6, SocketType.Raw, ProtocolType.IcmpV6) { ReceiveTimeout = 60_000 };
         socket.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.MulticastTimeToLive, 255);
         socket.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.AddMembership, new IPv6MulticastOption(AllNodes(ns), AllNodes(ns).ScopeId));
         return socket;

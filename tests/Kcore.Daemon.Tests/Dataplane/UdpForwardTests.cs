@@ -7,6 +7,7 @@ using Kcore.Daemon.Dataplane.Plan;
 using Kcore.Daemon.Dataplane.Routing;
 using Kcore.Gossip;
 using Kcore.Netlink.Conntrack;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.Daemon.Tests.Dataplane;
 
@@ -65,7 +66,7 @@ public sealed class UdpForwardTests
 
         await PublishAsync(null, nics, []);
         await AnswersAsync(server: 3);
-        servers[3].Dispose();
+        ForkLock.Hold(servers[3].Dispose);
         await PublishAsync(1, nics, []);
         await AnswersAsync(server: 0);
         await PublishAsync(2, nics, []);

@@ -45,7 +45,7 @@ public sealed class VlanKernelTests
         await KernelLab.UntilAsync(() => KernelLab.Ip(node.Namespace, "route show table 27500000").Trim().Split('\n').Length == 5, "the routes are back");
 
         KernelLab.Ip(node.Namespace, "link set eth0.100 down");
-        Assert.NotEqual(0, KernelLab.TryRun("ip", $"-n {node.Namespace} route get {Far} from 10.99.0.100 iif kbr-lan").Code);
+        Assert.NotEqual(0, KernelLab.TryRun("ip", $"-n {node.Namespace} route get {Far} from 10.99.0.100 iif kbr-lan").ExitCode);
 
         await node.ConvergeAsync();
         Assert.DoesNotContain(

@@ -15,7 +15,8 @@ public sealed class DhcpChecksumKernelTests
         string host = lab.AddNamespace("host");
         KernelLab.Ip(host, "link add kbr-lan index 77 type bridge");
         KernelLab.TryRun("tc", $"-n {host} qdisc add dev lo clsact");
-        bool hasAction = KernelLab.TryRun("tc", $"-n {host} filter add dev lo egress protocol ip u32 match u32 0 0 action csum udp").Code == 0;
+        bool hasAction =
+            KernelLab.TryRun("tc", $"-n {host} filter add dev lo egress protocol ip u32 match u32 0 0 action csum udp").ExitCode == 0;
         for (int daemon = 0; daemon < 2; daemon++)
         {
             new DhcpChecksums(new HomeNamespace(NetworkNamespace.Named(host)), NullLogger.Instance).Keep("kbr-lan", 77, hasServer: () => false);

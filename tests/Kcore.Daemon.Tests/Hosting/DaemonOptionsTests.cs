@@ -3,6 +3,7 @@ using Serilog.Events;
 
 namespace Kcore.Daemon.Tests.Hosting;
 
+[Collection(nameof(Alone))]
 public sealed class DaemonOptionsTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kcore-options-");

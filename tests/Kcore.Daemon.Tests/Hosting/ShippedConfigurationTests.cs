@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Kcore.Daemon.Hosting;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Hosting;
 
@@ -51,16 +52,7 @@ public sealed partial class ShippedConfigurationTests : IDisposable
         }
     }
 
-    private static string Shipped()
-    {
-        DirectoryInfo? directory = new(AppContext.BaseDirectory);
-        while (directory is not null && !File.Exists(Path.Combine(directory.FullName, "Kcore.sln")))
-        {
-            directory = directory.Parent;
-        }
-
-        return Path.Combine(directory?.FullName ?? "/", "packaging/config/kcored.yaml");
-    }
+    private static string Shipped() => Path.Combine(Repository.Root, "packaging/config/kcored.yaml");
 
     private static string[] Lines() => File.ReadAllLines(Shipped());
 

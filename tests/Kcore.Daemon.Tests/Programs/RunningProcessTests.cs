@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Kcore.Daemon.Programs;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Programs;
 
@@ -9,7 +10,7 @@ public sealed class RunningProcessTests
     [Fact]
     public async Task The_end_of_a_process_is_told_when_it_comes_and_also_to_whoever_asks_afterwards()
     {
-        using Process sleeping = Process.Start("sleep", "600");
+        using Process sleeping = Command.Start("sleep", ["600"]);
         RunningProcess seen = RunningProcess.FindAll((pid, _) => pid == sleeping.Id ? "it" : null).Select(p => new RunningProcess(p.Pid, p.StartTime)).Single();
         Task ended = seen.EndedAsync();
         await Task.Delay(50);
@@ -25,7 +26,7 @@ public sealed class RunningProcessTests
     [Fact]
     public async Task A_process_that_a_signal_stopped_is_recognised_until_it_goes_on()
     {
-        using Process sleeping = Process.Start("sleep", "600");
+        using Process sleeping = Command.Start("sleep", ["600"]);
         RunningProcess seen = RunningProcess.Find(sleeping.Id, _ => true)!;
         try
         {
@@ -41,11 +42,7 @@ public sealed class RunningProcessTests
             seen.EndAtOnce();
         }
 
-        async Task SignalAsync(string signal)
-        {
-            using Process kill = Process.Start("kill", [signal, $"{sleeping.Id}"]);
-            await kill.WaitForExitAsync();
-        }
+        Task SignalAsync(string signal) => Command.OutputAsync("kill", signal, $"{sleeping.Id}");
     }
 
     [Fact]

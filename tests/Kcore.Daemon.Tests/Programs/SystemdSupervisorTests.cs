@@ -3,6 +3,7 @@ using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Programs;
 
+[Collection(nameof(Alone))]
 public sealed class SystemdSupervisorTests : IDisposable
 {
     private static readonly ProgramDescription Server = new("test.service", "a test", "/bin/true", []) { ReportsStart = true };

@@ -106,14 +106,15 @@ public sealed class StateDatabaseTests : IDisposable
             // The failed write must not leave an open transaction. The second write must therefore fail in the same way.
             Assert.Throws<StorageException>(() => Insert(database, "lost"));
             Assert.Throws<StorageException>(() => Insert(database, "lost as well"));
-            File.Delete(ballast);
+            // A deleted file would keep its space while the child of another test has it open.
+            await File.WriteAllTextAsync(ballast, "");
             Insert(database, "after");
 
             Assert.Equal(["after", "before"], database.Read(c => SqlStatement.Query(c, "SELECT key FROM meta ORDER BY key", r => r.GetString(0))));
         }
         finally
         {
-            (await Command.RunAsync("umount", [disk.FullName])).OrThrow();
+            (await Command.RunAsync("umount", ["--lazy", disk.FullName])).OrThrow();
             disk.Delete();
         }
     }

@@ -78,12 +78,7 @@ public sealed class TransferWorkersTests : IDisposable
         await File.WriteAllTextAsync(Path.Combine(folder, "20270301T010000Z.yaml"), "kind: VM");
         await using FileStream held = File.Open(Path.Combine(folder, "lock"), FileMode.Create, FileAccess.ReadWrite, FileShare.None);
         var order = new WorkerOrder { Socket = "/nowhere", Check = new CheckJob(new BackupOrigin(_directory.FullName), []) };
-        using Process worker = Process.Start(new ProcessStartInfo(Path.Combine(AppContext.BaseDirectory, "kcored"), TransferWorker.Verb)
-        {
-            UseShellExecute = false,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-        })!;
+        using Process worker = Command.Start(Path.Combine(AppContext.BaseDirectory, "kcored"), [TransferWorker.Verb]);
 
         await worker.StandardInput.WriteLineAsync(System.Text.Json.JsonSerializer.Serialize(order, WorkerJson.Default.WorkerOrder));
         Assert.Contains("waiting until it ends", await worker.StandardOutput.ReadLineAsync(), StringComparison.Ordinal);

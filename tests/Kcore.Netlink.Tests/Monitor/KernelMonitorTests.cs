@@ -1,6 +1,7 @@
 using System.Net;
 using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Route;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Netlink.Tests.Monitor;
 
@@ -73,12 +74,7 @@ public sealed class KernelMonitorTests
         Skip.IfNot(File.Exists("/usr/sbin/nft"), "nft is not installed");
         using KernelSandbox box = KernelSandbox.Open();
         using KernelMonitor monitor = KernelMonitor.Open(box.Namespace);
-        box.Namespace.Run(() =>
-        {
-            using var nft = System.Diagnostics.Process.Start("unshare", ["--pid", "--fork", "/usr/sbin/nft", "add", "table", "inet", "stranger"]);
-            nft.WaitForExit();
-            Assert.Equal(0, nft.ExitCode);
-        });
+        box.Namespace.Run(() => Command.Output("unshare", "--pid", "--fork", "/usr/sbin/nft", "add", "table", "inet", "stranger"));
 
         List<KernelChange> seen = [];
         await FirstAsync(monitor, c =>

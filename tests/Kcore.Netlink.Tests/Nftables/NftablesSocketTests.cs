@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using System.Text;
 using Kcore.Netlink.Nftables;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Netlink.Tests.Nftables;
 
@@ -69,10 +69,7 @@ public sealed class NftablesSocketTests
 
     private static void Nft(KernelSandbox box, string commands, bool succeeds = true) => box.Namespace.Run(() =>
     {
-        using var nft = Process.Start(new ProcessStartInfo("/usr/sbin/nft", [commands]) { UseShellExecute = false, RedirectStandardOutput = true, RedirectStandardError = true })!;
-        string error = nft.StandardError.ReadToEnd();
-        nft.WaitForExit();
-        Assert.True(nft.ExitCode == 0 == succeeds, error);
-        return true;
+        CommandResult nft = Command.Run("/usr/sbin/nft", commands);
+        Assert.True(nft.ExitCode == 0 == succeeds, nft.Stderr);
     });
 }

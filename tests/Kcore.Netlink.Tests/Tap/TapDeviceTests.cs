@@ -1,5 +1,6 @@
 using Kcore.Netlink.Route;
 using Kcore.Netlink.Tap;
+using Kcore.Transfers.Programs;
 using Microsoft.Win32.SafeHandles;
 
 namespace Kcore.Netlink.Tests.Tap;
@@ -12,8 +13,8 @@ public sealed class TapDeviceTests
     public void A_TAP_reports_whether_it_has_several_queues_and_gets_an_owner_either_way(bool multiQueue)
     {
         using KernelSandbox box = KernelSandbox.Open();
-        box.Namespace.Run(() => TapDevice.Create("tap-1", multiQueue));
-        box.Namespace.Run(() => TapDevice.SetOwner("tap-1", 1000));
+        Change(box, () => TapDevice.Create("tap-1", multiQueue));
+        Change(box, () => TapDevice.SetOwner("tap-1", 1000));
         Assert.Equal(multiQueue, box.Socket.FindLink("tap-1")!.IsMultiQueue);
     }
 
@@ -21,17 +22,17 @@ public sealed class TapDeviceTests
     public void A_TAP_persists_until_deleted_and_both_may_be_repeated()
     {
         using KernelSandbox box = KernelSandbox.Open();
-        box.Namespace.Run(() => TapDevice.Create("tap-1"));
-        box.Namespace.Run(() => TapDevice.Create("tap-1"));
-        box.Namespace.Run(() => TapDevice.SetOwner("tap-1", 1000));
-        box.Namespace.Run(() => TapDevice.SetOwner("tap-2", 1000));
+        Change(box, () => TapDevice.Create("tap-1"));
+        Change(box, () => TapDevice.Create("tap-1"));
+        Change(box, () => TapDevice.SetOwner("tap-1", 1000));
+        Change(box, () => TapDevice.SetOwner("tap-2", 1000));
         Assert.Null(box.Socket.FindLink("tap-2"));
         LinkInfo tap = box.Socket.FindLink("tap-1")!;
         Assert.Equal(("tun", 6), (tap.Kind, tap.Mac!.GetAddressBytes().Length));
 
-        box.Namespace.Run(() => TapDevice.Delete("tap-1"));
+        Change(box, () => TapDevice.Delete("tap-1"));
         Assert.Null(box.Socket.FindLink("tap-1"));
-        box.Namespace.Run(() => TapDevice.Delete("tap-1"));
+        Change(box, () => TapDevice.Delete("tap-1"));
         Assert.Null(box.Socket.FindLink("tap-1"));
     }
 
@@ -56,4 +57,6 @@ public sealed class TapDeviceTests
     [Fact]
     public void A_name_with_a_pattern_is_refused() =>
         Assert.Throws<ArgumentException>(() => TapDevice.Create("tap%d"));
+
+    private static void Change(KernelSandbox box, Action change) => box.Namespace.Run(() => ForkLock.Hold(change));
 }

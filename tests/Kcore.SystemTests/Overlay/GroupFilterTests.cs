@@ -99,7 +99,7 @@ public sealed class GroupFilterTests(ITestOutputHelper output)
             await node.KctlAsync("status") is var status && status.ExitCode != 0 && status.Stdout.Contains("Cannot allocate memory", StringComparison.Ordinal) ? null : status.ToString());
         await RulesHoldAsync();
 
-        await Command.OutputAsync("nsenter", [.. inDaemon, "umount", "/usr/sbin/nft"]);
+        await Command.OutputAsync("nsenter", [.. inDaemon, "umount", "--lazy", "/usr/sbin/nft"]);
         await Until.SeenAsync(Patience, "the new rule holds", () => Echo.AskAsync(web.Namespace, $"TCP:{db.Address}:{Ssh}"));
         await Until.SeenAsync(Patience, "the node is healthy", async () => await node.KctlAsync("status") is { ExitCode: not 0 } status ? status.ToString() : null);
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.SystemTests.Systemd;
 
@@ -52,19 +53,8 @@ internal sealed class OwnedProcess : IAsyncDisposable
         IReadOnlyDictionary<string, string>? environment = null)
     {
         // Start a new session, so that a signal to the test's process group does not end the script before it has cleaned up.
-        ProcessStartInfo start = new("setsid", ["unshare", .. unshare, "/bin/sh", "-c", script, "kcore-test", .. arguments])
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            UseShellExecute = false,
-        };
-        foreach ((string name, string value) in environment ?? new Dictionary<string, string>(StringComparer.Ordinal))
-        {
-            start.Environment[name] = value;
-        }
-
-        Process process = Process.Start(start) ?? throw new InvalidOperationException("setsid was not started");
+        Process process = Command.Start(
+            "setsid", ["unshare", .. unshare, "/bin/sh", "-c", script, "kcore-test", .. arguments], environment);
         return new OwnedProcess(process, cue);
     }
 

@@ -63,9 +63,11 @@ public static partial class Netns
     public static Task<CommandResult> ExecAsync(string name, params IReadOnlyList<string> command) =>
         Command.RunAsync("ip", ["netns", "exec", name, .. command]);
 
-    internal static async Task AddAsync(string name)
+    internal static Task IpAsync(string name, params IReadOnlyList<string> arguments) =>
+        Command.OutputAsync("ip", ["-n", name, .. arguments]);
+
+    internal static async Task SetDefaultsAsync(string name)
     {
-        await Command.OutputAsync("ip", "netns", "add", name);
         // A new namespace inherits IP forwarding from the machine. If br_netfilter is loaded, bridged frames also pass the IP hooks. Set both to the
         // defaults of a plain Debian host.
         Sysctl(name, "net/ipv4/ip_forward", "0");
@@ -74,7 +76,7 @@ public static partial class Netns
             Sysctl(name, $"net/bridge/bridge-nf-call-{family}", "0");
         }
 
-        await Command.OutputAsync("ip", "-n", name, "link", "set", "lo", "up");
+        await IpAsync(name, "link", "set", "lo", "up");
     }
 
     /// <summary>Kills every process in the namespace and removes it. Does nothing if the namespace does not exist.</summary>

@@ -10,9 +10,7 @@ namespace Kcore.TestKit.Lan;
 
 /// <summary>
 /// A small LAN on this machine: a switch, and nodes at 10.77.0.1, .2, … with MTU 1500 and a default route through the switch. The switch is a
-/// namespace with a bridge and an address outside of every overlay. All names have a random part, so that test runs do not collide.
-/// <see cref="DisposeAsync"/> removes everything. If a test run was killed, `./dev test` removes its LANs: the file <c>owner</c> in the directory of a LAN
-/// has the id of the process that created it.
+/// namespace with a bridge and an address outside of every overlay. <see cref="DisposeAsync"/> removes everything.
 /// </summary>
 public sealed class NodeLan : IAsyncDisposable
 {
@@ -26,36 +24,30 @@ public sealed class NodeLan : IAsyncDisposable
     private static readonly TimeSpan SettlesWithin = TimeSpan.FromSeconds(40);
     private static readonly TimeSpan Still = TimeSpan.FromSeconds(3);
 
-    private readonly string _id;
-    private readonly List<string> _namespaces = [];
+    private readonly LanSwitch _switch = new("lan");
     private readonly List<LanNode> _nodes = [];
-    private readonly string _directory;
 
-    private NodeLan(string id)
+    private NodeLan()
     {
-        _id = id;
-        _directory = Path.Combine(Path.GetTempPath(), $"kcore-lan-{id}");
     }
 
     public IReadOnlyList<LanNode> Nodes => _nodes;
 
-    public string Switch => $"kl{_id}-sw";
+    public string Switch => _switch.Namespace;
 
     /// <summary>A directory for files of a test. It is removed with the LAN.</summary>
-    public string Directory => _directory;
+    public string Directory => _switch.Folder;
 
-    private string KeyPath => Path.Combine(_directory, "cluster.key");
+    private string KeyPath => Path.Combine(Directory, "cluster.key");
 
     public static async Task<NodeLan> CreateAsync(int nodes)
     {
-        NodeLan lan = new(Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(3)));
+        NodeLan lan = new();
         try
         {
-            System.IO.Directory.CreateDirectory(lan._directory);
-            await File.WriteAllTextAsync(Path.Combine(lan._directory, "owner"), string.Create(CultureInfo.InvariantCulture, $"{Environment.ProcessId}\n"));
+            await lan.AddSwitchAsync();
             await File.WriteAllTextAsync(lan.KeyPath, Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
             File.SetUnixFileMode(lan.KeyPath, UnixFileMode.UserRead | UnixFileMode.UserWrite);
-            await lan.AddSwitchAsync();
             for (int i = 1; i <= nodes; i++)
             {
                 await lan.AddNodeAsync(i);
@@ -75,12 +67,8 @@ public sealed class NodeLan : IAsyncDisposable
     public async Task<string> AddHostAsync(string name, int number)
     {
         string netns = await AddNamespaceAsync(name);
-        string port = $"p{number}";
-        await IpAsync(Switch, "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", netns);
-        await IpAsync(Switch, "link", "set", port, "master", "lan", "up");
-        await IpAsync(netns, "link", "set", "eth0", "mtu", "1500", "up");
-        await IpAsync(netns, "addr", "add", $"10.77.0.{number}/24", "dev", "eth0");
-        await IpAsync(netns, "route", "add", "default", "via", "10.77.0.254");
+        await _switch.ConnectHostAsync(netns, number, $"10.77.0.{number}");
+        await Netns.IpAsync(netns, "route", "add", "default", "via", "10.77.0.254");
         return netns;
     }
 
@@ -110,19 +98,14 @@ public sealed class NodeLan : IAsyncDisposable
     public async Task DetachAsync(Guest guest)
     {
         (await guest.Node.KctlAsync("detach", "nic", guest.Name, "--network", guest.Nic.Network)).OrThrow();
-        await RemoveNamespaceAsync(guest.Namespace);
+        await _switch.RemoveNamespaceAsync(guest.Namespace);
     }
 
     /// <summary>Removes the namespace of the guest without detaching its NIC.</summary>
-    public Task RemoveGuestAsync(Guest guest) => RemoveNamespaceAsync(guest.Namespace);
+    public Task RemoveGuestAsync(Guest guest) => _switch.RemoveNamespaceAsync(guest.Namespace);
 
     /// <summary>Adds a second network card without an address to a node, and connects it to the switch.</summary>
-    public async Task AddCardAsync(LanNode node, string name)
-    {
-        string port = $"{name}p{node.Address.Split('.')[^1]}";
-        await IpAsync(Switch, "link", "add", port, "type", "veth", "peer", "name", name, "netns", node.Namespace);
-        await IpAsync(Switch, "link", "set", port, "master", "lan", "up");
-    }
+    public Task AddCardAsync(LanNode node, string name) => _switch.ConnectAsync(node.Namespace, name, name + Port(node));
 
     /// <summary>Waits until all given daemons are one cluster, see each other alive and hold the same catalog.</summary>
     public static Task<TimeSpan> OneClusterAsync(IReadOnlyList<LanNode> nodes, TimeSpan within) => Until.SeenAsync(
@@ -230,31 +213,13 @@ public sealed class NodeLan : IAsyncDisposable
             await node.DisposeAsync();
         }
 
-        foreach (string netns in _namespaces.AsEnumerable().Reverse().ToArray())
-        {
-            await RemoveNamespaceAsync(netns);
-        }
-
-        // The daemons give the namespaces of guests a name server there, and remove it only with the NIC.
-        foreach (string resolver in System.IO.Directory.Exists("/etc/netns") ? System.IO.Directory.GetDirectories("/etc/netns", $"kl{_id}-*") : [])
-        {
-            System.IO.Directory.Delete(resolver, recursive: true);
-        }
-
-        if (System.IO.Directory.Exists(_directory))
-        {
-            System.IO.Directory.Delete(_directory, recursive: true);
-        }
-
+        await _switch.DisposeAsync();
         ThrowIfCrashed();
     }
 
     private static string Ports(IReadOnlyList<LanNode> nodes) => $"{{ {string.Join(", ", nodes.Select(Port))} }}";
 
     private static string Port(LanNode node) => "p" + node.Address.Split('.')[^1];
-
-    private static Task IpAsync(string netns, params IReadOnlyList<string> arguments) =>
-        Command.OutputAsync("ip", ["-n", netns, .. arguments]);
 
     private Task FaultAsync(params IReadOnlyList<string> rules) => NftAsync(
         $$"""
@@ -274,14 +239,10 @@ public sealed class NodeLan : IAsyncDisposable
 
     private async Task AddSwitchAsync()
     {
-        await AddNamespaceAsync("sw");
-        // Disable multicast snooping. Without a querier it may lose multicast, which real switches of a small LAN do not. Set a fixed MAC. Otherwise the
-        // bridge takes the MAC of its lowest port, which changes when a host is added or removed. Neighbours could then not reach the outside for half a
-        // minute.
-        await IpAsync(Switch, "link", "add", "lan", "address", "02:6c:61:6e:00:01", "type", "bridge", "mcast_snooping", "0");
-        await IpAsync(Switch, "link", "set", "lan", "up");
-        await IpAsync(Switch, "addr", "add", "10.77.0.254/24", "dev", "lan");
-        await IpAsync(Switch, "addr", "add", Outside + "/32", "dev", "lo");
+        await _switch.CreateAsync();
+        await Netns.SetDefaultsAsync(Switch);
+        await Netns.IpAsync(Switch, "addr", "add", "10.77.0.254/24", "dev", "lan");
+        await Netns.IpAsync(Switch, "addr", "add", Outside + "/32", "dev", "lo");
         // Disable the reverse path filter. It would drop packets from sources inside overlays, because the switch has no route back to them.
         Netns.Sysctl(Switch, "net/ipv4/conf/all/rp_filter", "0");
         Netns.Sysctl(Switch, "net/ipv4/conf/lan/rp_filter", "0");
@@ -293,7 +254,7 @@ public sealed class NodeLan : IAsyncDisposable
         string netns = await AddHostAsync(name, number);
         if (number == 1)
         {
-            await IpAsync(netns, "addr", "add", ExampleExternal + "/32", "dev", "lo");
+            await Netns.IpAsync(netns, "addr", "add", ExampleExternal + "/32", "dev", "lo");
         }
 
         // The node gets no name servers and no search domains, instead of those of this machine. ip-netns(8) can only cover a file that exists.
@@ -302,7 +263,7 @@ public sealed class NodeLan : IAsyncDisposable
             await File.WriteAllTextAsync(Path.Combine(System.IO.Directory.CreateDirectory($"/etc/netns/{netns}").FullName, "resolv.conf"), "");
         }
 
-        string directory = Path.Combine(_directory, name);
+        string directory = Path.Combine(Directory, name);
         System.IO.Directory.CreateDirectory(directory);
         _nodes.Add(new LanNode(name, netns, $"10.77.0.{number}", directory, KeyPath));
     }
@@ -310,15 +271,8 @@ public sealed class NodeLan : IAsyncDisposable
     /// <summary>Adds a namespace without a network card. It is removed with the LAN.</summary>
     public async Task<string> AddNamespaceAsync(string name)
     {
-        string netns = $"kl{_id}-{name}";
-        _namespaces.Add(netns);
-        await Netns.AddAsync(netns);
+        string netns = await _switch.AddNamespaceAsync(name);
+        await Netns.SetDefaultsAsync(netns);
         return netns;
-    }
-
-    private async Task RemoveNamespaceAsync(string netns)
-    {
-        await Netns.DeleteAsync(netns);
-        _namespaces.Remove(netns);
     }
 }

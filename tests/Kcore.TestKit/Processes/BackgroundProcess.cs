@@ -10,6 +10,7 @@ public sealed partial class BackgroundProcess : IAsyncDisposable
 
     private readonly Process _process;
     private readonly Task _output;
+    private readonly Lock _appending = new();
 
     private BackgroundProcess(Process process, string line, string logPath)
     {
@@ -17,7 +18,7 @@ public sealed partial class BackgroundProcess : IAsyncDisposable
         Line = line;
         Pid = process.Id;
         LogPath = logPath;
-        _output = Task.WhenAll(CopyAsync(process.StandardOutput, logPath), CopyAsync(process.StandardError, logPath));
+        _output = Task.WhenAll(CopyAsync(process.StandardOutput), CopyAsync(process.StandardError));
     }
 
     public string Line { get; }
@@ -81,13 +82,16 @@ public sealed partial class BackgroundProcess : IAsyncDisposable
         _process.Dispose();
     }
 
-    // Both streams are written to one file. Each line is written as a whole, so that lines do not mix.
-    private static async Task CopyAsync(StreamReader reader, string path)
+    // Both streams are written to one file. FileMode.Append is not O_APPEND, so two writers could overwrite each other.
+    private async Task CopyAsync(StreamReader reader)
     {
         while (await reader.ReadLineAsync() is { } text)
         {
-            await using FileStream file = new(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite);
-            await file.WriteAsync(System.Text.Encoding.UTF8.GetBytes(text + "\n"));
+            lock (_appending)
+            {
+                using FileStream file = new(LogPath, FileMode.Append, FileAccess.Write, FileShare.ReadWrite);
+                file.Write(System.Text.Encoding.UTF8.GetBytes(text + "\n"));
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
+using Kcore.Transfers.Programs;
 
 namespace Kcore.TestKit.Processes;
 
@@ -64,8 +65,8 @@ public static class Command
     /// <inheritdoc cref="OutputAsync"/>
     public static string Output(string file, params IReadOnlyList<string> arguments) => Run(file, arguments).OrThrow().Stdout;
 
-    internal static Process Start(
-        string file, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string>? environment)
+    /// <summary>Starts a program with pipes for its three streams. The caller reads its output, and ends and disposes it.</summary>
+    public static Process Start(string file, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string>? environment = null)
     {
         ProcessStartInfo start = new(file, arguments)
         {
@@ -82,7 +83,7 @@ public static class Command
 
         try
         {
-            return Process.Start(start) ?? throw new InvalidOperationException($"Not started: {file}");
+            return ProgramPath.Start(start);
         }
         catch (Win32Exception e)
         {

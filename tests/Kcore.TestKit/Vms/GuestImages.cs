@@ -74,21 +74,7 @@ public static class GuestImages
 
     private static async Task<GuestImage> BuildAsync(string guest)
     {
-        CommandResult built = await Command.RunAsync(Script(), [guest], limit: _patience);
+        CommandResult built = await Command.RunAsync(Path.Combine(Repository.Root, "tests/guests/build"), [guest], limit: _patience);
         return built.ExitCode == Cannot ? new GuestImage(null, built.Stderr.Trim().Split('\n')[^1]) : new GuestImage(built.OrThrow().Stdout.Trim(), null);
-    }
-
-    private static string Script()
-    {
-        for (DirectoryInfo? d = new(AppContext.BaseDirectory); d is not null; d = d.Parent)
-        {
-            string candidate = Path.Combine(d.FullName, "tests", "guests", "build");
-            if (File.Exists(candidate))
-            {
-                return candidate;
-            }
-        }
-
-        throw new FileNotFoundException($"No tests/guests/build above {AppContext.BaseDirectory}.");
     }
 }

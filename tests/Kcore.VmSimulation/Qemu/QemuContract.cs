@@ -12,6 +12,7 @@ using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Transfers.Formats;
+using Kcore.Transfers.Programs;
 using Kcore.VmSimulation.Machines;
 using Kcore.VmSimulation.Runtime;
 
@@ -36,7 +37,8 @@ internal sealed class QemuContract(VmDirectories directories, HostCapabilities h
         List<Process> hypervisors = [];
         try
         {
-            void Start(ImmutableArray<string> arguments) => hypervisors.Add(Process.Start(host.Qemu!.Path, arguments));
+            void Start(ImmutableArray<string> arguments) =>
+                hypervisors.Add(ProgramPath.Start(new ProcessStartInfo(host.Qemu!.Path, arguments) { UseShellExecute = false }));
             await new QemuContract(new VmDirectories(directory, directory), host, TimeProvider.System, Start).RunAsync();
             return 0;
         }

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.ComponentModel;
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
@@ -8,6 +7,7 @@ using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Daemon.Cluster.Discovery;
 using Kcore.Netlink;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 using Makaretu.Dns;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Win32.SafeHandles;
@@ -33,9 +33,9 @@ public sealed class MdnsDiscoveryTests
             {
                 $"link add d{i} type bridge", $"addr add 10.78.{i}.1/24 dev d{i}", $"link set d{i} up", $"link del d{i}",
             })));
-            using Process churn = Process.Start(new ProcessStartInfo("ip", $"-n {namespaces.A} -batch {batch}") { UseShellExecute = false })!;
+            Task<string> churn = Command.OutputAsync("ip", "-n", namespaces.A, "-batch", batch);
             int scans = 0;
-            while (!churn.HasExited)
+            while (!churn.IsCompleted)
             {
                 try
                 {
@@ -48,7 +48,8 @@ public sealed class MdnsDiscoveryTests
                 }
             }
 
-            Assert.True(churn.ExitCode == 0 && scans > 10, $"{scans} scans, ip ended with {churn.ExitCode}");
+            await churn;
+            Assert.True(scans > 10, $"{scans} scans");
         }
         finally
         {
@@ -303,13 +304,7 @@ public sealed class MdnsDiscoveryTests
 
         public NamespacedNetwork NetworkOf(string name) => new NamespacedNetwork(name);
 
-        public static void Ip(string arguments)
-        {
-            using Process ip = Process.Start(new ProcessStartInfo("ip", arguments) { RedirectStandardError = true, UseShellExecute = false })!;
-            string errors = ip.StandardError.ReadToEnd();
-            ip.WaitForExit();
-            Assert.True(ip.ExitCode == 0, $"ip {arguments}: {errors}");
-        }
+        public static void Ip(string arguments) => Command.Output("ip", arguments.Split(' '));
 
         public void Dispose()
         {

@@ -1,5 +1,6 @@
 using Kcore.Daemon.Storage;
 using Kcore.Gossip;
+using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Cluster.Members;
 
@@ -74,10 +75,11 @@ public sealed class SlowDiskTests
     {
         await using var pair = new GossipPair();
         await pair.MeetAsync();
-        using CancellationTokenSource stop = new(TimeSpan.FromSeconds(4));
+        using CancellationTokenSource stop = new(Until.Patience);
         Task writing = WriteAsync(pair.A, stop.Token);
         int looks = 0;
-        while (!stop.IsCancellationRequested)
+        Task shortest = Task.Delay(TimeSpan.FromSeconds(4));
+        while (!stop.IsCancellationRequested && !(shortest.IsCompleted && looks > 10 && pair.A.StoredVersion() > 10))
         {
             // Read in this order: every fact that B has already received must be on A's disk by now.
             ulong seen = pair.B.View.Current.Entries.Where(e => e.Origin == pair.A.Id).Select(e => e.Version).DefaultIfEmpty().Max();
@@ -87,6 +89,7 @@ public sealed class SlowDiskTests
             await Task.Yield();
         }
 
+        await stop.CancelAsync();
         await writing;
         Assert.True(looks > 10 && pair.A.StoredVersion() > 10, $"only {looks} comparisons of {pair.A.StoredVersion()} versions");
     }

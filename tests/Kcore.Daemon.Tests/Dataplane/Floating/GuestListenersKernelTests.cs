@@ -31,7 +31,8 @@ public sealed class GuestListenersKernelTests
 
         KernelLab.Ip(node.Namespace, $"link delete {nic.Device}");
         await Task.WhenAny(listeners.Pending).WaitAsync(TimeSpan.FromSeconds(60));
-        await KernelLab.UntilAsync(() => KernelLab.TryRun("ip", $"netns exec {web} ping -c 1 -W 1 {nic.Address}").Code == 0, "the port to be repaired");
+        await KernelLab.UntilAsync(
+            () => KernelLab.TryRun("ip", $"netns exec {web} ping -c 1 -W 1 {nic.Address}").ExitCode == 0, "the port to be repaired");
         await AnswersAsync();
 
         async Task AnswersAsync()

@@ -10,6 +10,7 @@ using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Netlink.Namespaces;
 using Kcore.TestKit;
+using Kcore.Transfers.Programs;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Win32.SafeHandles;
 
@@ -74,9 +75,10 @@ public sealed class MeshProcessKernelTests
         Published<MeshStatus> status = new(MeshStatus.None);
         try
         {
-            using (Occupy(home))
+            using (Socket other = Occupy(home))
             {
                 await RunAsync(s => s.Failure?.Contains("is in use by", StringComparison.Ordinal) == true, TimeSpan.Zero);
+                ForkLock.Hold(other.Dispose);
             }
 
             // This is long enough for several iterations of the loop, which runs four times a second.

@@ -36,7 +36,7 @@ public sealed partial class SecretTrafficKernelTests
             }
         });
 
-        await Task.Delay(200);
+        await (encrypted ? Task.Delay(200) : KernelLab.UntilAsync(() => Received(a) >= 5, "the frames to arrive"));
         Assert.Equal(encrypted ? 0 : 5, Received(a));
     }
 

@@ -5,6 +5,7 @@ using Kcore.Gossip;
 using Kcore.Gossip.Wire.Sealing;
 using Kcore.Netlink.Namespaces;
 using Kcore.Netlink.Packet;
+using Kcore.TestKit;
 using static Kcore.Daemon.Tests.Catalog.TestFacts;
 
 namespace Kcore.Daemon.Tests.Dataplane.Paths;
@@ -12,7 +13,7 @@ namespace Kcore.Daemon.Tests.Dataplane.Paths;
 /// <summary>Probes must be treated like packets of overlays. Tested with the real kernel, which uses UDP port 4789 itself.</summary>
 public sealed class TunnelSocketKernelTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(300);
 
     [SkippableFact]
     public async Task A_probe_passes_where_overlays_pass_and_no_packet_of_an_overlay_is_taken_for_one()
@@ -25,12 +26,12 @@ public sealed class TunnelSocketKernelTests
 
         // The frame of an overlay arrives at the same port, but belongs to the kernel and not to the daemon.
         KernelLab.TryRun("ip", $"netns exec {pair.Left} ping -c 1 -W 1 10.88.0.2");
-        Assert.Null(await pair.HearAsync());
+        Assert.Null(await pair.HearAsync(Silence));
         KernelLab.In(pair.Right, "nft add table inet mine");
         KernelLab.In(pair.Right, "nft add chain inet mine input { type filter hook input priority 0 ; }");
         KernelLab.In(pair.Right, "nft add rule inet mine input udp dport 4789 drop");
 
-        Assert.Null(await pair.AskAsync(PathPacket.BytesMin));
+        Assert.Null(await pair.AskAsync(PathPacket.BytesMin, Silence));
     }
 
     [SkippableFact]
@@ -41,7 +42,7 @@ public sealed class TunnelSocketKernelTests
         KernelLab.Ip(lab.Underlay, "link set p2 mtu 1400");
 
         Assert.Equal(1400, await pair.AskAsync(1400));
-        Assert.Null(await pair.AskAsync(1401));
+        Assert.Null(await pair.AskAsync(1401, Silence));
         Assert.Equal(SocketError.MessageSize, (await Assert.ThrowsAsync<SocketException>(() => pair.AskAsync(1501))).SocketErrorCode);
     }
 
@@ -80,16 +81,16 @@ public sealed class TunnelSocketKernelTests
         public string Right { get; }
 
         /// <summary>Sends a question of this size. Returns the size of the packet that arrived, or null.</summary>
-        public Task<int?> AskAsync(int bytes)
+        public Task<int?> AskAsync(int bytes, TimeSpan? limit = null)
         {
             var question = new PathQuestion(B, Intents.Vtep(2), ++_nonce, bytes);
             _left.Send(question.Address, new PathTalk(A, _ring).Question(question, Intents.Vtep(1), Cluster));
-            return HearAsync();
+            return HearAsync(limit ?? Until.Patience);
         }
 
-        public async Task<int?> HearAsync()
+        public async Task<int?> HearAsync(TimeSpan limit)
         {
-            using var patience = new CancellationTokenSource(Patience);
+            using var patience = new CancellationTokenSource(limit);
             try
             {
                 int length = await _right.ReceiveAsync(_received, patience.Token);

@@ -4,6 +4,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Tests.Dataplane;
 using Kcore.TestKit.Imports;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 using Kcore.Transfers.Imports;
 
@@ -152,7 +153,7 @@ public sealed class ImportCommandTests
         KernelLab.Run("mkfifo", bench.PathOf("pipe"));
 
         Assert.Contains("TPM", (await bench.TryAsync($"{Import(bench, "db.vma")} --dry-run")).Stderr, StringComparison.Ordinal);
-        using var writer = Process.Start("cp", [bench.PathOf("db.vma"), bench.PathOf("pipe")]);
+        using Process writer = Command.Start("cp", [bench.PathOf("db.vma"), bench.PathOf("pipe")]);
         KctlResult piped = await bench.TryAsync(Import(bench, "pipe"));
         writer.Kill();
 

@@ -117,7 +117,7 @@ public sealed class ImageStoreTests : IAsyncLifetime
         finally
         {
             _lab.Store.Dispose();
-            await Command.OutputAsync("umount", _lab.Cache);
+            await Command.OutputAsync("umount", "--lazy", _lab.Cache);
         }
     }
 

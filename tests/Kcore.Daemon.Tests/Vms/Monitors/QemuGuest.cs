@@ -8,6 +8,7 @@ using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Monitors;
 
@@ -59,8 +60,7 @@ internal sealed class QemuGuest : IAsyncDisposable
         };
         launch = change?.Invoke(launch) ?? launch;
         VmCommand command = QemuCommand.For(launch, host);
-        var process = Process.Start(new ProcessStartInfo(command.Program, [.. command.Arguments, .. further]) { UseShellExecute = false, RedirectStandardError = true })!;
-        return new QemuGuest(launch, process);
+        return new QemuGuest(launch, Command.Start(command.Program, [.. command.Arguments, .. further]));
     }
 
     public async Task<IVmMonitor> ConnectAsync(string socket = VmSockets.Control)

@@ -5,6 +5,7 @@ using Kcore.Daemon.Vms.Files;
 using Kcore.Daemon.Vms.Monitors;
 using Kcore.Daemon.Vms.Records;
 using Kcore.TestKit;
+using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Monitors;
@@ -130,7 +131,7 @@ public sealed class QmpMonitorQemuTests : IDisposable
         Skip.IfNot(Environment.IsPrivilegedProcess, "mounting a small file system needs root");
         string small = Path.Combine(_directory, "small");
         Directory.CreateDirectory(small);
-        await MountAsync("-t", "tmpfs", "-o", "size=1m", "kcore-test", small);
+        await Command.OutputAsync("mount", "-t", "tmpfs", "-o", "size=1m", "kcore-test", small);
         try
         {
             await using QemuGuest guest = await QemuGuest.StartAsync(small, BootSector.FillsDisk);
@@ -143,22 +144,14 @@ public sealed class QmpMonitorQemuTests : IDisposable
             await using IVmMonitor monitor = await guest.ConnectAsync();
             await QemuGuest.ReportsAsync(monitor, GuestState.DiskFull);
 
-            await MountAsync("-o", "remount,size=16m", small);
+            await Command.OutputAsync("mount", "-o", "remount,size=16m", small);
             await monitor.ContinueAsync(CancellationToken.None);
 
             Assert.Equal(GuestEnd.PoweredOff, await monitor.Ended.WaitAsync(TimeSpan.FromSeconds(60)));
         }
         finally
         {
-            using var unmount = System.Diagnostics.Process.Start("umount", ["--lazy", small]);
-            await unmount.WaitForExitAsync();
+            await Command.OutputAsync("umount", "--lazy", small);
         }
-    }
-
-    private static async Task MountAsync(params string[] arguments)
-    {
-        using var mount = System.Diagnostics.Process.Start("mount", arguments);
-        await mount.WaitForExitAsync();
-        Assert.Equal(0, mount.ExitCode);
     }
 }

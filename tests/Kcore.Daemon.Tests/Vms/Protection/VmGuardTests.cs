@@ -16,7 +16,7 @@ public sealed class VmGuardTests : IAsyncLifetime
 
     private readonly string _directory = Directory.CreateTempSubdirectory("kcore-guard-").FullName;
     private readonly LoneNode _node = new();
-    private readonly Process _process = Process.Start("sleep", "600");
+    private readonly Process _process = Command.Start("sleep", ["600"]);
     private RunningProcess _hypervisor = null!;
     private VmUnits _units = null!;
     private VmGuard _guard = null!;

@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using System.Text.Json;
 using Kcore.Daemon.Vms.Seed;
+using Kcore.TestKit.Processes;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Tests.Vms.Seed;
@@ -90,13 +90,13 @@ public sealed class CloudConfigTests
     /// <summary>Changes samples at random, and compares the result with the reader of cloud-init.</summary>
     [Trait("Category", "long")]
     [SkippableFact]
-    public void PyYAML_reads_the_same_texts()
+    public async Task PyYAML_reads_the_same_texts()
     {
         var random = new Random(1);
         string[] texts = [.. Samples, .. Enumerable.Range(0, Texts).Select(_ => Change(Samples[random.Next(Samples.Length)], random))];
         string?[] accepted = [.. texts.Select(Accept)];
 
-        bool[] isRead = Read([.. texts.Select((text, i) => accepted[i] ?? text)]);
+        bool[] isRead = await ReadAsync([.. texts.Select((text, i) => accepted[i] ?? text)]);
 
         Assert.Empty(texts.Where((_, i) => isRead[i] != (accepted[i] is not null)).Take(5));
         Assert.InRange(accepted.Count(text => text is not null), Texts / 4, Texts);
@@ -126,13 +126,11 @@ public sealed class CloudConfigTests
         return text;
     }
 
-    private static bool[] Read(string[] texts)
+    private static async Task<bool[]> ReadAsync(string[] texts)
     {
-        var start = new ProcessStartInfo("/usr/bin/python3", ["-c", Reader]) { RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true, UseShellExecute = false };
-        Skip.IfNot(File.Exists(start.FileName) && Directory.Exists("/usr/lib/python3/dist-packages/yaml"), "the package python3-yaml is missing");
-        using Process python = Process.Start(start)!;
-        JsonSerializer.Serialize(python.StandardInput.BaseStream, texts);
-        python.StandardInput.Close();
-        return JsonSerializer.Deserialize<bool[]>(python.StandardOutput.BaseStream)!;
+        Skip.IfNot(Directory.Exists("/usr/lib/python3/dist-packages/yaml"), "the package python3-yaml is missing");
+        CommandResult python = await Command.RunAsync(
+            "/usr/bin/python3", ["-c", Reader], input: JsonSerializer.Serialize(texts), limit: TimeSpan.FromMinutes(10));
+        return JsonSerializer.Deserialize<bool[]>(python.OrThrow().Stdout)!;
     }
 }

@@ -1,8 +1,8 @@
-using System.Diagnostics;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Vms;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
+using Kcore.TestKit.Processes;
 
 namespace Kcore.Daemon.Tests.Vms.Seed;
 
@@ -125,9 +125,7 @@ public sealed class GuestLoginTests : IDisposable
             GuestLogin.ScriptFor(vm)!, (text, folder) => text.Replace(folder, $"${{guest}}{folder}", StringComparison.Ordinal));
         Write("script", $"guest={_guest}\nchown() {{ :; }}\nsync() {{ :; }}\nchpasswd() {{ cat >> $guest/passwords; }}\n"
             + script.Replace("/dev/console", "$guest/console", StringComparison.Ordinal));
-        using Process shell = Process.Start("sh", Path.Combine(_guest, "script"));
-        shell.WaitForExit();
-        Assert.Equal(0, shell.ExitCode);
+        Command.Output("sh", Path.Combine(_guest, "script"));
     }
 
     private string Read(string file) => File.ReadAllText(Path.Combine(_guest, file));

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Text.Json;
@@ -94,9 +93,7 @@ public sealed class RendererTests : IDisposable
 
     private Dictionary<string, string> Run(string networkConfig)
     {
-        using Process python = Process.Start(new ProcessStartInfo("/usr/bin/python3", ["-c", Translate, _directory.FullName]) { RedirectStandardInput = true, RedirectStandardOutput = true, UseShellExecute = false })!;
-        python.StandardInput.Write(networkConfig);
-        python.StandardInput.Close();
-        return JsonSerializer.Deserialize<Dictionary<string, string>>(python.StandardOutput.BaseStream)!;
+        CommandResult python = Command.RunAsync("/usr/bin/python3", ["-c", Translate, _directory.FullName], input: networkConfig).Result;
+        return JsonSerializer.Deserialize<Dictionary<string, string>>(python.OrThrow().Stdout)!;
     }
 }
