@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Kcore.Client;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Commands;
 
@@ -22,9 +23,9 @@ internal static class UsageError
             string message = UnknownWords.IsOption(word) ? $"{spelling} has no option {word.Split('=')[0]}"
                 : isGroup ? $"there is no command '{Before(parsed.CommandResult, args, word)} {word}'"
                 : $"'{word}' is one word too many for {spelling}";
-            return Correction.Find(parsed.RootCommandResult.Command, args) is { } next ? CommandFailure.Suggest(message, next)
+            return Correction.Find(parsed.RootCommandResult.Command, args) is { } next ? CommandFailure.Suggest(message, Remedy.Run(next))
                 : isGroup ? Choice(message, command)
-                : CommandFailure.Invalid(message, $"{spelling} --help");
+                : CommandFailure.Invalid(message, Remedy.Run($"{spelling} --help"));
         }
 
         ParseError error = parsed.Errors[0];
@@ -35,10 +36,12 @@ internal static class UsageError
                 option.Tokens.Count == 0 ? $"{option.Option.Name} needs a value"
                 : option.Option.ValueType == typeof(int) || option.Option.ValueType == typeof(int?) || option.Option.ValueType == typeof(long?) ? $"{option.Option.Name} must be a whole number, not '{value}'"
                 : error.Message,
-                $"{spelling} --help");
+                Remedy.Run($"{spelling} --help"));
         }
 
-        return !isGroup ? CommandFailure.Invalid(error.Message, $"{spelling} --help") : WithKind(parsed, args) ?? MissingWord(parsed);
+        return !isGroup
+            ? CommandFailure.Invalid(error.Message, Remedy.Run($"{spelling} --help"))
+            : WithKind(parsed, args) ?? MissingWord(parsed);
     }
 
     /// <summary>Creates the error for an object without a verb, such as <c>kctl network</c>. Null if the group is no kind of object.</summary>
@@ -46,7 +49,9 @@ internal static class UsageError
     {
         Command group = parsed.CommandResult.Command;
         return ForeignWords.Kind(group.Name) is not null && Correction.Find(parsed.RootCommandResult.Command, args) is { } next
-            ? CommandFailure.Suggest($"{Spelling(parsed.CommandResult)} needs one more word: {string.Join(", ", group.Subcommands.Select(c => c.Name))}", next)
+            ? CommandFailure.Suggest(
+                $"{Spelling(parsed.CommandResult)} needs one more word: {string.Join(", ", group.Subcommands.Select(c => c.Name))}",
+                Remedy.Run(next))
             : null;
     }
 
@@ -61,7 +66,9 @@ internal static class UsageError
         int width = choices.Max(c => c.Name.Length);
 
         // An example can name an object that exists.
-        string next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name) ? $"kctl help {command.Name}" : CommandWithExamples.Of(command)[0];
+        Remedy next = command.Parents.Any(p => p is RootCommand) && Interrupting.Contains(command.Name)
+            ? Remedy.Run($"kctl help {command.Name}")
+            : Remedy.Run(CommandWithExamples.Of(command)[0]);
         return CommandFailure.Invalid(message, next, [.. choices.Select(c => $"{c.Name.PadRight(width)}  {Overview.FirstSentence(c.Description ?? "")}")]);
     }
 

@@ -232,7 +232,10 @@ internal sealed class VmReports(
     {
         CatalogSnapshot now = catalog.Current.Current;
         (string name, string? node) = text.Split('@', 2) is [var before, var after] ? (before, after) : (text, null);
-        NodeId? wanted = node is null ? null : now.FindNode(node) ?? throw new RefusedException(ErrorCode.NotFound, $"node '{node}' does not exist", next: "kctl get nodes");
+        NodeId? wanted = node is null
+            ? null
+            : now.FindNode(node)
+                ?? throw new RefusedException(ErrorCode.NotFound, $"node '{node}' does not exist", next: Remedy.ListNodes);
         (NodeId Node, UInt128 Id)[] places = [.. Places(name).Where(p => wanted is null || p.Node == wanted)];
         NodeId[] meant = [.. places.Select(p => p.Node)];
         if (places.DistinctBy(p => p.Id).Count() == 1 && OwnerOf(name, meant, now.View) is { } owner)
@@ -243,12 +246,12 @@ internal sealed class VmReports(
         return meant switch
         {
             [var one] => (name, one),
-            [] => throw new RefusedException(ErrorCode.NotFound, $"VM '{text}' does not exist", next: "kctl get vms"),
+            [] => throw new RefusedException(ErrorCode.NotFound, $"VM '{text}' does not exist", next: Remedy.ListVms),
             _ => throw new RefusedException(
                 ErrorCode.FailedPrecondition,
                 $"VM '{name}' exists on {meant.Length} nodes, because it was created on both sides of a network split",
                 [.. meant.Select(now.NameOf), "every command accepts the name with the node"],
-                $"kctl describe vm {name}@{now.NameOf(meant[0])}"),
+                Remedy.ShowVm($"{name}@{now.NameOf(meant[0])}")),
         };
     }
 
@@ -293,7 +296,7 @@ internal sealed class VmReports(
         return new VmSummary(
             "vm-" + vm.Fact.Id.ToString("x32", CultureInfo.InvariantCulture)[..8], vm.Fact.Name, vm.Fact.Cpus, vm.Fact.MemoryBytes, vm.Fact.DiskBytes,
             isHeard ? vm.Fact.State.ToString() : nameof(VmState.Unknown),
-            isHeard ? vm.Fact.Reason : FailoverText.Of(vm, now, RestoreAdvice.CommandFor(vm.Fact, now.View)),
+            isHeard ? vm.Fact.Reason : FailoverText.Of(vm, now, RestoreAdvice.CommandFor(vm.Fact, now.View)?.Command),
             now.NameOf(vm.Node), nics is [var first, ..] ? first?.Address?.ToString() : null)
         {
             Ipv6Address = nics is [{ HasIpv6: true, Address: { } own } nic, ..] && now.View.NetworksByUid.GetValueOrDefault(nic.Network)?.Prefix6 is { } prefix ? Ipv6.AddressOf(prefix, own).ToString() : null,
