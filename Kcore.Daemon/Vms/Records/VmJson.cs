@@ -36,7 +36,7 @@ internal static class VmJson
             .OrderBy(member => Array.IndexOf(Order, member.Name) is >= 0 and var place ? place : Order.Length),
     ];
 
-    public static byte[] Write(VmSpec spec) => JsonSerializer.SerializeToUtf8Bytes(spec, VmRowContext.Default.VmSpec);
+    public static byte[] WriteSpec(VmSpec spec) => JsonSerializer.SerializeToUtf8Bytes(spec, VmRowContext.Default.VmSpec);
 
     /// <summary>Writes the record and its settings as one flat object, which released nodes can read.</summary>
     public static byte[] Write(VmRecord vm)

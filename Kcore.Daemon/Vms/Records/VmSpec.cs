@@ -39,7 +39,7 @@ internal sealed record VmSpec
     public VmSpec WithKeys(ImmutableArray<string> keys) => this with { SshKeys = keys, SshKeysRevision = SshKeysRevision + 1 };
 
     /// <summary>The generated comparison would compare arrays by reference.</summary>
-    public bool Equals(VmSpec? other) => other is not null && VmJson.Write(this).AsSpan().SequenceEqual(VmJson.Write(other));
+    public bool Equals(VmSpec? other) => other is not null && VmJson.WriteSpec(this).AsSpan().SequenceEqual(VmJson.WriteSpec(other));
 
     public override int GetHashCode() => Cpus;
 }

@@ -15,7 +15,7 @@ public sealed class GuestLoginTests : IDisposable
     private const string UserKeys = "home/debian/.ssh/authorized_keys", RootKeys = "root/.ssh/authorized_keys";
     private const string Booted = "var/lib/cloud/instance/sem/config_ssh";
 
-    private static readonly VmRecord Vm = VmSample.Record with { SshKeys = [New], SshKeysRevision = 1 };
+    private static readonly VmRecord Vm = VmSample.Record.With(s => s with { SshKeys = [New], SshKeysRevision = 1 });
 
     private readonly string _guest = Directory.CreateTempSubdirectory("kcore-login-").FullName;
 
@@ -42,7 +42,7 @@ public sealed class GuestLoginTests : IDisposable
         Boot(Vm);
         Assert.Equal($"{New}\n{Other}\n", Read(UserKeys));
 
-        Boot(Vm with { SshKeysRevision = 2 });
+        Boot(Vm.With(s => s with { SshKeysRevision = 2 }));
         Assert.Equal($"{New}\n", Read(UserKeys));
     }
 
@@ -79,7 +79,7 @@ public sealed class GuestLoginTests : IDisposable
     [Fact]
     public void A_password_is_set_once_and_not_before_cloud_init_has_created_the_user()
     {
-        VmRecord vm = VmSample.Record with { PasswordHash = GuestPassword.Hash("secret") };
+        VmRecord vm = VmSample.Record.With(s => s with { PasswordHash = GuestPassword.Hash("secret") });
         File.Delete(Path.Combine(_guest, Booted));
         Boot(vm);
         Assert.False(File.Exists(Path.Combine(_guest, "passwords")));
@@ -87,7 +87,7 @@ public sealed class GuestLoginTests : IDisposable
         Write(Booted, "");
         Boot(vm);
         Boot(vm);
-        Assert.Equal(($"debian:{vm.PasswordHash}\n", $"{Old}\n\n"), (Read("passwords"), Read(UserKeys)));
+        Assert.Equal(($"debian:{vm.Spec.PasswordHash}\n", $"{Old}\n\n"), (Read("passwords"), Read(UserKeys)));
     }
 
     // The first test vector of "Unix crypt using SHA-256 and SHA-512" by Ulrich Drepper.
@@ -112,11 +112,11 @@ public sealed class GuestLoginTests : IDisposable
     public void The_warning_that_nobody_can_log_in_lasts_until_the_VM_has_a_key_or_a_password()
     {
         // A VM gets an instance id of its own when it is restored, or when its first NIC changes.
-        VmRecord closed = VmSample.Record with { SshKeys = [], InstanceId = "1" };
+        VmRecord closed = VmSample.Record with { Spec = VmSpec.Default, InstanceId = "1" };
         Assert.Contains("kctl set vm web-01 --ssh-key", Assert.Single(VmReports.WarningsOf(closed)), StringComparison.Ordinal);
-        Assert.Single(VmReports.WarningsOf(closed with { PasswordHash = GuestPassword.Hash("") }));
-        Assert.Empty(VmReports.WarningsOf(closed with { PasswordHash = "$6$x" }));
-        Assert.Empty(VmReports.WarningsOf(closed with { SshKeys = [Old] }));
+        Assert.Single(VmReports.WarningsOf(closed.With(s => s with { PasswordHash = GuestPassword.Hash("") })));
+        Assert.Empty(VmReports.WarningsOf(closed.With(s => s with { PasswordHash = "$6$x" })));
+        Assert.Empty(VmReports.WarningsOf(closed.With(s => s with { SshKeys = [Old] })));
     }
 
     private void Boot(VmRecord vm)
