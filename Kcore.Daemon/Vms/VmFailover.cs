@@ -115,7 +115,7 @@ internal sealed class VmFailover(
             warnings = [age.Text(vm.Name, now.NameOf(peer))];
 
             // If the takeover fails, this copy must not count.
-            vms.Of(vm).Loss = "its replica is out of date";
+            vms.Of(vm).Lose("its replica is out of date");
             if (!await TryReportAsync(vm, peer, CopyNews.Chosen, token))
             {
                 throw Unusable(vm, NeverComplete(vm, now.NameOf(peer)));

@@ -76,10 +76,10 @@ internal sealed class ComparisonLoop(
 
         token.ThrowIfCancellationRequested();
         await copies.ReportAsync(peer, vm, CopySource.ReportOf(vm, repaired is null ? CopyNews.Damaged : CopyNews.Compared, null, null), token);
-        known.ComparedAt = Time.GetUtcNow();
+        known.NoteComparison(Time.GetUtcNow());
         if (repaired is null)
         {
-            known.Loss = ReplicaChecks.Differs;
+            known.Lose(ReplicaChecks.Differs);
             local.Event("VmReplicaDiffered", " had a replica that differed from its disks; the VM is protected again when the replica is repaired");
         }
         else if (repaired > 0)

@@ -26,12 +26,6 @@ internal sealed class CopySource(
     /// <summary>The number of VMs that are copied at the same time. More would only share the same disks and links.</summary>
     private const int CopiesAtOnce = 8;
 
-    /// <summary>After this many failed synchronizations in a row, another node gets the copy.</summary>
-    private const int FailuresMax = 3;
-
-    private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(20);
-
     /// <summary>How long a checkpoint may take while the other node answers other requests.</summary>
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(2);
 
@@ -80,7 +74,6 @@ internal sealed class CopySource(
             return null;
         }
 
-        NodeId? accepted = null;
         try
         {
             if (disks.FaultOf(vm) is { } fault)
@@ -93,7 +86,8 @@ internal sealed class CopySource(
                 BeginEpoch(vm);
             }
 
-            NodeId peer = await ownership.PlaceCopyAsync(vm, now => CopyPlacement.Choose(vm, self.Id, known.Refused, now), token);
+            NodeId peer = await ownership.PlaceCopyAsync(
+                vm, now => CopyPlacement.Choose(vm, self.Id, known.Synchronization.Refused, now), token);
             vm = table.Change(vm, v => v.Protection is { } p && p.Peer != peer ? v with { Protection = p with { Peer = peer } } : v) ?? vm;
             if (vm is not { Phase: VmPhase.Ready, Protection.IsAlone: true })
             {
@@ -102,7 +96,7 @@ internal sealed class CopySource(
 
             SortedDictionary<string, string>? stamps = isOff ? StampsOf(vm) : null;
             CopyBases present = await AnnounceAsync(peer, vm, disks.Claim(vm), token);
-            (accepted, known.Problem, known.Firmware) = (peer, null, new FirmwareMirror());
+            known.BeginTransfer(peer);
             await SendFirmwareAsync(vm, token);
             bool isDone = await local.WhileAsync(
                 v => v is { Phase: VmPhase.Ready, Protection: { } p } && p.Copy == vm.Protection.Copy
@@ -118,27 +112,19 @@ internal sealed class CopySource(
 
             // If this is interrupted, the next step ends the mirrors.
             RunningProcess? process = isOff ? null : local.Status.Current.Process;
-            known.Mirror = (process, isOff ? MirrorState.None : MirrorState.Copying);
+            known.NoteMirror(process, isWhole: false);
             await ReportAsync(peer, vm, ReportOf(vm, CopyNews.Complete, _labels.Own(vm, h => h.NextFlush()), stamps), token);
-            (known.Mirror, known.FlushedAt, known.Loss) = ((process, isOff ? MirrorState.None : MirrorState.Whole), Host.Uptime, null);
-            known.FailedCopies = 0;
-            known.Refused.Clear();
+            known.CompleteTransfer(process);
             return stamps;
         }
         catch (Exception e) when (e is RefusedException or IOException)
         {
-            known.Problem = e.Message;
-            if (accepted is { } failing && ++known.FailedCopies >= FailuresMax)
-            {
-                known.FailedCopies = 0;
-                known.Refused.Add(failing);
-            }
-
+            known.Synchronization.Fail(e.Message);
             throw;
         }
         finally
         {
-            known.Progress = null;
+            known.Synchronization.End();
         }
     }
 
@@ -183,7 +169,7 @@ internal sealed class CopySource(
             return;
         }
 
-        known.Mirror = (process, MirrorState.None);
+        known.EndMirror();
     }
 
     /// <summary>Whether <see cref="TendAsync"/> has something to do for a guest that is not frozen. An idle guest needs no call.</summary>
@@ -197,7 +183,7 @@ internal sealed class CopySource(
 
         MirrorState state = known.MirrorOf(local.Status.Current.Process);
         return !ReferenceEquals(read.Read(guest.News), known.TendedNews)
-            || (vm.Protection!.IsAlone ? state != MirrorState.None : state == MirrorState.Whole && IsCheckpointDue(known));
+            || (vm.Protection!.IsAlone ? state != MirrorState.None : state == MirrorState.Whole && known.IsCheckpointDue);
     }
 
     /// <summary>Whether the node with the copy must learn of a change. It must know that the VM is off, for example, or it would start the VM.</summary>
@@ -230,10 +216,10 @@ internal sealed class CopySource(
                 await AnnounceAsync(vm.Protection!.Peer!.Value, vm, history: null, ended);
             }
 
-            if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.Whole && IsCheckpointDue(known))
+            if (mirror is not null && !vm.Protection!.IsAlone && known.MirrorOf(process) == MirrorState.Whole && known.IsCheckpointDue)
             {
                 await TimeLimit.TryAsync(mirror.CheckpointAsync, CheckpointTimeout, time, ended);
-                known.FlushedAt = Host.Uptime;
+                known.NoteCheckpoint();
                 if (disks.FaultOf(vm) is null)
                 {
                     _labels.Own(vm, h => h.NextFlush());
@@ -249,8 +235,7 @@ internal sealed class CopySource(
         // This sends the last state of a guest that has stopped, and a TPM that no write to a disk has followed. The answer has shown that the files of this
         // node are not older than the copy.
         await SendFirmwareAsync(vm, token);
-        ProtectedVm known = vms.Of(vm);
-        (known.Confirmation, known.ComparedAt) = (asked with { Obstacle = answer.Obstacle }, answer.ComparedAt);
+        vms.Of(vm).Confirm(asked, answer);
     }
 
     /// <summary>As <see cref="FirmwareMirror.UpdateAsync"/>. If a disk of this node is lost, the files beside it are not trusted either.</summary>
@@ -264,8 +249,6 @@ internal sealed class CopySource(
 
     public static CopyReport ReportOf(VmRecord vm, CopyNews news, DiskHistory? history, SortedDictionary<string, string>? stamps) =>
         new(news, [.. vm.Disks.Select(d => d.Name)], history, stamps) { HasFlushes = true };
-
-    private static bool IsCheckpointDue(ProtectedVm known) => Host.Uptime - known.FlushedAt >= FlushInterval && known.Disk is { HasChanges: true };
 
     /// <summary>Whether a hypervisor without a control connection may wait for a mirror without a relay. Its guest, stop or move would wait too.</summary>
     private static bool IsBlocked(VmRecord vm, LocalVm local, ProtectedVm known) =>
@@ -291,7 +274,7 @@ internal sealed class CopySource(
         if (vm.Protection!.IsAlone && (state != MirrorState.None || mirror.HasRemains))
         {
             // The daemon was interrupted before it could end the mirror or declare it complete.
-            known.Mirror = (process, MirrorState.Copying);
+            known.NoteMirror(process, isWhole: false);
             await ReleaseAsync(vm, token);
         }
         else if (state == MirrorState.Silent)
@@ -300,7 +283,7 @@ internal sealed class CopySource(
         }
         else
         {
-            known.Mirror = (process, state);
+            known.NoteMirror(state == MirrorState.None ? null : process, state == MirrorState.Whole);
         }
 
         known.Failures = (process, await mirror.FailedRequestsAsync(token));
@@ -350,7 +333,7 @@ internal sealed class CopySource(
         if (status.Prepared?.Protection is null)
         {
             // The units are still those of a VM without protection: systemd would start the guest without asking the log, and would not end it if this daemon hangs.
-            known.Problem = status.NextStartProblem;
+            known.Synchronization.Wait(status.NextStartProblem);
             return false;
         }
 
@@ -361,7 +344,7 @@ internal sealed class CopySource(
 
         if (!guard.End(vm.Name, process))
         {
-            known.Problem = ProtectionVerdict.Unguarded;
+            known.Synchronization.Wait(ProtectionVerdict.Unguarded);
             return false;
         }
 
@@ -375,7 +358,7 @@ internal sealed class CopySource(
     private async Task MirrorAsync(VmRecord vm, LocalVm local, CopyBases present, CancellationToken token)
     {
         DiskMirror mirror = await MirrorOfAsync(vm) ?? throw new IOException("its hypervisor does not answer");
-        await mirror.SynchronizeAsync(present.Bases, local.HoldAsync, p => vms.Of(vm).Progress = p, token, limit.Pace(time));
+        await mirror.SynchronizeAsync(present.Bases, local.HoldAsync, vms.Of(vm).Synchronization.Report, token, limit.Pace(time));
     }
 
     private async Task CopyStoppedAsync(NodeId peer, VmRecord vm, SortedDictionary<string, string> stamps, CopyBases present, CancellationToken token)
@@ -383,7 +366,8 @@ internal sealed class CopySource(
         foreach (Disk disk in _store.Of(vm).Reachable.Where(d => !DiskStamp.IsSameFile(present.Bases.GetValueOrDefault(d.Name), stamps[d.Name])))
         {
             await using PeerConnection connection = await copies.ConnectAsync(peer, vm, disk.Name, isComparison: false, token);
-            await StoppedDisk.CopyAsync(disk, stamps[disk.Name], connection.Stream, limit.Pace(time), p => vms.Of(vm).Progress = p, time, token);
+            await StoppedDisk.CopyAsync(
+                disk, stamps[disk.Name], connection.Stream, limit.Pace(time), vms.Of(vm).Synchronization.Report, time, token);
         }
     }
 
@@ -403,24 +387,17 @@ internal sealed class CopySource(
 
             var announcement = new CopyAnnouncement(VmJson.Write(vm), dataBytes, variables, RuntimeInformation.OSArchitecture, history, firmware.HasTpm);
             CopyBases present = await copies.AnnounceAsync(peer, vm, announcement, token);
-            (known.Announced, known.UnreadySince) = (Configuration(vm), null);
+            known.NoteAnnounced(vm);
             return present;
         }
         catch (RefusedException e) when (history is not null)
         {
-            // A node is not ready until it has seen the row. If this lasts, its disk is probably broken.
-            known.UnreadySince ??= Host.Uptime;
-            if (e.Problem.Code != ErrorCode.Unavailable || Host.Uptime - known.UnreadySince > ReadyTimeout)
-            {
-                known.Refused.Add(peer);
-                known.UnreadySince = null;
-            }
-
+            known.Synchronization.NoteRefusal(peer, e.Problem.Code, Host.Uptime);
             throw;
         }
         catch (RefusedException e) when (e.Problem.Code != ErrorCode.Unavailable)
         {
-            known.Loss = e.Message;
+            known.Lose(e.Message);
             throw;
         }
     }

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using Kcore.Contracts;
+using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Platform;
 using Kcore.Daemon.Programs;
 using Kcore.Daemon.Vms.Disks;
@@ -11,88 +11,150 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Vms.Protection;
 
-/// <summary>The last answer of the other node that its copy is good.</summary>
+/// <summary>The last answer of the other node that its replica is good.</summary>
 /// <param name="At">When the request was sent (<see cref="Host.Uptime"/>).</param>
 /// <param name="PeerEpoch">The <see cref="Member.Epoch"/> of that node at this time. After its next start, the answer says nothing any more.</param>
 /// <param name="Obstacle">As <see cref="CopyAnswer.Obstacle"/>.</param>
 internal sealed record Confirmation(TimeSpan At, uint? PeerEpoch, string? Obstacle);
 
-/// <summary>What this node has learned about one of its protected VMs since the start of the daemon. Never stored.</summary>
-internal sealed class ProtectedVm
+/// <summary>
+/// What this node has learned about one of its protected VMs since the start of the daemon. Never stored. Times are as
+/// <see cref="Host.Uptime"/>. The lease, the mirror, the synchronization and the checks advance independently, on different threads.
+/// </summary>
+/// <param name="inDoubtUntil">Until when a VM that is alone waits for the log before its guest starts.</param>
+internal sealed class ProtectedVm(TimeSpan inDoubtUntil = default)
 {
-    /// <summary>The last record whose configuration was found equal to <see cref="Announced"/>. A comparison serializes both.</summary>
+    private static readonly TimeSpan FlushInterval = TimeSpan.FromMinutes(1);
+
+    private TimeSpan _inDoubtUntil = inDoubtUntil;
+    private TimeSpan _flushedAt;
+
+    /// <summary>Null if no hypervisor has a mirror.</summary>
+    private Mirror? _mirror;
+
+    /// <summary>The configuration that the node with the replica has.</summary>
+    private VmRecord? _announced;
+
+    /// <summary>The last record whose configuration was found equal to the announced one. A comparison serializes both.</summary>
     private Tuple<VmRecord, VmRecord>? _equal;
 
-    /// <summary>Until when no other node can start the VM (<see cref="Host.Uptime"/>).</summary>
-    public TimeSpan LeaseEnd { get; set; }
+    public Synchronization Synchronization { get; } = new();
 
-    /// <summary>The last known state of the mirror, and the hypervisor that has it.</summary>
-    public (RunningProcess? Hypervisor, MirrorState State) Mirror { get; set; }
+    /// <summary>Until when no other node can start the VM.</summary>
+    public TimeSpan LeaseEnd { get; private set; }
 
-    public DiskMirror? Disk { get; set; }
+    /// <summary>The hypervisor whose guard was armed last.</summary>
+    public RunningProcess? Guarded { get; private set; }
 
-    public FirmwareMirror Firmware { get; set; } = new();
+    /// <summary>Why the replica must not count any more, although the log says that it does. Null if nothing is wrong.</summary>
+    public string? Loss { get; private set; }
 
-    /// <summary>The configuration that the node with the copy has.</summary>
-    public VmRecord? Announced { get; set; }
+    public FirmwareMirror Firmware { get; private set; } = new();
 
-    public TimeSpan FlushedAt { get; set; }
-
-    /// <summary>The last event of the hypervisor after which the mirror was looked at.</summary>
-    public QmpMessage? TendedNews { get; set; }
-
-    /// <summary>Whether the guest went on alone while its label could not be written.</summary>
-    public bool IsEpochDue { get; set; }
-
-    /// <summary>The number of synchronizations in a row that the other node has accepted, and that have failed.</summary>
-    public int FailedCopies { get; set; }
+    public Confirmation Confirmation { get; private set; } = new(Host.Uptime - ProtectionVerdict.Recent, null, null);
 
     /// <summary>As <see cref="CopyAnswer.ComparedAt"/>.</summary>
-    public DateTimeOffset? ComparedAt { get; set; }
+    public DateTimeOffset? ComparedAt { get; private set; }
 
-    /// <summary>Until when a VM that is alone waits for the log before its guest starts (<see cref="Host.Uptime"/>).</summary>
-    public TimeSpan InDoubtUntil { get; set; }
+    public TimeSpan CheckedAt { get; private set; }
 
-    /// <summary>Whether a user is ending the protection. This is the only consent with which a VM without a row goes on alone.</summary>
-    public bool IsUnprotecting { get; set; }
-
-    public Confirmation Confirmation { get; set; } = new(Host.Uptime - ProtectionVerdict.Recent, null, null);
-
-    public TimeSpan CheckedAt { get; set; }
+    /// <summary>As <see cref="VmDisks.FaultOf(VmRecord)"/> at the last check.</summary>
+    public string? DiskFault { get; private set; }
 
     /// <summary>Whether the VM was off at the last check.</summary>
     public bool WasOff { get; set; }
 
-    /// <summary>Why the copy must not count any more, although the log says that it does. Null if nothing is wrong.</summary>
-    public string? Loss { get; set; }
+    public DiskMirror? Disk { get; set; }
 
-    /// <summary>As <see cref="VmDisks.FaultOf(VmRecord)"/> at the last check.</summary>
-    public string? DiskFault { get; set; }
+    /// <summary>The last event of the hypervisor after which the mirror was looked at.</summary>
+    public QmpMessage? TendedNews { get; set; }
 
     /// <summary>How many requests of a hypervisor to the disks of this node had failed when it was last asked.</summary>
     public (RunningProcess? Hypervisor, long Count) Failures { get; set; }
 
-    /// <summary>The hypervisor whose guard was armed last.</summary>
-    public RunningProcess? Guarded { get; set; }
-
-    public TransferProgress? Progress { get; set; }
-
-    /// <summary>The nodes that have refused the copy, or failed with it, since it was last complete.</summary>
-    public HashSet<NodeId> Refused { get; } = [];
-
-    /// <summary>Since when the chosen node has answered that it is not ready for the copy.</summary>
-    public TimeSpan? UnreadySince { get; set; }
-
-    /// <summary>Why the copy does not count at present. Null while it is being made.</summary>
-    public string? Problem { get; set; }
-
-    /// <summary>Why the guest does not have exactly these data disks of the VM, which the copy needs.</summary>
+    /// <summary>Why the guest does not have exactly these data disks of the VM, which the replica needs.</summary>
     public (ImmutableArray<VmDisk> Disks, string Text)? DiskProblem { get; set; }
 
-    /// <summary>Whether the node with the copy has the configuration of this record.</summary>
+    /// <summary>Whether the guest went on alone while its label could not be written.</summary>
+    public bool IsEpochDue { get; set; }
+
+    /// <summary>Whether a user is ending the protection. This is the only consent with which a VM without a row goes on alone.</summary>
+    public bool IsUnprotecting { get; set; }
+
+    /// <summary>Whether the hypervisor may have a mirror. It refuses to resize the disks meanwhile.</summary>
+    public bool IsMirroring => _mirror is { Hypervisor.IsAlive: true };
+
+    public bool IsMirrorWhole => _mirror is { IsWhole: true };
+
+    public bool IsCheckpointDue => Host.Uptime - _flushedAt >= FlushInterval && Disk is { HasChanges: true };
+
+    public bool MayRun(VmProtection protection, RunningProcess? hypervisor) =>
+        protection.IsAlone ? Host.Uptime >= _inDoubtUntil : MirrorOf(hypervisor) == MirrorState.Whole && Host.Uptime < LeaseEnd;
+
+    /// <summary>Only a confirmed read of the log changes the lease. See <see cref="ProtectionRules.LeaseAfter"/>.</summary>
+    public void Renew(TimeSpan asked, ProtectionFact? row, NodeId self) =>
+        LeaseEnd = ProtectionRules.LeaseAfter(LeaseEnd, asked, row, self);
+
+    /// <returns>Whether the VM was in doubt.</returns>
+    public bool EndDoubt()
+    {
+        (bool wasInDoubt, _inDoubtUntil) = (_inDoubtUntil > TimeSpan.Zero, TimeSpan.Zero);
+        return wasInDoubt;
+    }
+
+    /// <summary>The replica of a guest without a guard must not count.</summary>
+    public void NoteGuard(RunningProcess hypervisor, bool isArmed)
+    {
+        Guarded = isArmed ? hypervisor : null;
+        if (!isArmed && hypervisor.IsAlive)
+        {
+            Lose(ProtectionVerdict.Unguarded);
+        }
+    }
+
+    /// <summary>Only <see cref="GoAlone"/> and <see cref="CompleteTransfer"/> end a loss.</summary>
+    public void Lose(string reason) => Loss = reason;
+
+    /// <summary>The log has agreed that the replica does not count.</summary>
+    public void GoAlone()
+    {
+        Synchronization.Wait(Loss);
+        Loss = null;
+    }
+
+    public void NoteAnnounced(VmRecord vm)
+    {
+        _announced = CopySource.Configuration(vm);
+        Synchronization.NoteReady();
+    }
+
+    public void BeginTransfer(NodeId peer)
+    {
+        Synchronization.Begin(peer);
+        Firmware = new FirmwareMirror();
+    }
+
+    /// <param name="hypervisor">Null if the VM is off.</param>
+    public void CompleteTransfer(RunningProcess? hypervisor)
+    {
+        NoteMirror(hypervisor, isWhole: true);
+        (_flushedAt, Loss) = (Host.Uptime, null);
+        Synchronization.Succeed();
+    }
+
+    public void NoteCheckpoint() => _flushedAt = Host.Uptime;
+
+    public void NoteCheck(TimeSpan at, string? diskFault) => (CheckedAt, DiskFault) = (at, diskFault);
+
+    public void Confirm(Confirmation asked, CopyAnswer answer) =>
+        (Confirmation, ComparedAt) = (asked with { Obstacle = answer.Obstacle }, answer.ComparedAt);
+
+    public void NoteComparison(DateTimeOffset at) => ComparedAt = at;
+
+    /// <summary>Whether the node with the replica has the configuration of this record.</summary>
     public bool IsAnnounced(VmRecord vm)
     {
-        VmRecord? announced = Announced;
+        VmRecord? announced = _announced;
         if (_equal is var (record, sent) && ReferenceEquals(record, vm) && ReferenceEquals(sent, announced))
         {
             return true;
@@ -103,22 +165,30 @@ internal sealed class ProtectedVm
         return isEqual;
     }
 
-    /// <summary>Returns why the VM has no copy that counts. Null while it is being made.</summary>
-    public string? ProblemOf(VmRecord vm) => DiskProblem is { } problem && problem.Disks == vm.Disks ? problem.Text : Problem;
-
-    /// <summary>Whether the hypervisor may have a mirror. It refuses to resize the disks meanwhile.</summary>
-    public bool IsMirroring => Mirror.State != MirrorState.None && Mirror.Hypervisor?.IsAlive == true;
+    /// <summary>Returns why the VM has no replica that counts. Null while it is being made.</summary>
+    public string? ProblemOf(VmRecord vm) =>
+        DiskProblem is { } problem && problem.Disks == vm.Disks ? problem.Text : Synchronization.Problem;
 
     /// <summary>Whether all disks in the record of a VM are copied.</summary>
     public bool HasAll(VmRecord vm) => Disk is { } disk && disk.DataDisks.SequenceEqual(vm.Disks);
 
+    /// <param name="hypervisor">Null if none has a mirror.</param>
+    public void NoteMirror(RunningProcess? hypervisor, bool isWhole) => _mirror = hypervisor is null ? null : new(hypervisor, isWhole);
+
     /// <summary>
-    /// Call this before the end of a mirror begins. If the end is interrupted, the mirror misses writes and must not make the copy count again.
+    /// Call this before the end of a mirror begins. If the end is interrupted, the mirror misses writes and must not make the replica
+    /// count again.
     /// </summary>
-    public void DistrustMirror() => Mirror = (Mirror.Hypervisor, Mirror.State == MirrorState.Whole ? MirrorState.Copying : Mirror.State);
+    public void DistrustMirror() => NoteMirror(_mirror?.Hypervisor, isWhole: false);
+
+    public void EndMirror() => _mirror = null;
 
     /// <summary>Returns the state of the mirror. A new hypervisor has none.</summary>
-    public MirrorState MirrorOf(RunningProcess? hypervisor) => hypervisor is not null && hypervisor == Mirror.Hypervisor ? Mirror.State : MirrorState.None;
+    public MirrorState MirrorOf(RunningProcess? hypervisor) => _mirror is not { } mirror || mirror.Hypervisor != hypervisor
+        ? MirrorState.None
+        : mirror.IsWhole ? MirrorState.Whole : MirrorState.Copying;
+
+    private sealed record Mirror(RunningProcess Hypervisor, bool IsWhole);
 }
 
 /// <summary>The protected VMs of this node.</summary>
@@ -136,14 +206,14 @@ internal sealed class ProtectedVms
     {
         foreach (VmRecord vm in table.Current.Current.Records.Values.Where(v => v is { IsHere: true, Protection: { IsAlone: true, Peer: not null } }))
         {
-            Of(vm).InDoubtUntil = Host.Uptime + Doubt;
+            _vms[vm.Id] = new ProtectedVm(inDoubtUntil: Host.Uptime + Doubt);
         }
     }
 
     public ProtectedVm Of(VmRecord vm) => _vms.GetOrAdd(vm.Id, _ => new ProtectedVm());
 
     /// <inheritdoc cref="IRunPermit.Obstacle"/>
-    public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || MayRun(Of(vm), vm.Protection, hypervisor)
+    public string? Obstacle(VmRecord vm, RunningProcess? hypervisor) => vm.Protection is null || Of(vm).MayRun(vm.Protection, hypervisor)
         ? null
         : "a replica of its disk is on another node, and the Raft log has not confirmed yet that the VM may run here (kctl cluster status)";
 
@@ -155,7 +225,4 @@ internal sealed class ProtectedVms
             _vms.TryRemove(gone, out _);
         }
     }
-
-    private static bool MayRun(ProtectedVm known, VmProtection protection, RunningProcess? hypervisor) =>
-        protection.IsAlone ? Host.Uptime >= known.InDoubtUntil : known.MirrorOf(hypervisor) == MirrorState.Whole && Host.Uptime < known.LeaseEnd;
 }

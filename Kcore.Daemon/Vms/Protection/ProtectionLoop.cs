@@ -69,7 +69,8 @@ internal sealed class ProtectionLoop(
 
     /// <summary>The finding of the unprotected VM names the problem.</summary>
     protected override bool IsFoundElsewhere(string cause) => table.Current.Current.Records.Values
-        .Any(vm => vm is { IsHere: true, Protection.IsAlone: true } && vms.Of(vm).Problem is { } problem && cause.Contains(problem, StringComparison.Ordinal));
+        .Any(vm => vm is { IsHere: true, Protection.IsAlone: true } && vms.Of(vm).Synchronization.Problem is { } problem
+            && cause.Contains(problem, StringComparison.Ordinal));
 
     protected override object KeyOf(ProtectionStep step) => step.Key;
 
@@ -234,10 +235,9 @@ internal sealed class ProtectionLoop(
         {
             ProtectedVm known = vms.Of(vm);
             ProtectionFact? row = answer.View.Protections.GetValueOrDefault(vm.Id) is { IsDeleted: false } living ? living : null;
-            known.LeaseEnd = ProtectionRules.LeaseAfter(known.LeaseEnd, asked, row, self.Id);
-            if (known.InDoubtUntil > TimeSpan.Zero && (answer.View.Protections.GetValueOrDefault(vm.Id) is null || ProtectionRules.IsRenewed(row, self.Id)))
+            known.Renew(asked, row, self.Id);
+            if ((answer.View.Protections.GetValueOrDefault(vm.Id) is null || ProtectionRules.IsRenewed(row, self.Id)) && known.EndDoubt())
             {
-                known.InDoubtUntil = TimeSpan.Zero;
                 locals.Of(vm).Wake();
             }
 
@@ -328,7 +328,7 @@ internal sealed class ProtectionLoop(
         {
             await DeclareCompleteAsync(vm, row, stamps, token);
         }
-        else if (vms.Of(vm) is { Mirror.State: MirrorState.Whole } known && known.LeaseEnd <= Host.Uptime)
+        else if (vms.Of(vm) is { IsMirrorWhole: true } known && known.LeaseEnd <= Host.Uptime)
         {
             // The row is new. Without a lease, the next step would end the mirror, and the guest would be paused for another one.
             await RenewAsync(token);
@@ -387,7 +387,7 @@ internal sealed class ProtectionLoop(
             vm, v => v is { IsHere: true, Protection: { } p } && !jobs.Has(vm.Name, Job.Failover) ? v with { Protection = p with { IsAlone = true } } : v);
         if (alone is { Protection.IsAlone: true })
         {
-            (known.Problem, known.Loss) = (known.Loss, null);
+            known.GoAlone();
             await source.ReleaseAsync(vm, token);
         }
     }
@@ -405,11 +405,11 @@ internal sealed class ProtectionLoop(
         {
             if (!guard.Feed(vm.Name, process, limit))
             {
-                (known.Guarded, known.Loss) = (null, process.IsAlive ? ProtectionVerdict.Unguarded : known.Loss);
+                known.NoteGuard(process, isArmed: false);
                 return false;
             }
 
-            known.Guarded = process;
+            known.NoteGuard(process, isArmed: true);
             if (!IsBound())
             {
                 // Another step has just released the VM, and nobody would feed the guard any more.

@@ -137,7 +137,7 @@ internal sealed class ProtectionService(
         if (protection.IsAlone)
         {
             string? reason = vm.Phase == VmPhase.Leaving ? "it is being moved" : known.DiskFault ?? known.ProblemOf(vm);
-            return new VmCopyInfo(name, false, reason) { Progress = known.Progress };
+            return new VmCopyInfo(name, false, reason) { Progress = known.Synchronization.Progress };
         }
 
         // The status of a VM changes as soon as its hypervisor ends, so the process of a running one need not be read.

@@ -35,8 +35,7 @@ internal sealed class ReplicaChecks(
         List<(VmRecord Vm, CopyReport Report)> reports = [];
         foreach (VmRecord vm in all)
         {
-            vms.Of(vm).CheckedAt = asked.At;
-            if (await TryPrepareAsync(vm) is { } report)
+            if (await TryPrepareAsync(vm, asked.At) is { } report)
             {
                 reports.Add((vm, report));
             }
@@ -60,10 +59,11 @@ internal sealed class ReplicaChecks(
     }
 
     /// <returns>Null if there is nothing to ask.</returns>
-    private async Task<CopyReport?> TryPrepareAsync(VmRecord vm)
+    private async Task<CopyReport?> TryPrepareAsync(VmRecord vm, TimeSpan now)
     {
         ProtectedVm known = vms.Of(vm);
-        (string? earlier, known.DiskFault) = (known.DiskFault, disks.FaultOf(vm));
+        string? earlier = known.DiskFault;
+        known.NoteCheck(now, disks.FaultOf(vm));
         if (known.DiskFault != earlier)
         {
             // The supervision pauses a guest with a short disk.
@@ -99,7 +99,7 @@ internal sealed class ReplicaChecks(
             if (stamps is not null && status.StampsAtEnd is { } mirrored && !DiskStamp.AreSameFiles(stamps, mirrored))
             {
                 // The other node may not have stored any stamps yet. It would take these for the state of its replica.
-                known.Loss = Differs;
+                known.Lose(Differs);
                 return null;
             }
 
@@ -132,7 +132,7 @@ internal sealed class ReplicaChecks(
             }
             else if (answer.Refusal is { Code: not ErrorCode.Unavailable } refusal)
             {
-                known.Loss = refusal.Code == ErrorCode.NotFound ? Differs : refusal.Message;
+                known.Lose(refusal.Code == ErrorCode.NotFound ? Differs : refusal.Message);
             }
         }
         catch (Exception e) when (e is RefusedException or IOException)

@@ -59,7 +59,7 @@ public sealed class ProtectionServiceTests : IDisposable
     public async Task A_mirror_of_a_hypervisor_that_has_ended_delays_no_command()
     {
         bool isChanged = false;
-        _vms.Of(Vm).Mirror = (new RunningProcess(int.MaxValue, 1), MirrorState.Whole);
+        _vms.Of(Vm).CompleteTransfer(new RunningProcess(int.MaxValue, 1));
         await _service.ChangeDisksAsync(
             Vm,
             vm => vm,

@@ -1,0 +1,55 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Programs;
+using Kcore.Daemon.Vms.Protection;
+using static Kcore.Daemon.Tests.Catalog.TestFacts;
+
+namespace Kcore.Daemon.Tests.Vms.Protection;
+
+public sealed class ProtectedVmPhaseTests
+{
+    private readonly ProtectedVm _vm = new();
+
+    private Synchronization Attempts => _vm.Synchronization;
+
+    [Fact]
+    public void Only_failures_after_a_node_has_accepted_the_replica_count_against_it()
+    {
+        for (int i = 0; i < 3; i++)
+        {
+            Attempts.Fail("no quorum");
+            Assert.Empty(Attempts.Refused);
+            _vm.BeginTransfer(B);
+            Attempts.Report(new TransferProgress("disk", 1, 2));
+            Assert.True(Attempts is { Problem: null, Progress.DoneBytes: 1 });
+            Attempts.Fail("disk full");
+            Attempts.End();
+            Assert.True(Attempts is { Problem: "disk full", Progress: null });
+        }
+
+        Assert.Equal(B, Assert.Single(Attempts.Refused));
+    }
+
+    [Fact]
+    public void A_node_that_is_not_ready_is_given_up_after_20_seconds()
+    {
+        foreach (int second in (int[])[100, 120, 121])
+        {
+            Assert.Empty(Attempts.Refused);
+            Attempts.NoteRefusal(B, ErrorCode.Unavailable, TimeSpan.FromSeconds(second));
+            Attempts.Fail("not ready");
+        }
+
+        Attempts.NoteRefusal(C, ErrorCode.Unavailable, TimeSpan.FromSeconds(122));
+        Assert.Equal(B, Assert.Single(Attempts.Refused));
+    }
+
+    [Fact]
+    public void A_mirror_is_whole_only_for_its_hypervisor_and_until_its_end_begins()
+    {
+        RunningProcess first = new(1, 1), next = new(1, 2);
+        _vm.CompleteTransfer(first);
+        Assert.Equal((MirrorState.Whole, MirrorState.None), (_vm.MirrorOf(first), _vm.MirrorOf(next)));
+        _vm.DistrustMirror();
+        Assert.Equal(MirrorState.Copying, _vm.MirrorOf(first));
+    }
+}
