@@ -25,7 +25,6 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature FirewallGroups = new(Build3, "does not know firewall groups");
     public static readonly Feature Ipv6 = new(Build3, "gives guests no IPv6 addresses");
     public static readonly Feature OverlayPorts = new(Build3, "does not publish ports of vxlan networks");
-    public static readonly Feature Ipv6Ports = new(Build3, "publishes no ports at IPv6 addresses");
     public static readonly Feature NetworkChanges = new(Build3, "cannot change single settings of a network");
     public static readonly Feature LiveMigration = new(Build3, "moves only stopped VMs, and only with kctl move vm --to");
     public static readonly Feature DataDisks = new(Build3, "does not know data disks");
@@ -55,7 +54,7 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature RestoreOptions = new(Build4, "can only restore the latest backup, without options");
 
     public static readonly Feature ReplicaFlushes = new(Version020, "passes no flushes to replicas");
-    public static readonly Feature AbandonedVms = new(Version020, "knows neither otherMachine nor ownerIsOff");
+    public static readonly Feature AbandonedVms = new(Version020, "cannot restore over another VM, or over one whose node is dead");
     public static readonly Feature ScheduleOptions =
         new(Version020, "knows no time zones, several times a day, --keep-last or offsite copies");
     public static readonly Feature CloneSettings = new(Version020, "changes the settings of a clone only with kctl");

@@ -14,9 +14,6 @@ internal static class Ipv6
     /// <summary>The smallest MTU of a device with IPv6 (RFC 8200, section 5). With a smaller one, the kernel removes all IPv6 addresses of the device.</summary>
     public const int MtuMin = 1280;
 
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on give their guests IPv6 addresses.</summary>
-    public const int Level = 5;
-
     /// <summary>An address that the bridges of all hosts have, so that the default route of a guest stays valid after a move.</summary>
     public static IPAddress Router { get; } = IPAddress.Parse("fe80::1");
 

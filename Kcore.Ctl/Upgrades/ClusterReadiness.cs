@@ -6,9 +6,6 @@ namespace Kcore.Ctl.Upgrades;
 /// <summary>The reasons why no daemon may be restarted now. Each method returns one as a sentence, or null.</summary>
 internal static class ClusterReadiness
 {
-    /// <summary>While a node is below this feature level, the newer nodes make no replicas (docs/guide/upgrade.md).</summary>
-    private const int LabelledCopiesLevel = 13;
-
     public static string? MissingNode(this KcoreClient client) =>
         client.Nodes().FirstOrDefault(n => n.Status != "alive") is { } absent ? $"node {absent.Name} is {absent.Status}" : null;
 
@@ -19,7 +16,8 @@ internal static class ClusterReadiness
         var log => log.Voters.OrEmpty().FirstOrDefault(v => v.State != "ok") is { } voter ? $"voter {voter.Name} is {voter.State}" : null,
     };
 
-    public static string? MissingReplica(this KcoreClient client) => client.Nodes().Any(n => n.FeatureLevel < LabelledCopiesLevel) ? null : client.Vms()
+    public static string? MissingReplica(this KcoreClient client) =>
+        client.Nodes().Any(n => n.FeatureLevel < Feature.DiskLabels.Level) ? null : client.Vms()
         .Where(v => v.Protected is not null)
         .Select(client.DetailOf)
         .Where(v => v.Copy is { IsComplete: false })

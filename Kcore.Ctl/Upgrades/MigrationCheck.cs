@@ -11,10 +11,9 @@ internal sealed record PinnedVm(string Name, string Node, string Reason);
 /// <summary>Asks the daemons for a dry run of each migration that a drain would make.</summary>
 internal sealed class MigrationCheck(KcoreClient client)
 {
-    /// <summary>The first feature level with dry runs of migrations. An older node would move the VM.</summary>
-    private const int DryRunLevel = 16;
-
-    public static bool IsPossible(IEnumerable<NodeSummary> nodes) => nodes.All(n => n is { Status: "alive", FeatureLevel: >= DryRunLevel });
+    /// <summary>A node without dry runs would move the VM.</summary>
+    public static bool IsPossible(IEnumerable<NodeSummary> nodes) =>
+        nodes.All(n => n.Status == "alive" && n.FeatureLevel >= Feature.MoveDryRuns.Level);
 
     /// <summary>Returns the VMs that cannot leave their node if these nodes are drained one at a time. The nodes must pass <see cref="IsPossible"/>.</summary>
     /// <exception cref="ProblemException">A node does not answer.</exception>

@@ -70,7 +70,7 @@ internal sealed class CatalogFindings(LocalNode self, DataplaneOptions options, 
         }
 
         // Many networks can have the same consequence.
-        bool isMixed = OlderNodes.Below(FeatureLevel.Current, now) is not null;
+        bool isMixed = OlderNodes.All(now).Any();
         foreach (string missing in (isMixed ? now.View.AllNetworks : []).SelectMany(n => OlderNodes.Ignoring(n.Spec, n.Home, now)).Distinct(StringComparer.Ordinal))
         {
             yield return new Finding(

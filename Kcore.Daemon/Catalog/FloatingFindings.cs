@@ -51,14 +51,14 @@ internal sealed class FloatingFindings(ICatalog catalog) : IFindingSource
                             $"kctl reserve nic floating-{first.Address.ToString().Replace('.', '-')} --network {network.Name} --ip {first.Address}"));
             }
 
-            NodeFact? older =
-                OlderNodes.AllBelow(FloatingFact.Level, now).FirstOrDefault(n => !n.Value.VxlanDisabled && network.Spec.Nodes.Contains(n.Key)).Value;
+            NodeFact? older = now.Lacking(Feature.FloatingAddresses)
+                .FirstOrDefault(n => !n.Value.VxlanDisabled && network.Spec.Nodes.Contains(n.Key)).Value;
             if (older is not null && network is { Home: null, Spec.Isolated: false })
             {
                 yield return new Finding(
                     new(Check, "floating-not-routed", $"network/{network.Name}"),
                     Severity.Warning,
-                    $"network {network.Name}: node {older.Name} runs version {older.Version}, which does not route floating addresses; upgrade kcored there",
+                    $"network {network.Name}: {Feature.FloatingAddresses.LackOf(older.Name, older.Version)}; upgrade kcored there",
                     Remedy.ListNodes);
             }
         }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Cluster;
@@ -16,10 +17,12 @@ internal static class OlderNodes
     public static IEnumerable<KeyValuePair<NodeId, NodeFact>> AllBelow(int level, CatalogSnapshot now) =>
         now.View.Nodes.Where(n => n.Value.Level < level && now.Gossip.Members.Find(n.Key) is not { Status: MemberStatus.Left });
 
+    public static IEnumerable<KeyValuePair<NodeId, NodeFact>> All(CatalogSnapshot now) => AllBelow(FeatureLevel.Current, now);
+
     /// <summary>Returns a sentence for each node that ignores a part of a network, ordered by name.</summary>
     /// <param name="home">The only node of the network. Null if it can be on all.</param>
     public static IEnumerable<string> Ignoring(NetworkSpec spec, NodeId? home, CatalogSnapshot now) =>
-        from node in AllBelow(FeatureLevel.Current, now)
+        from node in All(now)
         where home is { } only ? node.Key == only : spec.Nodes.Contains(node.Key)
         let missing = MissingOn(node.Key, node.Value, spec, now)
         where missing is not null
@@ -29,17 +32,14 @@ internal static class OlderNodes
     /// <summary>Returns what a node does not do for a network because its version is too old, and how to solve it. Null if it does everything.</summary>
     public static string? MissingOn(NodeId node, NodeFact software, NetworkSpec spec, CatalogSnapshot now)
     {
-        ImmutableArray<PublishRule> ports = spec.Type == NetworkType.Bridge ? [] : PortChecks.On(spec, node, now);
-        bool hasIpv6 = spec.Prefix6 is not null;
-        string[] missing =
+        Feature?[] used =
         [
-            .. spec.AllNodes && software is { Level: < NetworkSpec.UplinkLevel, IsWitness: false }
-                ? ["has no bridge networks on all nodes"] : Array.Empty<string>(),
-            .. spec.VlanRouter is not null && software.Level < NetworkSpec.VlanRouterLevel ? ["does not use the router in the VLAN"] : Array.Empty<string>(),
-            .. hasIpv6 && software.Level < (spec.IsRouted ? NodeSubnets.Ipv6Level : Ipv6.Level) ? ["gives guests no IPv6 addresses"] : Array.Empty<string>(),
-            .. !ports.IsEmpty && spec.Type == NetworkType.Vxlan && software.Level < PortChecks.Level ? ["does not publish ports of vxlan networks"]
-                : ports.Any(p => p.AtIpv6) && hasIpv6 && !spec.HasExternalIp && software.Level < PortChecks.Ipv6Level ? ["publishes no ports at IPv6 addresses"] : Array.Empty<string>(),
+            spec.AllNodes && !software.IsWitness ? Feature.ClusterBridges : null,
+            spec.VlanRouter is not null ? Feature.VlanRouters : null,
+            spec.Prefix6 is not null ? Feature.Ipv6 : null,
+            spec.Type == NetworkType.Vxlan && !PortChecks.On(spec, node, now).IsEmpty ? Feature.OverlayPorts : null,
         ];
+        string[] missing = [.. used.OfType<Feature>().Where(f => !software.Has(f)).Select(f => f.Lack)];
         return missing.Length == 0 ? null : $"runs version {software.Version}, which {string.Join(" and ", missing)}: upgrade kcored there";
     }
 

@@ -18,9 +18,6 @@ internal sealed record Movable(HostedNic Nic, NodeId To, Network Network, LeaseF
 /// <summary>Checks against the catalog whether a NIC can move to another node. Every refusal states the reason and a command that helps.</summary>
 internal static class MoveCheck
 {
-    /// <summary>The <see cref="Cluster.FeatureLevel"/> that all nodes need for <see cref="Ledger.State.LedgerCommand.HandOverAll"/>.</summary>
-    private const int LevelForSeveral = 4;
-
     /// <summary>
     /// Finds a NIC and its node by name. A NIC on this node takes precedence, because bridge networks on several nodes can share a name and have NICs with the
     /// same name.
@@ -121,11 +118,9 @@ internal static class MoveCheck
     /// <param name="nics">The number of NICs of a running VM.</param>
     public static void CheckLevel(int nics, CatalogSnapshot now)
     {
-        if (nics > 1 && OlderNodes.Below(LevelForSeveral, now) is { } older)
+        if (nics > 1)
         {
-            throw Precondition(
-                $"node {older.Name} runs version {older.Version}, which does not know moves of running VMs with several NICs",
-                Remedy.ListVersions, $"the VM can move after an upgrade of kcored on {older.Name}");
+            now.Require(Feature.LiveMigration, "a running VM with several NICs cannot move");
         }
     }
 

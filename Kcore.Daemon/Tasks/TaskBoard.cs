@@ -33,9 +33,6 @@ internal sealed record TaskPlan(string Kind, string Subject, string Text, Func<D
 internal sealed partial class TaskBoard(
     string node, EventActors actors, TaskJournal? journal, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
-    /// <summary>The first <see cref="FeatureLevel"/> whose nodes have tasks.</summary>
-    public const int Level = 12;
-
     public const int RunningMax = 256;
 
     /// <summary>Number of ended tasks that stay in the list.</summary>

@@ -139,14 +139,7 @@ internal sealed class AccountService(LocalNode self, ClusterLoop cluster, Catalo
                 ErrorCode.PermissionDenied, "only root and admins can give the role admin, because it includes the rights of root", ["it works with sudo"]);
         }
 
-        if (OlderNodes.Below(Account.Level, catalog.Current.Current) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which does not know roles",
-                [$"upgrade kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
+        catalog.Current.Current.Require(Feature.Roles);
     }
 
     private string LoginPage()

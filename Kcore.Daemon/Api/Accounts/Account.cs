@@ -24,9 +24,6 @@ internal sealed record Account(
     /// <summary>The name is part of the name of a setting, which has at most 63 bytes.</summary>
     public const int NameMax = 48;
 
-    /// <summary>Nodes with a lower feature level would run the restore of an operator with the rights of root.</summary>
-    public const int Level = 13;
-
     /// <summary>A further link ends the login of the oldest link.</summary>
     public const int LinksMax = 8;
 

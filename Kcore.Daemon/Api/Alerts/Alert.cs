@@ -11,9 +11,6 @@ namespace Kcore.Daemon.Api.Alerts;
 /// <param name="Home">Name of the node that has delivered the test message.</param>
 internal sealed record Alert(string Id, CreateAlertRequest Spec, string Home)
 {
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes send alerts.</summary>
-    public const int Level = 13;
-
     /// <summary>The key of the finding that the receiver accepts no messages.</summary>
     public FindingKey Undeliverable() => new("alerts", "undeliverable", $"alert/{Spec.Name}");
 }

@@ -15,9 +15,6 @@ internal sealed record AlertFormat(string Name, Func<Uri, bool> Recognises, Func
 {
     public const string Json = "json", Text = "text";
 
-    /// <summary>The first feature level whose nodes know the formats of services.</summary>
-    public const int Level = 16;
-
     private const int DiscordBytes = 1900, ChatBytes = 3900;
 
     /// <summary>The first one that recognises a URL counts.</summary>

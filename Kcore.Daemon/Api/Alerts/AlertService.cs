@@ -54,13 +54,9 @@ internal sealed class AlertService(
                 ErrorCode.ResourceExhausted, $"a cluster can have at most {AlertsMax} alerts", next: Remedy.ListAlerts);
         }
 
-        if (alert.Spec.Format is { } format && OlderNodes.Below(AlertFormat.Level, catalog.Current.Current) is { } older)
+        if (alert.Spec.Format is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which cannot send the format {format}",
-                [$"upgrade kcored on {older.Name}, or use --format json"],
-                Remedy.ListVersions);
+            catalog.Current.Current.Require(Feature.AlertFormats, instead: "--format json works now");
         }
 
         string note = await SendTestAsync(alert, token);

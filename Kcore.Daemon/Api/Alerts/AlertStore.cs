@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Cluster.Founding;
@@ -32,7 +33,7 @@ internal sealed class AlertStore(LocalNode self, ClusterLoop cluster, CatalogHub
     public Member? SenderOf(Alert alert)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        return AlertRules.SenderOf(alert, now.Gossip.Members.Members.Where(m => now.View.Nodes.GetValueOrDefault(m.Id)?.Level >= Alert.Level));
+        return AlertRules.SenderOf(alert, now.Gossip.Members.Members.Where(m => now.Has(m.Id, Feature.Alerts)));
     }
 
     /// <summary>Whether an alert exists, or this node has facts of a deleted one.</summary>

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Api.Accounts;
 using Kcore.Daemon.Api.Forwarding;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Catalog;
@@ -92,7 +91,7 @@ internal sealed class BackupEndpoints(
         NodeId node = nodes is [var only] ? only : await OnFirstAsync(nodes, async candidate =>
         {
             // An older node cannot list, and knows only the backups that it has made itself.
-            if (catalog.Current.Current.View.Nodes.GetValueOrDefault(candidate) is not { Level: < ScheduleRequest.OptionsLevel })
+            if (!catalog.Current.Current.Lacks(candidate, Feature.RestoreOptions))
             {
                 await ListOnAsync(context, candidate, state.Schedule, vm);
             }
@@ -105,10 +104,12 @@ internal sealed class BackupEndpoints(
             return;
         }
 
-        CheckLevel(ApiCaller.Of(context) is { UserId: ApiCaller.Nobody } ? Account.Level : 0, node, "would restore with the rights of root");
-        bool isPlain = request == new RestoreBackupRequest { Vm = request.Vm, As = request.As };
-        CheckLevel(isPlain ? 0 : ScheduleRequest.OptionsLevel, node, "can only restore the latest backup, without options");
-        CheckLevel((request.OtherMachine ?? request.OwnerIsOff) is null ? 0 : ScheduleRequest.SitesLevel, node, "knows neither otherMachine nor ownerIsOff");
+        // The newest feature comes first. A node without roles would restore with the rights of root.
+        Feature needed = (request.OtherMachine ?? request.OwnerIsOff) is not null ? Feature.AbandonedVms
+            : ApiCaller.Of(context) is { UserId: ApiCaller.Nobody } ? Feature.Roles
+            : request != new RestoreBackupRequest { Vm = request.Vm, As = request.As } ? Feature.RestoreOptions
+            : Feature.BackupSchedules;
+        catalog.Current.Current.Require(needed, on: node);
         await proxy.ForwardAsync(context, node, $"the backups of VM '{vm}'", request, ApiJson.Default.RestoreBackupRequest);
     }
 
@@ -152,15 +153,9 @@ internal sealed class BackupEndpoints(
             return restores.ListAsync(schedule.Spec.To!, vm, context.RequestAborted);
         }
 
-        CheckLevel(ScheduleRequest.OptionsLevel, node, "can only restore the latest backup, without options");
+        catalog.Current.Current.Require(Feature.RestoreOptions, on: node);
         string path = $"{Routes.Backups}/{Uri.EscapeDataString(schedule.Name)}{Routes.BackupVms}/{Uri.EscapeDataString(vm)}";
         return proxy.SendAsync(node, HttpMethod.Get, path, null, ApiJson.Default.ImmutableArraySingleBackup, ApiCaller.Of(context), context.RequestAborted);
-    }
-
-    private void CheckLevel(int level, NodeId node, string lack)
-    {
-        CatalogSnapshot now = catalog.Current.Current;
-        ScheduleRequest.CheckLevel(level, [now.NameOf(node)], now, lack);
     }
 
     /// <exception cref="RefusedException">PermissionDenied: the daemon would write files as root where another user may not.</exception>

@@ -19,9 +19,6 @@ namespace Kcore.Daemon.Api.Endpoints;
 internal sealed class CloneEndpoints(
     LocalNode self, CatalogHub catalog, VmReports reports, TargetNode target, NodeProxy proxy, TaskBoard tasks, TransferWorkers workers) : IApiEndpoints
 {
-    /// <summary>The first feature level whose nodes have this route, and the first whose nodes accept other settings.</summary>
-    private const int Level = 13, SettingsLevel = 15;
-
     public IEnumerable<ApiRoute> Declare() =>
     [
         Post<CopyVmRequest, VmProgress>(Operator, "/v1/vms/{name}/copy", "copyVm",
@@ -55,7 +52,9 @@ internal sealed class CloneEndpoints(
         NodeId node = string.IsNullOrWhiteSpace(request.TargetNode) ? home : target.Other(request.TargetNode) ?? self.Id;
         if (node != self.Id)
         {
-            CheckVersion(node, request is { Settings: null, AllowSpoofing: null } ? Level : SettingsLevel, name, source);
+            Feature needed = request is { Settings: null, AllowSpoofing: null } ? Feature.Clones : Feature.CloneSettings;
+            catalog.Current.Current.Require(
+                needed, on: node, instead: $"on that node, this works now: kctl create vm {name} --from {source}");
             await proxy.ForwardAsync(call.Http, node, $"VM '{name}'", request with { TargetNode = node.ToString() }, ApiJson.Default.CopyVmRequest);
             return;
         }
@@ -72,17 +71,5 @@ internal sealed class CloneEndpoints(
             task.Report(new VmProgress { State = "Copying" });
             task.Keep(new VmProgress { Vm = (await workers.RunAsync(order, grant, task, token)).Vm });
         })));
-    }
-
-    private void CheckVersion(NodeId node, int level, string name, string source)
-    {
-        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { } older && older.Level < level)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which clones VMs only with kctl",
-                [$"upgrade kcored on {older.Name}, or run the command there"],
-                Remedy.Declare($"kctl create vm {name} --from {source}"));
-        }
     }
 }

@@ -17,9 +17,6 @@ internal sealed class ImageEndpoints(
     ImageStore images, VmTable vms, VmDisks disks, TargetNode target, NodeProxy proxy, NodeSurvey survey, CatalogHub catalog, LocalNode self, TaskBoard tasks)
     : IApiEndpoints
 {
-    /// <summary>Nodes below this feature level discard a list whose images have a kind.</summary>
-    private const int KindLevel = 17;
-
     public IEnumerable<ApiRoute> Declare() =>
     [
         Get<ImmutableArray<ImageInfo>>(Viewer, "/v1/images?targetNode&all!", "listImages",
@@ -36,7 +33,8 @@ internal sealed class ImageEndpoints(
         ImageInfo[] own = [.. images.List(onlyOffered: call.Caller is { UserId: ApiCaller.Nobody })];
         if (!call.Flag("all"))
         {
-            bool mayBeOlder = call.Caller?.ForwardedBy is not null && OlderNodes.Below(KindLevel, catalog.Current.Current) is not null;
+            // An older node discards an answer with a member that it does not know.
+            bool mayBeOlder = call.Caller?.ForwardedBy is not null && catalog.Current.Current.AnyLacks(Feature.ImageKinds);
             return [.. own.Select(image => mayBeOlder ? image with { Kind = null } : image)];
         }
 

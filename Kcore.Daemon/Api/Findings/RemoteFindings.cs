@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -27,7 +26,7 @@ internal static class RemoteFindings
     };
 
     /// <summary>An older version publishes no findings, so only the states of its VMs are known.</summary>
-    private static IEnumerable<FindingFact> FactsOf(OriginFacts origin) => origin.Node is { Level: >= FindingFact.Level }
+    private static IEnumerable<FindingFact> FactsOf(OriginFacts origin) => origin.Node?.Has(Feature.PublishedFindings) == true
         ? origin.Findings
         : origin.Vms.Select(v => v.Fact)
             .Where(vm => vm is { State: VmState.Failed or VmState.Paused, Reason: not null })

@@ -139,10 +139,10 @@ internal sealed class NodeStreams(Func<NodeId, RemoteNode?> find, PeerConnector 
         if (answer is not { } frame)
         {
             // A daemon with feature level 0 closes streams of a kind that it does not know. A newer one closes the stream only when it stops.
-            throw node.Software is { Level: 0 } old
+            throw node.Software is { } old && old.Level < Feature.Vms.Level
                 ? new RefusedException(
                     ErrorCode.FailedPrecondition,
-                    $"node {node.Name} runs version {old.Version}, which has no virtual machines; upgrade it",
+                    $"{Feature.Vms.LackOf(node.Name, old.Version)}; upgrade it",
                     ["nothing was changed"],
                     Remedy.ShowNode(node.Name))
                 : Unreachable(node, "it closed the connection");

@@ -67,13 +67,7 @@ internal sealed class ClusterAddressSetting(
     private async Task<ChangeReceipt> CheckAndWriteAsync(IPAddress address, IPAddress? before, ApiCaller? caller, CancellationToken token)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        if (OlderNodes.Below(ClusterAddress.Level, now) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which knows no address of the cluster",
-                next: Remedy.ListVersions);
-        }
+        now.Require(Feature.ClusterAddress);
 
         // A host does not answer its own probes, and a host or VM that is off answers none.
         LanCard[] cards = kernel.Cards();

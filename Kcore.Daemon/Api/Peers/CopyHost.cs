@@ -70,7 +70,7 @@ internal sealed class CopyHost(LocalNode self, ICatalog catalog, NodeProxy proxy
     public Task NoteStopAsync(NodeId node, CancellationToken token) =>
         proxy.SendAsync(node, HttpMethod.Post, CopyEndpoints.PathOf(self.Id) + CopyEndpoints.Stop, null, CopyJson.Default.CopyAnswer, null, token);
 
-    private bool IsOlder(NodeId node) => catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { Level: < VmProtection.FlushesLevel };
+    private bool IsOlder(NodeId node) => catalog.Current.Current.Lacks(node, Feature.ReplicaFlushes);
 
     private Task<CopyAnswer> ReportAsync(NodeId node, ReplicaReport report, CancellationToken token) => PostAsync(
         node, CopyEndpoints.PathOf(report.Vm, report.Copy) + CopyEndpoints.Report, report.Report, CopyJson.Default.CopyReport, CopyJson.Default.CopyAnswer,

@@ -26,9 +26,6 @@ internal interface IVmMover
 internal sealed class MoveTasks(
     LocalNode self, CatalogHub catalog, TaskBoard tasks, TargetChoice choice, VmMoves moves, LocalVms locals, VmReports reports, NodeProxy proxy) : IVmMover
 {
-    /// <summary>The first feature level whose nodes have a dry run of a move. The released versions would move the VM.</summary>
-    private const int DryRunLevel = 16;
-
     /// <summary>Makes all checks of <see cref="MoveAsync"/>, and changes nothing.</summary>
     /// <exception cref="RefusedException">The VM cannot move.</exception>
     public async Task<VmReceipt> TryAsync(string vm, MoveVmRequest request, ApiCaller? caller, CancellationToken token)
@@ -39,13 +36,8 @@ internal sealed class MoveTasks(
             return await moves.TryAsync(locals.Find(name), await choice.ChooseAsync(locals.Find(name), request, caller, token), request, token);
         }
 
-        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node) is { Level: < DryRunLevel } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which has no dry run of a move",
-                next: Remedy.ListVersions);
-        }
+        // An older node would move the VM.
+        catalog.Current.Current.Require(Feature.MoveDryRuns, on: node);
 
         string path = $"{Routes.Vms}/{Uri.EscapeDataString(vm)}{Routes.Move}?dryRun=true";
         return (

@@ -97,14 +97,5 @@ internal sealed class TargetChoice(LocalNode self, CatalogHub catalog, UsageRepo
 
     /// <summary>Refuses if the present node of a VM has an older version, which moves only stopped VMs, and only to a node that the request names.</summary>
     /// <exception cref="RefusedException">FailedPrecondition.</exception>
-    public void CheckVersion(NodeId present)
-    {
-        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(present) is { Level: < VmMove.LiveLevel } node)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {node.Name} runs version {node.Version}, which moves only stopped VMs, and only with kctl move vm --to",
-                [$"the command works after an upgrade of kcored on {node.Name}"], Remedy.ListVersions);
-        }
-    }
+    public void CheckVersion(NodeId present) => catalog.Current.Current.Require(Feature.LiveMigration, on: present);
 }

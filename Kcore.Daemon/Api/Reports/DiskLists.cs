@@ -11,14 +11,12 @@ namespace Kcore.Daemon.Api.Reports;
 /// <summary>Collects the disks and the snapshots of all nodes.</summary>
 internal sealed class DiskLists(DiskService disks, VmSnapshots snapshots, VmReports reports, CatalogHub catalog, NodeSurvey survey)
 {
-    /// <summary>The first feature level whose nodes accept <see cref="DiskInfo.FormerVm"/> in the answer of another node.</summary>
-    private const int FormerVmLevel = 16;
-
     /// <param name="vm">Null for all VMs.</param>
     /// <param name="isLocal">Asks no other node.</param>
     public async Task<DiskReport> ListAsync(string? vm, bool isLocal, ApiCaller? caller, CancellationToken token)
     {
-        bool mayBeOlder = caller?.ForwardedBy is not null && OlderNodes.Below(FormerVmLevel, catalog.Current.Current) is not null;
+        // An older node discards an answer with a member that it does not know.
+        bool mayBeOlder = caller?.ForwardedBy is not null && catalog.Current.Current.AnyLacks(Feature.FormerVms);
         DiskReport Own() => new([.. disks.List().Select(d => mayBeOlder ? d with { FormerVm = null } : d)], []);
 
         (string? name, DiskReport[] found, ImmutableArray<string> missing) = await AskAsync(Routes.Disks, vm, isLocal, Own, caller, token);

@@ -9,9 +9,6 @@ namespace Kcore.Daemon.Api.Requests;
 /// <summary>The open connections on which clients read or write disks. A restart of this daemon would end them, also those that it only forwards.</summary>
 internal sealed class DiskTransfers(LocalNode self, TimeProvider time)
 {
-    /// <summary>The first feature level whose nodes list their transfers.</summary>
-    public const int Level = 18;
-
     private readonly ConcurrentDictionary<HttpContext, DiskTransfer> _open = new();
 
     /// <summary>Returns the transfers, the oldest one first. Several connections for one VM count once.</summary>

@@ -11,9 +11,6 @@ namespace Kcore.Daemon.Api.Usage;
 /// <summary>Asks QEMU how much memory each running guest uses. It is a loop of its own, so that a slow hypervisor delays no measurement.</summary>
 internal sealed class GuestMemory(VmTable vms, LocalVms locals, TimeProvider time, ILogger logger) : HostUpkeep("the memory of the guests", time, logger)
 {
-    /// <summary>The feature level from which nodes accept the figure in the answers of other nodes.</summary>
-    public const int Level = 17;
-
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(15);
 
     /// <summary>The pause after a failure. Commands would otherwise fill the queue of a QEMU that hangs, and it would not read urgent ones.</summary>

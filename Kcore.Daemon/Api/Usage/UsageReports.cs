@@ -16,7 +16,7 @@ internal sealed class UsageReports(CatalogHub catalog, UsageMeter meter, PathObs
         NodeUsage own = await MeasureAsync(token);
         CatalogSnapshot now = catalog.Current.Current;
         bool isOlder = caller?.ForwardedBy is { } asking
-            && !now.View.Nodes.Any(node => node.Value.Level >= GuestMemory.Level && now.NameOf(node.Key) == asking);
+            && !now.View.Nodes.Any(node => node.Value.Has(Feature.GuestMemory) && now.NameOf(node.Key) == asking);
         return new UsageReport([isOlder ? own with { Guests = [.. own.Guests.Select(guest => guest with { GuestMemoryBytes = null })] } : own], []);
     }
 

@@ -19,8 +19,6 @@ internal sealed class HttpsSetting(
     LocalNode self, ClusterLoop cluster, CatalogHub catalog, WebLoop web, OwnKeys keys, Published<Underlay> underlay, EventLog events, TimeProvider time)
 {
     private const string Name = SettingFact.Https, Off = "off";
-    private const int Level = 13;
-
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);
 
     /// <summary>Returns the URL for links and bookmarks, without a final slash.</summary>
@@ -114,12 +112,7 @@ internal sealed class HttpsSetting(
 
     private void Check(int port)
     {
-        if (OlderNodes.Below(Level, catalog.Current.Current) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {older.Name} runs version {older.Version}, which has no HTTPS",
-                next: Remedy.ListVersions);
-        }
+        catalog.Current.Current.Require(Feature.Https);
 
         PortChecks.CheckUnpublished(port, catalog.Current.Current);
         if (new HostPorts().HolderOf(TransportProtocol.Tcp, IPAddress.Any, port) is { } holder)

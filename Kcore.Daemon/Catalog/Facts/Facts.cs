@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.NetworkInformation;
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Cluster.Addressing;
 using Kcore.Gossip;
@@ -89,7 +90,7 @@ internal enum ObjectState
 /// <summary>The participation of a node in a network.</summary>
 internal sealed record ParticipationFact(NetworkUid Network, ObjectState State, string? Reason)
 {
-    /// <summary>Null for a network without an uplink, and from nodes below <see cref="NetworkSpec.UplinkLevel"/>.</summary>
+    /// <summary>Null for a network without an uplink, and from nodes without <see cref="Feature.UplinkChanges"/>.</summary>
     public LanConnection? Connection { get; init; }
 }
 

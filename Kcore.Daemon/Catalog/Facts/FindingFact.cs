@@ -10,9 +10,6 @@ namespace Kcore.Daemon.Catalog.Facts;
 /// <param name="Remedy">A command for the publishing node.</param>
 internal sealed record FindingFact(int Slot, string Check, Severity Severity, string Text, string? Remedy)
 {
-    /// <summary>The feature level from which nodes publish their findings.</summary>
-    public const int Level = 13;
-
     public const int Slots = 20;
 
     /// <summary>With <see cref="RemedyBytes"/>, a fact fits into one datagram. The writer counts all other parts as text.</summary>

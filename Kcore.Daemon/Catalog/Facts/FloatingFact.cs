@@ -13,9 +13,6 @@ internal sealed record FloatingFact(int Slot, NetworkUid Network, IPAddress Addr
 
     public const ulong CounterMax = long.MaxValue;
 
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on learn and route floating addresses.</summary>
-    public const int Level = 16;
-
     /// <summary>True if Kcore assigns the addresses of the network, and this is a host address of its subnet other than the gateway.</summary>
     public static bool IsPossible(IPAddress address, NetworkSpec spec) =>
         (spec.IsTranslated || spec is { Type: NetworkType.Vxlan, IsRouted: false })

@@ -45,12 +45,6 @@ internal sealed record NetworkSpec
     /// <summary>Maximum of <see cref="EmergencyReserve"/>.</summary>
     public const int EmergencyReserveMax = 64;
 
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on use <see cref="VlanRouter"/>.</summary>
-    public const int VlanRouterLevel = 11;
-
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on know <see cref="AllNodes"/>, and change uplinks.</summary>
-    public const int UplinkLevel = 16;
-
     public required NetworkType Type { get; init; }
 
     /// <summary>IPv4 address. Together with <see cref="PrefixLength"/> it defines the subnet.</summary>

@@ -11,9 +11,6 @@ internal static class TransitRange
 {
     public const int PrefixLength = MeshPool.PrefixLength;
 
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on route packets to each other's guests.</summary>
-    public const int Level = 1;
-
     /// <summary>
     /// The end of the range for benchmarks (RFC 2544), which real networks do not use. The range of carriers is not suitable, because Tailscale drops packets
     /// from there.

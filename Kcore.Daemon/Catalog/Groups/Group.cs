@@ -10,13 +10,7 @@ namespace Kcore.Daemon.Catalog.Groups;
 /// <param name="Text">The value of the setting. Two groups with the same text are equal.</param>
 internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArray<GroupRule> Rules)
 {
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes apply the rules of groups.</summary>
-    public const int Level = 5;
-
     private const string Prefix = "group/";
-
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes limit what members may connect to.</summary>
-    public const int OutgoingLevel = 6;
 
     public string Name => Spec.Name;
 
@@ -28,9 +22,6 @@ internal sealed record Group(string Text, CreateGroupRequest Spec, ImmutableArra
 
     /// <summary>True if the members may connect only to what <see cref="Outgoing"/> allows.</summary>
     public bool IsLimited => Spec.Outgoing is not null;
-
-    /// <summary>The <see cref="Cluster.FeatureLevel"/> that all nodes need.</summary>
-    public int NeededLevel => IsLimited ? OutgoingLevel : Level;
 
     public static string SettingOf(string name) => Prefix + name;
 

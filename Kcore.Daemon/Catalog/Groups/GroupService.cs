@@ -28,16 +28,7 @@ internal sealed class GroupService(LocalNode self, ClusterLoop cluster, CatalogH
                 Remedy.ListGroups);
         }
 
-        NodeFact[] older = [.. OlderNodes.AllBelow(wanted.NeededLevel, now).Select(n => n.Value)];
-        if (older.Length > 0)
-        {
-            string what = older.Any(n => n.Level < Group.Level) ? "firewall groups" : "outgoing rules";
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older[0].Name} runs version {older[0].Version}, which does not know {what}",
-                [.. older.Skip(1).Select(n => $"node {n.Name} runs version {n.Version}"), $"after an upgrade of kcored on {string.Join(", ", older.Select(n => n.Name))} this is possible"],
-                Remedy.ListVersions);
-        }
+        now.Require(Feature.FirewallGroups);
 
         Group? present = now.View.Groups.FirstOrDefault(g => g.Name == wanted.Name);
         if (present == wanted)

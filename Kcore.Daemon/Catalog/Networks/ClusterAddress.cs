@@ -10,9 +10,6 @@ internal static class ClusterAddress
 {
     public const string Setting = "address", Off = "off";
 
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes can have the address.</summary>
-    public const int Level = 16;
-
     /// <returns>Null if the cluster has no address.</returns>
     public static IPAddress? Of(CatalogView view) =>
         view.Settings.GetValueOrDefault(Setting) is { } setting && Ipv4Text.TryParse(setting.Value, out IPAddress? address) ? address : null;

@@ -38,14 +38,7 @@ internal static class FloatingPorts
             }
 
             // Any node can change a network, and an older one would take the address for the name of a NIC.
-            if (OlderNodes.Below(FloatingFact.Level, now) is { } older)
-            {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
-                    $"node {older.Name} runs version {older.Version}, which forwards no ports to floating addresses",
-                    ["upgrade kcored there first"],
-                    Remedy.ListNodes);
-            }
+            now.Require(Feature.FloatingAddresses);
         }
     }
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
-using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Reconciliation;
@@ -11,9 +10,6 @@ namespace Kcore.Daemon.Catalog.Networks;
 // Changes single settings and port rules. Of two claims on a network, only the later one counts. So one node makes all these changes, one after the other.
 internal sealed partial class NetworkService
 {
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on make such changes.</summary>
-    private const int ChangesLevel = 8;
-
     /// <summary>
     /// Returns the network that a request changes, and the node that has to make the change: the only one of the network, or the one that created it. The node is
     /// null if it is this one. This node also takes the place of one that is down, or whose version cannot make the change.
@@ -34,8 +30,7 @@ internal sealed partial class NetworkService
         NodeId keeper = network.Home ?? network.Creator;
         bool isAble = keeper != self.Id
             && now.Gossip.Members.Find(keeper) is { Status: MemberStatus.Alive }
-            && now.View.Nodes.TryGetValue(keeper, out NodeFact? node)
-            && node.Level >= ChangesLevel;
+            && now.Has(keeper, Feature.NetworkChanges);
         return (network, isAble ? keeper : null);
     }
 

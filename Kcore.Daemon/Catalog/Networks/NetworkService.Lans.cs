@@ -73,14 +73,7 @@ internal sealed partial class NetworkService
     /// <param name="before">Null for a new network.</param>
     private void CheckUplinks(string name, NodeId? home, NetworkSpec spec, NetworkSpec? before, CatalogSnapshot now)
     {
-        if (OlderNodes.AllBelow(NetworkSpec.UplinkLevel, now).FirstOrDefault(n => home is null || n.Key == home).Value is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which {(home is null ? "has no bridge networks on all nodes" : "cannot change an uplink")}",
-                [$"the command can be repeated after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
+        now.Require(home is null ? Feature.ClusterBridges : Feature.UplinkChanges, on: home);
 
         if (home is not null)
         {

@@ -18,13 +18,9 @@ internal sealed partial class NetworkService
 
         void Check(CatalogSnapshot now)
         {
-            if (bytes is not null && OlderNodes.Below(PathMtu.Level, now) is { } older)
+            if (bytes is not null)
             {
-                throw new RefusedException(
-                    ErrorCode.FailedPrecondition,
-                    $"node {older.Name} runs version {older.Version}, which does not know path-mtu",
-                    [$"after an upgrade of kcored on {older.Name} this is possible"],
-                    Remedy.ListVersions);
+                now.Require(Feature.PathMtu);
             }
         }
     }

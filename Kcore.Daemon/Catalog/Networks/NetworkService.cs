@@ -161,18 +161,16 @@ internal sealed partial class NetworkService(
             throw VxlanDisabled(self.Name, self.Id);
         }
 
-        if (spec.IsRouted && OlderNodes.Below(NodeSubnets.Level, now) is { } without)
+        if (spec.IsRouted)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition, $"node {without.Name} runs version {without.Version}, which does not know routed networks",
-                next: Remedy.ListVersions);
+            now.Require(Feature.RoutedNetworks);
         }
 
-        if (spec.Isolated && OlderNodes.Below(Facts.TransitRange.Level, now) is { } older)
+        if (spec.Isolated && now.Lacking(Feature.Routing).FirstOrDefault().Value is { } older)
         {
             throw new NetworkConflictException(
                 ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which does not know isolated networks",
+                Feature.Routing.LackOf(older.Name, older.Version),
                 [$"after an upgrade of kcored on {older.Name} the network can be isolated"],
                 [r => r with { Isolated = null }]);
         }

@@ -16,12 +16,6 @@ namespace Kcore.Daemon.Catalog.Networks;
 /// </summary>
 internal static class PortChecks
 {
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes publish ports of vxlan networks.</summary>
-    public const int Level = 6;
-
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes publish ports at their IPv6 addresses as well.</summary>
-    public const int Ipv6Level = 7;
-
     private const int VxlanPort = 4789;
 
     /// <summary>Number of ports that are tried for a suggestion.</summary>

@@ -7,9 +7,6 @@ namespace Kcore.Daemon.Catalog.Validation;
 /// <summary>Decides which NICs can have VLANs. Pure.</summary>
 internal static class TrunkRules
 {
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep the VLANs of NICs.</summary>
-    public const int Level = 16;
-
     /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static VlanList Read(string? text) => VlanList.Read(text) switch
     {
@@ -34,14 +31,7 @@ internal static class TrunkRules
             throw WrongNetwork(nic, network, now.View);
         }
 
-        if (OlderNodes.Below(Level, now) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"NIC '{nic}' cannot have VLANs, because node {older.Name} runs version {older.Version}, which does not know trunks",
-                [$"it is possible after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
+        now.Require(Feature.Trunks, $"NIC '{nic}' cannot have VLANs");
     }
 
     private static RefusedException WrongNetwork(string nic, Network network, CatalogView view)

@@ -13,9 +13,6 @@ internal static class PathMtu
     /// <summary>The value with which each host uses the MTU of its own card.</summary>
     public const string Off = "off";
 
-    /// <summary>The <see cref="Cluster.FeatureLevel"/> from which nodes obey the setting.</summary>
-    public const int Level = 16;
-
     /// <summary>Every IPv4 host must accept packets of 576 bytes (RFC 791), and an encrypted overlay adds 110.</summary>
     public const int Min = 686;
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using Kcore.Contracts;
 using Kcore.Daemon.Attachments;
 using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
@@ -372,7 +373,7 @@ internal sealed class IntentBuilder
             TransitRange.AddressOf(range, own),
             [
                 .. ways
-                    .Where(w => w.Value.Fact.Level >= TransitRange.Level && view.Mesh.ContainsKey(w.Key))
+                    .Where(w => w.Value.Fact.Has(Feature.Routing) && view.Mesh.ContainsKey(w.Key))
                     .OrderBy(w => w.Key)
                     .Select(w => new TransitPeer(w.Value.Fact.Name, w.Key, TransitRange.AddressOf(range, view.Mesh[w.Key]), w.Value.Fact.Vtep, w.Value.Secret)),
             ])

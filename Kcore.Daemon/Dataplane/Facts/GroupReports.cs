@@ -61,20 +61,12 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
 
     private static IEnumerable<Finding> OfRules(CatalogSnapshot now)
     {
-        if (!now.View.Groups.IsEmpty && OlderNodes.Below(Group.Level, now) is { } older)
+        if (!now.View.Groups.IsEmpty && now.Lacking(Feature.FirewallGroups).FirstOrDefault().Value is { } older)
         {
             yield return new Finding(
                 new("groups", "older-node"),
                 Severity.Failure,
                 $"node {older.Name} runs version {older.Version}, which does not apply the rules of firewall groups: its guests accept every connection",
-                Remedy.ListVersions);
-        }
-        else if (now.View.Groups.Any(g => g.IsLimited) && OlderNodes.Below(Group.OutgoingLevel, now) is { } old)
-        {
-            yield return new Finding(
-                new("groups", "older-node"),
-                Severity.Failure,
-                $"node {old.Name} runs version {old.Version}, which does not apply firewall groups with outgoing rules",
                 Remedy.ListVersions);
         }
 

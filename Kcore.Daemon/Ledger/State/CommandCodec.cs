@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using Kcore.Daemon.Catalog.Facts;
-using Kcore.Daemon.Catalog.Validation;
 using Kcore.Raft;
 using static Kcore.Daemon.Ledger.State.CommandKind;
 using static Kcore.Daemon.Ledger.State.LedgerCommand;
@@ -28,7 +27,10 @@ public static class CommandCodec
     /// <summary>The first byte of every command.</summary>
     internal const byte Version = 1;
 
-    /// <summary>All kinds of commands, with the level and the fields of each. The first kind that fits encodes a command.</summary>
+    /// <summary>
+    /// All kinds of commands, with the level and the fields of each. The first kind that fits encodes a command. A level never changes,
+    /// even if no release had it: the state stores the highest one that was used, and it selects the format of snapshots.
+    /// </summary>
     internal static readonly CommandKind[] Kinds =
     [
         Of<Found>(1, 0, "founding a cluster", static (ref f, c) => new(f.Id(c?.ClusterId), f.U32(c?.Epoch))),
@@ -66,7 +68,7 @@ public static class CommandCodec
             f.Attachment(c?.Attachment), f.Network(c?.Network), f.Text(c?.NicName), f.Mac(c?.Mac), f.Node(c?.NodeUid), f.Address(c?.Address))),
         Of<FinishRecovery>(50, 0, "finishing a recovery", static (ref _, _) => new()),
         Of<Keep>(52, 2, "keeping addresses of detached NICs", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Network(c?.Network))),
-        Of<BeginMove>(74, TrunkRules.Level, "moving NICs with VLANs", MoveFields, c => c.Nic.Vlans is not null),
+        Of<BeginMove>(74, 16, "moving NICs with VLANs", MoveFields, c => c.Nic.Vlans is not null),
         Of<BeginMove>(64, 0, "moving NICs", MoveFields),
         Of<HandOver>(65, 0, "handing over moved NICs", static (ref f, c) => new(f.Move(c?.Move))),
         Of<AbortMove>(66, 0, "aborting moves", static (ref f, c) => new(f.Move(c?.Move))),

@@ -29,7 +29,7 @@ public sealed class OlderNodesTests
     [Fact]
     public void Each_node_that_ignores_a_part_of_a_network_is_named_with_what_is_missing()
     {
-        CatalogEntry[] nodes = [Announced(A, "node-a", FeatureLevel.Current), Announced(B, "node-b", 6), Announced(C, "node-c", 4)];
+        CatalogEntry[] nodes = [Announced(A, "node-a", FeatureLevel.Current), Announced(B, "node-b", 9), Announced(C, "node-c", 2)];
         CatalogSnapshot now = Snapshot(nodes);
         NetworkSpec plain = Overlay(), six = plain with { Prefix6 = IPAddress.IPv6Any };
         var ports = new PortRules([new PublishRule(TransportProtocol.Tcp, 443, "web", 443)]);
@@ -39,25 +39,16 @@ public sealed class OlderNodesTests
         Assert.Equal([$"node node-c {runs} gives guests no IPv6 addresses: {upgrade}"], OlderNodes.Ignoring(six, null, now));
         Assert.Equal([$"node node-c {runs} does not publish ports of vxlan networks: {upgrade}"], OlderNodes.Ignoring(plain with { Ports = ports }, null, now));
         Assert.Equal(
-            [
-                $"node node-b {runs} publishes no ports at IPv6 addresses: {upgrade}",
-                $"node node-c {runs} gives guests no IPv6 addresses and does not publish ports of vxlan networks: {upgrade}",
-            ],
+            [$"node node-c {runs} gives guests no IPv6 addresses and does not publish ports of vxlan networks: {upgrade}"],
             OlderNodes.Ignoring(six with { Ports = ports }, null, now));
-
-        // No node opens a port of an older version at IPv6 addresses.
-        var older = new PortRules([ports.Rules[0] with { AtIpv6 = false }]);
-        Assert.DoesNotContain("node-b", string.Concat(OlderNodes.Ignoring(six with { Ports = older }, null, now)), StringComparison.Ordinal);
 
         // Only these nodes have the network, or the port.
         Assert.Empty(OlderNodes.Ignoring(six with { Nodes = NodeSelection.OnlyOn(A) }, null, now));
         Assert.Empty(OlderNodes.Ignoring(six with { Type = NetworkType.Nat }, A, now));
         Assert.Single(OlderNodes.Ignoring(six with { Type = NetworkType.Nat }, C, now));
         Assert.Empty(OlderNodes.Ignoring(plain with { Ports = new PortRules([ports.Rules[0] with { Host = "node-a" }]) }, null, now));
-
-        // Routed networks got IPv6 later.
-        Assert.Equal(2, OlderNodes.Ignoring(six with { NodePrefix = 28 }, null, now).Count());
-        Assert.Equal(2, CatalogFindings.Of(Snapshot([.. nodes, Claim(Created(A, "prod", 1, 1, six with { Ports = ports }))]), A, "node-a").Count(f => f.Check == "networks"));
+        now = Snapshot([.. nodes, Claim(Created(A, "prod", 1, 1, six with { Ports = ports }))]);
+        Assert.Single(CatalogFindings.Of(now, A, "node-a"), f => f.Check == "networks");
     }
 
     [Fact]

@@ -42,7 +42,8 @@ public sealed class RemoteFindingsTests
     }
 
     private static CatalogEntry Current(NodeId node) => Entry(
-        node, FactKeys.Node, FactKind.Node, FactCodec.Encode(new NodeFact("b", IPAddress.Loopback, false, "", 1500, "", false) { Level = FindingFact.Level }));
+        node, FactKeys.Node, FactKind.Node,
+        FactCodec.Encode(new NodeFact("b", IPAddress.Loopback, false, "", 1500, "", false) { Level = Feature.PublishedFindings.Level }));
 
     private static CatalogEntry Full(NodeId node, string? next = null) =>
         Entry(node, FactKeys.Finding(0), FactKind.Finding, FactCodec.Encode(new FindingFact(0, "log", Severity.Failure, "the disk is full", next)));

@@ -143,17 +143,15 @@ public sealed class GroupTests
     {
         await using var node = new LoneNode();
         await node.StartAsync();
-        await node.Cluster.PutAsync([FactCodec.Publish(new NodeFact("node-old", IPAddress.Loopback, false, "0.0.9", 1500, "lo", false) { Level = Group.Level - 1 })], default);
+        var old = new NodeFact("node-old", IPAddress.Loopback, false, "0.0.9", 1500, "lo", false) { Level = (int)KcoreRelease.Build2 };
+        await node.Cluster.PutAsync([FactCodec.Publish(old)], default);
         await node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count == 1, default).WaitAsync(TimeSpan.FromSeconds(30));
 
         Problem problem = (await Assert.ThrowsAsync<RefusedException>(() => node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, default))).Problem;
         Assert.Equal((ErrorCode.FailedPrecondition, "node node-old runs version 0.0.9, which does not know firewall groups"), (problem.Code, problem.Message));
 
-        // A node of a later version knows groups, but not all of their rules.
-        await node.Cluster.PutAsync([FactCodec.Publish(new NodeFact("node-old", IPAddress.Loopback, false, "0.1.1", 1500, "lo", false) { Level = Group.Level })], default);
-        await node.Catalog.Current.WhenAsync(s => s.View.Nodes.Values.Any(n => n.Level == Group.Level), default).WaitAsync(TimeSpan.FromSeconds(30));
+        await node.Cluster.PutAsync([FactCodec.Publish(old with { Level = (int)KcoreRelease.Build3 })], default);
+        await node.Catalog.Current.WhenAsync(s => !s.AnyLacks(Feature.FirewallGroups), default).WaitAsync(TimeSpan.FromSeconds(30));
         Assert.Equal("created", (await node.Get<GroupService>().CreateAsync(Db, updates: false, isDry: false, default)).Verb);
-        problem = (await Assert.ThrowsAsync<RefusedException>(() => node.Get<GroupService>().CreateAsync(Db with { Outgoing = ["any:443"] }, updates: true, isDry: false, default))).Problem;
-        Assert.Equal("node node-old runs version 0.1.1, which does not know outgoing rules", problem.Message);
     }
 }

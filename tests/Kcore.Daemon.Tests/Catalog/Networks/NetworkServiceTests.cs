@@ -368,7 +368,9 @@ public sealed class NetworkServiceTests : IAsyncLifetime
     public async Task A_port_of_the_hosts_leads_to_one_guest_only()
     {
         await _node.Cluster.PutAsync(
-            [new LocalWrite(FactKeys.Node, (ushort)FactKind.Node, FactCodec.Encode(new NodeFact("node-a", IPAddress.Loopback, false, "0.1.0", 1500, "lo", true) { Level = PortChecks.Level }))], default);
+            [new LocalWrite(FactKeys.Node, (ushort)FactKind.Node, FactCodec.Encode(
+                new NodeFact("node-a", IPAddress.Loopback, false, "0.1.0", 1500, "lo", true) { Level = Feature.OverlayPorts.Level }))],
+            default);
         await _node.Catalog.Current.WhenAsync(s => s.View.Nodes.Count > 0, default).WaitAsync(Until.Patience);
         await _service.CreateAsync(new CreateNetworkRequest { Name = "lan", GatewayIp = "10.99.0.1", Publish = ["8080:web:80"] }, updates: false, default);
         await _service.CreateAsync(Prod, updates: false, default);

@@ -106,7 +106,7 @@ public sealed class FloatingViewTests
     public void An_older_node_is_reported_and_prevents_ports_to_floating_addresses()
     {
         _catalog.Put(A, ClaimOf(1));
-        _catalog.SetLevel(C, FloatingFact.Level - 1);
+        _catalog.SetLevel(C, (int)KcoreRelease.Build4);
 
         Assert.Contains("node node-c runs version 0.1.0", Assert.Single(FloatingFindings.Find(_catalog.Now)).Text, StringComparison.Ordinal);
         Assert.Equal(ErrorCode.FailedPrecondition, Assert.Throws<RefusedException>(() => Publish(Vip)).Problem.Code);
