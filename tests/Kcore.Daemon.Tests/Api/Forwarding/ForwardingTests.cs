@@ -210,7 +210,7 @@ public sealed class ForwardingTests : IAsyncLifetime
 
     [Theory]
     [InlineData(0, nameof(ErrorCode.FailedPrecondition), "node node-b runs version 0.0.9, which has no virtual machines; upgrade it")]
-    [InlineData(1, nameof(ErrorCode.Unavailable), "node node-b cannot be reached; nothing was changed")]
+    [InlineData(2, nameof(ErrorCode.Unavailable), "node node-b cannot be reached; nothing was changed")]
     public async Task A_node_that_closes_the_stream_is_too_old_only_if_its_version_is(int level, string code, string message)
     {
         await _nodes.StopTargetAsync();
