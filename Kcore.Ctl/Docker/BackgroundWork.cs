@@ -1,3 +1,5 @@
+using Kcore.Contracts;
+
 namespace Kcore.Ctl.Docker;
 
 /// <summary>Does work on a thread of its own, and repeats it with growing pauses until nothing is left to do.</summary>
@@ -41,7 +43,8 @@ internal sealed class BackgroundWork(Func<bool> isNeeded, Action attempt, Cancel
 
     private void Run()
     {
-        for (TimeSpan pause = First; GoesOn() && !stopping.WaitHandle.WaitOne(pause); pause = TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, Longest.Ticks)))
+        Backoff pauses = new(First, Longest);
+        while (GoesOn() && !stopping.WaitHandle.WaitOne(pauses.Next()))
         {
             attempt();
         }

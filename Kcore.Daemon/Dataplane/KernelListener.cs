@@ -1,8 +1,8 @@
+using Kcore.Contracts;
 using Kcore.Daemon.Dataplane.Apply;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
 using Kcore.Netlink.Monitor;
 using Kcore.Netlink.Route;

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Threading.Channels;
+using Kcore.Contracts;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Ledger.Replication;
 using Kcore.Daemon.Ledger.State;
@@ -47,7 +48,7 @@ internal sealed class LedgerMirror(LedgerState state, uint epoch, EventLog event
     /// <summary>Writes queued changes into the catalog until cancelled. Single changes are written immediately, many changes in batches.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        TimeSpan pause = RushPause;
+        Backoff pauses = new(RushPause, RushPauseFollowing);
         while (await _queue.Reader.WaitToReadAsync(stoppingToken))
         {
             GossipInput.PutCluster committed = TakeMerged(out bool isAll);
@@ -58,13 +59,12 @@ internal sealed class LedgerMirror(LedgerState state, uint epoch, EventLog event
 
             if (!_queue.Reader.TryPeek(out _))
             {
-                pause = RushPause;
+                pauses.Reset();
             }
             else if (isAll)
             {
-                TimeSpan longest = _leads ? RushPauseLeading : RushPauseFollowing;
-                await RestAsync(pause < longest ? pause : longest, committed.ToIndex, stoppingToken);
-                pause = pause * 2 < longest ? pause * 2 : longest;
+                TimeSpan pause = pauses.Next();
+                await RestAsync(_leads && pause > RushPauseLeading ? RushPauseLeading : pause, committed.ToIndex, stoppingToken);
             }
         }
     }

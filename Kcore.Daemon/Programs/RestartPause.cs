@@ -1,3 +1,5 @@
+using Kcore.Contracts;
+
 namespace Kcore.Daemon.Programs;
 
 /// <summary>
@@ -11,9 +13,7 @@ internal sealed class RestartPause
     /// <summary>A process that runs for at least this long has started successfully.</summary>
     private static readonly TimeSpan _settled = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan _first = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan _longest = TimeSpan.FromSeconds(30);
-
+    private readonly Backoff _pauses = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
     private int _failures;
 
     /// <summary>The last three or more runs were all short.</summary>
@@ -24,6 +24,11 @@ internal sealed class RestartPause
     public TimeSpan After(TimeSpan lived)
     {
         _failures = lived < _settled ? _failures + 1 : 0;
-        return IsHopeless ? TimeSpan.FromTicks(Math.Min(_longest.Ticks, _first.Ticks << Math.Min(_failures - HopelessCount, 10))) : TimeSpan.Zero;
+        if (!IsHopeless)
+        {
+            _pauses.Reset();
+        }
+
+        return IsHopeless ? _pauses.Next() : TimeSpan.Zero;
     }
 }

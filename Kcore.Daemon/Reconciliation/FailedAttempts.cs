@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Kcore.Contracts;
 
 namespace Kcore.Daemon.Reconciliation;
 

@@ -163,7 +163,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
 
     private static partial class Log
     {
-        [LoggerMessage(1511, LogLevel.Warning, "kcored transfer: {Text}")]
+        [LoggerMessage(1513, LogLevel.Warning, "kcored transfer: {Text}")]
         public static partial void Said(ILogger logger, string text);
     }
 }

@@ -75,7 +75,7 @@ public static class YamlText
     /// Writes a string without quotes only if every parser reads it as a string. It must begin with a letter, contain only safe characters, and not be a
     /// keyword of YAML 1.1. All other strings get quotes, such as numbers, addresses and times.
     /// </summary>
-    private static string Scalar(string text)
+    public static string Scalar(string text)
     {
         bool plain = text.Length > 0
             && char.IsAsciiLetter(text[0])
@@ -84,7 +84,8 @@ public static class YamlText
         return plain ? text : Quoted(text);
     }
 
-    private static string Quoted(string text)
+    /// <summary>Writes a string in double quotes, on one line.</summary>
+    public static string Quoted(string text)
     {
         var quoted = new StringBuilder(text.Length + 2).Append('"');
         foreach (Rune rune in text.EnumerateRunes())
@@ -96,7 +97,8 @@ public static class YamlText
                 '\n' => quoted.Append("\\n"),
                 '\t' => quoted.Append("\\t"),
                 '\r' => quoted.Append("\\r"),
-                _ when Rune.IsControl(rune) || Rune.GetUnicodeCategory(rune) is System.Globalization.UnicodeCategory.Format
+                _ when Rune.IsControl(rune) || rune.Value is 0xfffe or 0xffff
+                    || Rune.GetUnicodeCategory(rune) is System.Globalization.UnicodeCategory.Format
                     or System.Globalization.UnicodeCategory.LineSeparator or System.Globalization.UnicodeCategory.ParagraphSeparator
                     => quoted.Append(rune.Value > 0xffff ? $"\\U{rune.Value:X8}" : $"\\u{rune.Value:X4}"),
                 _ => quoted.Append(rune.ToString()),

@@ -19,6 +19,21 @@ public sealed class YamlTextTests
         Assert.Equal(yaml, YamlText.Of(document.RootElement));
     }
 
+    [Theory]
+    [InlineData("web-01", "web-01")]
+    [InlineData("de45f78ef1a8a4dcb920eff18dea5492", "de45f78ef1a8a4dcb920eff18dea5492")]
+    [InlineData("12345678901234567890123456789012", "\"12345678901234567890123456789012\"")]
+    [InlineData("1e10", "\"1e10\"")]
+    [InlineData("No", "\"No\"")]
+    [InlineData("null", "\"null\"")]
+    [InlineData("", "\"\"")]
+    [InlineData("a: b #c", "\"a: b #c\"")]
+    [InlineData("a\nroot: x", "\"a\\nroot: x\"")]
+    [InlineData("\"\\", "\"\\\"\\\\\"")]
+    [InlineData("\ufeff\uffff", "\"\\uFEFF\\uFFFF\"")]
+    public void Text_that_YAML_could_take_for_something_else_is_quoted(string text, string yaml) =>
+        Assert.Equal(yaml, YamlText.Scalar(text));
+
     [Fact]
     public void An_independent_parser_reads_every_string_back()
     {

@@ -1,11 +1,8 @@
 using System.Collections.Immutable;
-using System.ComponentModel;
 using System.Diagnostics;
-using System.Text;
 using Kcore.Daemon.Dataplane.Desired;
 using Kcore.Daemon.Dataplane.Observed;
 using Kcore.Daemon.Programs;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Netlink;
 using Kcore.Netlink.Nftables;
 using Kcore.Transfers.Programs;
@@ -18,9 +15,6 @@ namespace Kcore.Daemon.Dataplane.Apply;
 /// </summary>
 internal sealed class NftProcess(HomeNamespace home, TimeProvider time) : INftables
 {
-    /// <summary>The largest accepted output in characters.</summary>
-    private const int AnswerMax = 32 * 1024 * 1024;
-
     /// <summary>
     /// The number of recent process ids to remember. They are needed after a process has ended, because notifications of its changes arrive later.
     /// </summary>
@@ -126,85 +120,21 @@ internal sealed class NftProcess(HomeNamespace home, TimeProvider time) : INftab
     private async Task<(int Code, string Output, string Error)> RunAsync(
         string[] arguments, string? input, CancellationToken cancellationToken)
     {
-        ProcessStartInfo start = new("nft", arguments)
-        {
-            UseShellExecute = false,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            StandardInputEncoding = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false),
-        };
-        start.Environment["LC_ALL"] = "C";
-        using Process process = new() { StartInfo = start };
         try
         {
-            home.Run(() => ProgramPath.Start(process));
-            Volatile.Write(ref _own, _own.Count < OwnKept ? _own.Add(process.Id) : _own.RemoveAt(0).Add(process.Id));
+            ProgramRun run = new("nft", arguments, _patience, time) { Input = input ?? "", Start = Start };
+            (ProgramEnd end, string output) = await run.ReadAsync(cancellationToken);
+            return (end.Code, output, end.Error);
         }
-        catch (Win32Exception e)
+        catch (IOException e)
         {
-            throw new DataplaneException($"the nft program could not be started: {e.Message}", e);
-        }
-
-        using var limit = new TimeLimit(_patience, time, cancellationToken);
-        try
-        {
-            Task<string> output = ReadAsync(process.StandardOutput, limit.Token);
-            Task<string> error = ReadAsync(process.StandardError, limit.Token);
-            await WriteAsync(process, input, limit.Token);
-            string printed = await output;
-            string complaint = await error;
-            await process.WaitForExitAsync(limit.Token);
-            return (process.ExitCode, printed, complaint);
-        }
-        catch (DataplaneException)
-        {
-            process.Kill();
-            throw;
-        }
-        catch (OperationCanceledException e)
-        {
-            process.Kill();
-            if (cancellationToken.IsCancellationRequested)
-            {
-                throw;
-            }
-
-            throw new DataplaneException($"nft did not answer within {_patience.TotalSeconds:0} s", e);
+            throw new DataplaneException(e.Message, e);
         }
     }
 
-    private static async Task<string> ReadAsync(StreamReader reader, CancellationToken cancellationToken)
+    private void Start(Process process)
     {
-        StringBuilder text = new();
-        char[] buffer = new char[16 * 1024];
-        while (await reader.ReadAsync(buffer, cancellationToken) is > 0 and int count)
-        {
-            if (text.Length + count > AnswerMax)
-            {
-                throw new DataplaneException($"nft printed more than {AnswerMax / 1024 / 1024} MiB");
-            }
-
-            text.Append(buffer, 0, count);
-        }
-
-        return text.ToString();
-    }
-
-    private static async Task WriteAsync(Process process, string? input, CancellationToken cancellationToken)
-    {
-        try
-        {
-            if (input is not null)
-            {
-                await process.StandardInput.WriteAsync(input.AsMemory(), cancellationToken);
-            }
-
-            process.StandardInput.Close();
-        }
-        catch (IOException)
-        {
-            // The process ended without reading its input. Its exit code and error output give the reason.
-        }
+        home.Run(() => ProgramPath.Start(process));
+        Volatile.Write(ref _own, _own.Count < OwnKept ? _own.Add(process.Id) : _own.RemoveAt(0).Add(process.Id));
     }
 }

@@ -84,7 +84,7 @@ internal sealed partial class FirewallLoop(
         Save([.. _added.Where(a => a.Permit != rule.Permit), rule]);
         string? failure = !isNew && await IsInIptablesAsync(rule.Permit, token)
             ? null
-            : await commands.RunAsync(rule.Permit.Program, rule.Permit.Add.Split(' '), token);
+            : await ChangeAsync(rule.Permit.Program, rule.Permit.Add, token);
         if (_attempts.Add(rule.Permit, failure ?? "", Now) && failure is not null)
         {
             Log.NotAdded(Logger, rule.Permit.ToString(), failure);
@@ -102,7 +102,7 @@ internal sealed partial class FirewallLoop(
         {
             failure = rule.Permit.Program == "nft"
                 ? await RemoveNftAsync(rule.Permit, token)
-                : await commands.RunAsync(rule.Permit.Program, rule.Permit.Remove.Split(' '), token);
+                : await ChangeAsync(rule.Permit.Program, rule.Permit.Remove, token);
         }
         while (failure is null && await IsInIptablesAsync(rule.Permit, token));
 
@@ -153,6 +153,10 @@ internal sealed partial class FirewallLoop(
         file.Write(added.IsEmpty ? null : [.. added]);
         _added = added;
     }
+
+    /// <summary>A cancelled call leaves the program running, because it may be rewriting the stored rules of the host.</summary>
+    private Task<string?> ChangeAsync(string program, string arguments, CancellationToken token) =>
+        commands.RunAsync(program, arguments.Split(' '), CancellationToken.None).WaitAsync(token);
 
     private static partial class Log
     {

@@ -73,7 +73,8 @@ internal sealed class HostBridgeScript(string directory, UnitCommands commands)
     private async Task<(string Output, string? Failure)> RunAsync(string[] arguments, CancellationToken token)
     {
         Install();
-        (string output, string? failure) = await commands.AskAsync("sh", [Script, .. arguments], token, Limit);
+        (string output, string? failure) = await commands.AskAsync("sh", [Script, .. arguments], CancellationToken.None, Limit)
+            .WaitAsync(token);
         return (output, failure?.Replace("sh failed: ", "", StringComparison.Ordinal));
     }
 

@@ -47,7 +47,9 @@ internal sealed class QemuImg(TimeProvider time)
     public async Task<DiskContent> InspectAsync(string path, DiskFormat format, string image, CancellationToken token)
     {
         string answer = "";
-        await AskAsync(path, format, image, ["info", "--output=json"], async (output, silence) => answer = await ImageProgram.TextAsync(output, AnswerMax, silence), token);
+        await AskAsync(
+            path, format, image, ["info", "--output=json"],
+            async (output, silence) => answer = await ProgramRun.BeginningAsync(output, AnswerMax, silence.Token), token);
         (long bytes, long cluster) = ReadInfo(answer, image);
         DiskMap map = new();
         try

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Text;
 using Kcore.Daemon.Catalog.Naming;
+using Kcore.Transfers.Formats;
 
 namespace Kcore.Daemon.Vms.Seed;
 
@@ -18,7 +19,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
     /// <param name="login">The result of <see cref="GuestLogin.ScriptFor"/>.</param>
     public static SeedText For(
         string vm, string instanceId, ImmutableArray<SeedNic> nics, ImmutableArray<string> sshKeys, string? userData, string? login = null) => new(
-        $"instance-id: {YamlScalar.Write(instanceId)}\nlocal-hostname: {YamlScalar.Write(HostName(vm))}\n",
+        $"instance-id: {YamlText.Scalar(instanceId)}\nlocal-hostname: {YamlText.Scalar(HostName(vm))}\n",
         Network(nics, DhcpIdentity.IsMac(instanceId)),
         userData ?? Keys(sshKeys),
         Seed.VendorData.For(nics, login));
@@ -34,7 +35,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
             text.Append("ssh_authorized_keys:\n");
             foreach (string key in keys)
             {
-                text.Append("  - ").Append(YamlScalar.Write(key)).Append('\n');
+                text.Append("  - ").Append(YamlText.Scalar(key)).Append('\n');
             }
         }
 
@@ -90,7 +91,7 @@ internal sealed record SeedText(string MetaData, string NetworkConfig, string Us
             ? [.. lan.LanServers]
             : [.. nics.Select(n => n.Address).OfType<SeedAddress>().Where(a => a.LanServers.IsEmpty).Select(a => a.Gateway).Take(1)];
         IEnumerable<string> search = nics.Select(n => n.Domain).OfType<string>().Concat(nics.SelectMany(n => n.Search));
-        string domains = string.Join(", ", search.Distinct(StringComparer.Ordinal).Select(YamlScalar.Write));
+        string domains = string.Join(", ", search.Distinct(StringComparer.Ordinal).Select(YamlText.Quoted));
         return servers.Length == 0 || (nics[0].Address is null && nics[0].Domain is null)
             ? []
             : [

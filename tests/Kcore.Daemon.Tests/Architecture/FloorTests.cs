@@ -29,7 +29,8 @@ public sealed class FloorTests
         // Use Host instead, so that the simulation can replace the operating system. UnitPrograms belongs to another process.
         {
             "File Directory FileInfo DirectoryInfo DriveInfo FileStream RandomAccess FileSync FileStatus DirectorySync DurableFile DirectIo Socket Process "
-                + "ImageProgram QemuImg UnitCommands ServiceWatchdog SystemUser.Find RunningProcess.Find HomeNamespace.HasDevice HostMemory "
+                + "ImageProgram ProgramRun QemuImg UnitCommands "
+                + "ServiceWatchdog SystemUser.Find RunningProcess.Find HomeNamespace.HasDevice HostMemory "
                 + "BootTime HostBoot Stopwatch TimeProvider.get_System RandomNumberGenerator Guid.NewGuid",
             "Images Drivers Devices UnitPrograms DeviceFiles"
         },

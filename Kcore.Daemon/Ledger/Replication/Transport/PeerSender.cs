@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Net;
 using System.Threading.Channels;
+using Kcore.Contracts;
 using Kcore.Daemon.Cluster.Streams;
-using Kcore.Daemon.Reconciliation;
 using Kcore.Gossip;
 using Kcore.Raft;
 using Microsoft.Extensions.Logging;
