@@ -1,16 +1,17 @@
 import { ArrowRightLeft, CircleAlert, Circle, LoaderCircle, Square, TriangleAlert, Wrench, type LucideIcon } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import type { Node } from "../api/types";
+import { capitalized } from "./format";
 
 export type Tone = "good" | "warn" | "bad" | "busy" | "quiet";
 
 const ICONS: Record<Tone, LucideIcon> = { good: Circle, warn: TriangleAlert, bad: CircleAlert, busy: LoaderCircle, quiet: Square };
 
 const TONES: [Tone, string[]][] = [
-  ["good", ["Running", "Ready", "Attached", "alive", "held", "done", "ok"]],
-  ["bad", ["Failed", "Invalid", "Lost", "Unknown", "dead", "failed"]],
+  ["good", ["Running", "Restored", "Ready", "Attached", "alive", "held", "done", "ok"]],
+  ["bad", ["Down", "Failed", "Invalid", "Lost", "Unknown", "dead", "failed"]],
   ["warn", ["Paused", "PendingAddress", "Missing", "suspect", "orphaned", "warning"]],
-  ["busy", ["Pulling", "Creating", "Starting", "Stopping", "Moving", "Deleting", "Detaching", "Pending", "running"]],
+  ["busy", ["Pulling", "Creating", "Starting", "Stopping", "Moving", "Failing over", "Deleting", "Detaching", "Pending", "running"]],
 ];
 
 /** The states whose name in the API is not the word of the field. */
@@ -18,7 +19,7 @@ const WORDS: Record<string, string> = { Moving: "Migrating", Pulling: "Downloadi
 
 export const toneOf = (state: string) => TONES.find(([, states]) => states.includes(state))?.[0] ?? "quiet";
 
-export const wordOf = (state: string) => WORDS[state] ?? state.charAt(0).toUpperCase() + state.slice(1);
+export const wordOf = (state: string) => WORDS[state] ?? capitalized(state);
 
 /** The shape of a tone. Colour never stands alone. */
 export function Mark({ tone, icon: Icon = ICONS[tone] }: { tone: Tone; icon?: LucideIcon }) {

@@ -1,8 +1,10 @@
 import { CircleAlert, TriangleAlert, X } from "lucide-preact";
 import type { ComponentChildren } from "preact";
+import { useEffect, useRef } from "preact/hooks";
 import { Refusal } from "../api/client";
 import type { Action } from "../api/types";
 import { Button, CopyButton } from "./Button";
+import { inOwnZone } from "./format";
 import { dismiss, notices } from "./notices";
 import { remedyOf, type Remedy } from "./remedy";
 
@@ -30,8 +32,8 @@ export function Failure({ error, remedy: own, onRemedied, isQuiet }: FailureProp
     <div class="callout bad" role={isQuiet ? undefined : "alert"}>
       <CircleAlert />
       <div>
-        <strong class="sentence">{textOf(error)}</strong>
-        {details.map(line => <p key={line} class="sentence">{line}</p>)}
+        <strong class="sentence">{inOwnZone(textOf(error))}</strong>
+        {details.map(line => <p key={line} class="sentence">{inOwnZone(line)}</p>)}
         {remedy === undefined && next && <Command text={next} />}
       </div>
       {remedy && <Button onClick={async () => { await remedy.run(); onRemedied?.(); }}>{remedy.label}</Button>}
@@ -43,13 +45,21 @@ export function Failure({ error, remedy: own, onRemedied, isQuiet }: FailureProp
 export const Warning = ({ children, action }: { children: ComponentChildren; action?: ComponentChildren }) =>
   <div class="callout warn"><TriangleAlert /><div>{children}</div>{action}</div>;
 
+/** A bar below the view. Whatever else sticks to the bottom needs its height, to stay above it. */
 export function Notices() {
+  const bar = useRef<HTMLElement>(null);
+  useEffect(() => {
+    const { style } = document.documentElement;
+    const observer = new ResizeObserver(() => style.setProperty("--size-notices", `${bar.current?.offsetHeight ?? 0}px`));
+    if (bar.current) observer.observe(bar.current);
+    return () => observer.disconnect();
+  }, []);
   return (
-    <section class="notices" aria-label="Results" aria-live="polite">
+    <section class="notices" ref={bar} aria-label="Results" aria-live="polite">
       {notices.value.map(({ id, text, lines, error }) => (
         <div class="notice" key={id}>
           {error ? <Failure error={error} onRemedied={() => dismiss(id)} />
-            : <div><strong>{text}</strong>{lines.map(line => <Warning key={line}><p class="sentence">{line}</p></Warning>)}</div>}
+            : <div><strong>{text}</strong>{lines.map(line => <Warning key={line}><p class="sentence">{inOwnZone(line)}</p></Warning>)}</div>}
           <Button kind="plain" icon={X} label="Close the notice" onClick={() => dismiss(id)} />
         </div>
       ))}

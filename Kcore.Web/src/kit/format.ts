@@ -19,6 +19,8 @@ export const percent = (part: number, whole: number) => whole > 0 ? Math.min(100
 
 export const count = (number: number, noun: string) => `${number} ${noun}${number === 1 ? "" : "s"}`;
 
+export const capitalized = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+
 /** A size as the user would type it into a field whose unit is GiB. */
 export const sizeText = (bytes: number) => bytes % GIB === 0 || bytes % MIB !== 0 ? String(bytes / GIB) : `${bytes / MIB}M`;
 
@@ -50,6 +52,17 @@ export function moment(time: string | number | Date) {
 
 /** The same within a sentence. */
 export const momentInText = (time: string) => moment(time).replace(/^(Yesterday|Today|Tomorrow)/, day => day.toLowerCase());
+
+/** The time zone of the browser. The web UI shows all times in it. */
+export const ownZone = timeOfDay.resolvedOptions().timeZone;
+
+/** Converts the times in a text of the daemon, which are in UTC. A time without a date is a recent one. */
+export function inOwnZone(text: string) {
+  return text.replace(/\b(?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d)(?::\d\d)?(?: UTC|Z)\b/g, (found, day: string | undefined, time: string) => {
+    const utc = `${day ?? new Date().toISOString().slice(0, 10)}T${time}Z`;
+    return Number.isNaN(Date.parse(utc)) ? found : day ? momentInText(utc) : clock(utc);
+  });
+}
 
 /** Splits a list that is separated by commas or white space. */
 export const words = (text: string) => text.split(/[\s,]+/).filter(Boolean);

@@ -12,11 +12,12 @@ let lastId = 0;
 
 export const dismiss = (id: number) => { notices.value = notices.value.filter(notice => notice.id !== id); };
 
-/** Says what was done. With warnings, the notice stays until the user closes it. */
+/** Says what was done. With warnings, the notice stays until the user closes it or goes to another view. */
 export function notify(text: string, warnings: string[] = []) {
   const id = ++lastId;
   notices.value = [...notices.value, { id, text, lines: warnings }];
-  if (warnings.length === 0) setTimeout(() => dismiss(id), SHOWN_FOR);
+  const end = () => dismiss(id);
+  setTimeout(warnings.length === 0 ? end : () => addEventListener("hashchange", end, { once: true }), SHOWN_FOR);
 }
 
 export function notifyError(error: unknown) {

@@ -1,5 +1,6 @@
 import { ChevronsUpDown, CircleAlert, Menu as MenuIcon, Moon, Sun } from "lucide-preact";
-import { nodes, servingNode, status, vms } from "../api/cluster";
+import { nodes, servingNode, vms } from "../api/cluster";
+import { findings } from "../api/findings";
 import { user } from "../api/user";
 import { Menu, type Items } from "../kit/Menu";
 import { go, href, route } from "../kit/route";
@@ -14,7 +15,7 @@ const hrefOf = (section: Section) => href(tabsOf(section)[0]?.page ?? "");
 
 const currentIf = (section: Section) => isIn(section, route.value.page) ? "page" : undefined;
 
-const failures = () => status.value?.findings?.filter(finding => finding.severity === "failure").length ?? 0;
+const failures = () => findings.value.filter(finding => finding.category === "failure").length;
 
 const ownItems = (): Items =>
   [{ label: isDark.value ? "Light theme" : "Dark theme", icon: isDark.value ? Sun : Moon, isApart: true, run: toggleTheme }, ...accountItems()];

@@ -3,6 +3,7 @@ import { nodes } from "../../api/cluster";
 import { useQuery } from "../../api/query";
 import type { Params, Schema } from "../../api/types";
 import { Mark, type Tone } from "../../kit/Badge";
+import { inOwnZone } from "../../kit/format";
 import { Card, Empty, Incomplete, Loaded, Time } from "../../kit/Layout";
 import { List, Table, type Column } from "../../kit/Table";
 import { SectionTitle } from "../sections";
@@ -27,16 +28,19 @@ const placeOf = (event: Event) => nodes.value.find(node => node.id === event.nod
 const actorOf = ({ details: { user, login, userNode, via } }: Event) =>
   user && `${login ? `${login} as ` : ""}${user}${userNode ? ` on ${userNode}` : ""}${via === "page" ? ", web UI" : ""}`;
 
+/** Identifies the finding of an event. Older nodes record no kind, but the same message for a problem and its end. */
+const problemOf = ({ reporter, message, details: { check, kind, object } }: Event) => [reporter, check, kind || message, object].join();
+
 /** A problem that a later event has solved loses its colour. */
 function columnsOf(events: Event[]): Column<Event>[] {
   const solutions = events.filter(event => event.type === "ProblemSolved");
 
   function message(event: Event) {
     const isOver = event.type === "ProblemFound"
-      && solutions.some(later => later.reporter === event.reporter && later.sequence > event.sequence && later.message.endsWith(event.message));
+      && solutions.some(later => later.sequence > event.sequence && problemOf(later) === problemOf(event));
     const tone = isOver ? undefined : TONES.find(([, types]) => types.test(event.type))?.[0];
-    const isUnmarked = event.type === "ProblemSolved" && !/^solved/i.test(event.message);
-    return <span class="inline">{tone && <Mark tone={tone} />}{isUnmarked && "Solved: "}{event.message}{isOver && " (solved)"}</span>;
+    const text = `${event.type === "ProblemSolved" ? "Solved: " : ""}${inOwnZone(event.message)}${isOver ? " (solved)" : ""}`;
+    return <span class="inline">{tone && <Mark tone={tone} />}{text}</span>;
   }
 
   return [

@@ -6,7 +6,7 @@ import { useQuery } from "../../api/query";
 import { Dialog, openDialog } from "../../kit/Dialog";
 import { Warning } from "../../kit/Failure";
 import { Checkbox, More, Row, Select, SwitchRow, TextArea, TextField, useForm } from "../../kit/Form";
-import { listOf, words } from "../../kit/format";
+import { listOf, ownZone, words } from "../../kit/format";
 import { attempt, notify } from "../../kit/notices";
 import { directoryRemedy, useDirectoryTest } from "./DirectoryTest";
 import { DEFAULTS, commandOf, retentionOf, type Spec } from "./schedule";
@@ -17,7 +17,8 @@ const CHECKS = [{ value: "", label: "Do nothing" }, { value: "read", label: "Rea
 const PRESELECTED_MAX = 16;
 
 function fieldsOf(present: Spec | undefined, addsOffsite: boolean) {
-  const spec: Partial<Spec> = present ?? DEFAULTS, text = (value: string | number | undefined) => String(value ?? "");
+  const spec: Partial<Spec> = present ?? { ...DEFAULTS, timeZone: ownZone };
+  const text = (value: string | number | undefined) => String(value ?? "");
   return {
     name: text(spec.name), to: text(spec.to), at: words(text(spec.at)).join(", "), timeZone: text(spec.timeZone), vms: text(spec.vms?.join(" ")),
     keepDaily: text(spec.keepDaily), keepWeekly: text(spec.keepWeekly), keepMonthly: text(spec.keepMonthly), keepLast: text(spec.keepLast),
@@ -118,7 +119,8 @@ function EditSchedule({ present, addsOffsite }: { present: Spec | undefined; add
           <TextField label="Name" required placeholder="Such as nightly" {...field("name")}
             error={others?.some(other => other.name === values.name) && "A schedule with this name exists."} />
         )}
-        <TextField label="Times of day" required placeholder="01:00, 13:00" {...field("at")} />
+        <TextField label="Times of day" required placeholder="01:00, 13:00" {...field("at")}
+          hint={`In the time zone ${values.timeZone || "of the node"}.`} />
       </Row>
       <TextField label="Directory" required placeholder="/mnt/backup" hint="A share or another disk. Each node tests it first." {...field("to")}
         error={values.to !== "" && !values.to.startsWith("/") && "Enter a path on the nodes that begins with /."} />

@@ -1,7 +1,7 @@
 import { Info, Network as NetworkIcon, Server, Settings2, Trash2 } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { call } from "../../api/client";
-import { status } from "../../api/cluster";
+import { findingsOf } from "../../api/findings";
 import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
 import { State } from "../../kit/Badge";
@@ -108,7 +108,7 @@ function Details({ network }: Props) {
         </>}
       </PageHead>
       {network.conflicts.map(text => <Warning key={text}>{text}</Warning>)}
-      <Incidents findings={status.value?.findings?.filter(finding => finding.object === `network/${name}`) ?? []} />
+      <Incidents findings={findingsOf(`network/${name}`)} />
       <Columns><Settings network={network} /><NodeStates network={network} /></Columns>
       {forwarding && <PortsCard networks={[forwarding]} />}
       {type !== "routed" && <Addresses network={network} />}

@@ -7,7 +7,7 @@ import type { Schema } from "../../api/types";
 import { Mark, State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { Command, RemedyButton } from "../../kit/Failure";
-import { count } from "../../kit/format";
+import { count, inOwnZone } from "../../kit/format";
 import { Card, Loaded } from "../../kit/Layout";
 import { SectionTitle } from "../sections";
 import "./nodes.css";
@@ -23,7 +23,8 @@ function Problem({ check }: { check: Check }) {
     <li>
       <h3>{check.name}</h3><span><State of={check.result} /></span>
       <div class="stack">
-        {check.findings.map((text, i) => <div key={text} class="doctor-finding"><p class="sentence">{text}</p><RemedyButton action={actions[i]} /></div>)}
+        {check.findings.map((text, i) =>
+          <div key={text} class="doctor-finding"><p class="sentence">{inOwnZone(text)}</p><RemedyButton action={actions[i]} /></div>)}
         {lacksRemedy && <div>{general ? <RemedyButton action={general} /> : <Command text={next} />}</div>}
       </div>
     </li>

@@ -1,5 +1,6 @@
 import { Gauge as GaugeIcon, Info, Scale, Server, Trash2, Wrench } from "lucide-preact";
-import { nodes, servingNode, status, vms } from "../../api/cluster";
+import { nodes, servingNode, vms } from "../../api/cluster";
+import { findingsOf } from "../../api/findings";
 import { useQuery } from "../../api/query";
 import type { Node as Summary, Schema } from "../../api/types";
 import { NodeState, wordOf } from "../../kit/Badge";
@@ -38,7 +39,7 @@ const Capacity = ({ usage }: { usage: Schema<"NodeUsage"> | undefined }) => (
 function Details({ node }: { node: Summary }) {
   const { name, drained, witness } = node, isAlive = node.status === "alive", own = vms.value.filter(vm => vm.node === name);
   const detail = useQuery("getNode", { name }).value, nics = useQuery("listNics", witness ? null : {}), usage = useUsage().get(name);
-  const findings = status.value?.findings?.filter(finding => finding.object === `node/${name}` || finding.node === name) ?? [];
+  const findings = findingsOf(`node/${name}`);
   return (
     <>
       <PageHead title={name} parent={PARENT} symbol={witness ? <Scale /> : <Server />} badge={<NodeState of={node} />}
@@ -52,7 +53,7 @@ function Details({ node }: { node: Summary }) {
           label: "Remove…", icon: Trash2, needs: isAlive ? "leaveCluster" : "removeNode", isDanger: true, run: () => openDialog(<RemoveNode node={node} />),
         }]} />
       </PageHead>
-      <Incidents findings={findings.map(one => one.action?.operation === "getNode" ? { ...one, action: undefined, next: undefined } : one)} />
+      <Incidents findings={findings.map(one => one.action?.operation === "getNode" ? { ...one, action: undefined } : one)} />
       {detail?.warnings.map(text => <Warning key={text}>{text}</Warning>)}
       {drained && isAlive && <Leftovers name={name} own={own} />}
       <Columns>

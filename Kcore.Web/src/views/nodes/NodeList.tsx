@@ -1,5 +1,6 @@
 import { Server } from "lucide-preact";
-import { nodes, status, vms } from "../../api/cluster";
+import { nodes, vms } from "../../api/cluster";
+import { findings as all, needsAttention } from "../../api/findings";
 import type { Node, Schema } from "../../api/types";
 import { NodeState } from "../../kit/Badge";
 import { compare, count, percent, size, sizeOf } from "../../kit/format";
@@ -66,10 +67,10 @@ const SEGMENTS = [
 /** Nodes with a problem come first. With `mostUrgent`, the list has only that many rows. */
 export function NodeList({ mostUrgent }: { mostUrgent?: number }) {
   const usages = useUsage(), guests = countBy(vms.value.map(vm => vm.node));
-  const problems = countBy(status.value?.findings?.filter(finding => finding.nature !== "note").map(finding => finding.node) ?? []);
+  const problems = countBy(all.value.filter(needsAttention).flatMap(finding => finding.objects ?? []));
   const rows = nodes.value
     .map(node => {
-      const findings = node.status === "alive" ? problems.get(node.name) ?? 0 : 0;
+      const findings = node.status === "alive" ? problems.get(`node/${node.name}`) ?? 0 : 0;
       return { node, findings, usage: usages.get(node.name), vms: guests.get(node.name) ?? 0, urgency: urgencyOf(node, findings) };
     })
     .sort((a, b) => b.urgency - a.urgency || compare(a.node.name, b.node.name))

@@ -2,6 +2,7 @@
 
 import { Waypoints, Wrench } from "lucide-preact";
 import { addressOf, networks, nodes, vms } from "../../api/cluster";
+import { stateOf } from "../../api/findings";
 import { useQuery } from "../../api/query";
 import type { Node } from "../../api/types";
 import { Badge, Mark, toneOf, wordOf } from "../../kit/Badge";
@@ -44,7 +45,7 @@ function useGuests(network: string) {
     guests.get(node)?.set(name, { name, href: "#/nics", state: "Running" });
   }
   for (const vm of vms.value.filter(other => !network || other.networks?.includes(network))) {
-    guests.get(vm.node)?.set(vm.name, { name: vm.name, href: href("vms", addressOf(vm)), state: vm.state });
+    guests.get(vm.node)?.set(vm.name, { name: vm.name, href: href("vms", addressOf(vm)), state: stateOf(vm) });
   }
   return guests;
 }

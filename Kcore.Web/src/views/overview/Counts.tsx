@@ -1,8 +1,11 @@
 import { ChevronRight, TriangleAlert } from "lucide-preact";
 import { nodes, status, vms } from "../../api/cluster";
+import { stateOf } from "../../api/findings";
 import { useQuery } from "../../api/query";
 import { count } from "../../kit/format";
-import { isTroubled, lacksBackup, latestBackups } from "../vms/vm";
+import { lacksBackup, latestBackups } from "../vms/vm";
+
+const NOT_RUNNING = ["Down", "Failed", "Paused", "Failing over", "Unknown", "Stopped"];
 
 interface CountProps { title: string; href: string; value: number | string; unit: string; note: string | false; isWarning?: boolean }
 
@@ -18,13 +21,14 @@ const Count = ({ title, href, value, unit, note, isWarning }: CountProps) => (
 export function Counts() {
   const schedules = useQuery("listSchedules", {}).value, backups = latestBackups(schedules), all = vms.value;
   const number = (has: (vm: typeof all[0]) => unknown) => all.filter(has).length;
-  const down = number(isTroubled), stopped = number(vm => vm.state === "Stopped"), lacking = number(vm => vm.protected === false);
+  const others = NOT_RUNNING.map(state => ({ state, sum: number(vm => stateOf(vm) === state) })).filter(({ sum }) => sum > 0);
+  const lacking = number(vm => vm.protected === false);
   const failed = number(vm => backups.get(vm.name)?.failure), unprotected = number(vm => vm.protected === undefined);
   const unsaved = number(vm => lacksBackup(backups.get(vm.name))), hasQuorum = status.value?.consensus.quorum;
   return (
     <nav class="card counts" id="counts" aria-label="Counts">
       <Count title="VMs running" href="#/vms?vms-only=running" value={number(vm => vm.state === "Running")} unit={`of ${all.length}`}
-        note={[down && `${down} down`, stopped && `${stopped} stopped`].filter(Boolean).join(", ")} />
+        note={others.map(({ state, sum }) => `${sum} ${state.toLowerCase()}`).join(", ")} />
       <Count title="Nodes online" href="#/nodes" value={nodes.value.filter(node => node.status === "alive").length} unit={`of ${nodes.value.length}`}
         note={hasQuorum ? "Quorum holds" : "No quorum"} isWarning={!hasQuorum} />
       <Count title="No high availability" href="#/vms?vms-has=No+high+availability" value={unprotected} unit={unprotected === 1 ? "VM" : "VMs"}

@@ -1,39 +1,25 @@
-// One card for each finding of the daemon. The web UI derives none of its own.
+// One card for each failure and warning. What is over or acknowledged folds into one line each.
 
-import { CircleAlert, Info, TriangleAlert, Unplug } from "lucide-preact";
+import { BellOff, ChevronRight, CircleAlert, History, Info, TriangleAlert, Unplug, type LucideIcon } from "lucide-preact";
 import { useState } from "preact/hooks";
+import { call } from "../../api/client";
+import { FATES, fatesOf, type Finding } from "../../api/findings";
 import { useQuery } from "../../api/query";
 import type { Schema } from "../../api/types";
-import { Badge, type Tone } from "../../kit/Badge";
+import { State } from "../../kit/Badge";
 import { Button } from "../../kit/Button";
 import { RemedyButton } from "../../kit/Failure";
-import { count, momentInText } from "../../kit/format";
+import { capitalized, count, inOwnZone, momentInText } from "../../kit/format";
 import { Link } from "../../kit/Layout";
+import { notify } from "../../kit/notices";
 import { remedyOf } from "../../kit/remedy";
 import { latestBackups } from "../vms/vm";
 
-type Finding = Schema<"FindingInfo">;
 type Affected = Schema<"AffectedVm">;
 
 const ROWS = 5, CARDS = 5;
 
-/** The fates of the VMs of a dead node, with the most urgent one first. */
-const FATES = new Map<string, { tone: Tone; word: string }>([
-  ["down", { tone: "bad", word: "Down" }],
-  ["failing-over", { tone: "busy", word: "Failing over" }],
-  ["unknown", { tone: "warn", word: "Unknown" }],
-  ["restarted", { tone: "good", word: "Running" }],
-  ["restored", { tone: "good", word: "Restored" }],
-  ["moved", { tone: "quiet", word: "Stopped" }],
-  ["stopped", { tone: "quiet", word: "Stopped" }],
-]);
-
-const URGENCY = [...FATES.keys()];
-
-const isFailure = (finding: Finding) => finding.severity === "failure";
-
-const fatesOf = (finding: Finding) =>
-  (finding.vms ?? []).filter(vm => FATES.has(vm.state) && vm.text).sort((a, b) => URGENCY.indexOf(a.state) - URGENCY.indexOf(b.state));
+const Details = ({ lines }: { lines: string[] }) => <>{lines.map(line => <p key={line}>{inOwnZone(line)}</p>)}</>;
 
 function Summary({ fates }: { fates: Affected[] }) {
   const down = fates.filter(vm => vm.state === "down").length, saved = fates.filter(vm => vm.state === "restarted").length;
@@ -51,7 +37,7 @@ function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined 
       {(isOpen ? fates : fates.slice(0, ROWS)).map(vm => (
         <li key={vm.name}>
           <b><Link page="vms" name={vm.name} /></b>
-          <span><Badge tone={FATES.get(vm.state)?.tone ?? "quiet"}>{FATES.get(vm.state)?.word}</Badge></span>
+          <span><State of={FATES.get(vm.state) ?? vm.state} /></span>
           <p>{vm.text?.replace(`VM ${vm.name} `, "It ")}.{vm.state === "down" && <small>{backupOf(vm.name)}</small>}</p>
           <RemedyButton action={vm.action} isPrimary={vm === next} />
         </li>
@@ -61,39 +47,69 @@ function Fates({ fates, next }: { fates: Affected[]; next: Affected | undefined 
   );
 }
 
+interface FoldProps { label: string; icon: LucideIcon; items: (Schema<"Consequence"> & Partial<Finding>)[]; look?: string }
+
+/** One line with the titles, which opens to their details and remedies. */
+const Fold = ({ label, icon: Icon, items, look = "" }: FoldProps) => items.length === 0 ? null : (
+  <details class={`fold ${look}`}>
+    <summary><Icon /><b>{label}</b><span>{items.map(item => capitalized(item.title)).join(" · ")}</span><ChevronRight /></summary>
+    {items.map(({ id = "", title, details, action, acknowledgedBy, acknowledgedAt }) => (
+      <div class="incident-head" key={title}>
+        <div>
+          <b>{capitalized(title)}</b>
+          <Details lines={details} />
+          {acknowledgedAt && <p>Acknowledged by {acknowledgedBy}, {momentInText(acknowledgedAt)}.</p>}
+        </div>
+        <RemedyButton action={action} />
+        {acknowledgedAt && <Button needs="unacknowledgeWarning" onClick={() => call("unacknowledgeWarning", { id })}>Show again</Button>}
+      </div>
+    ))}
+  </details>
+);
+
+async function acknowledge({ id }: Finding) {
+  notify("The warning is acknowledged until it changes", (await call("acknowledgeWarning", { id })).warnings);
+}
+
 function Incident({ finding, next }: { finding: Finding; next: Affected | undefined }) {
-  const fates = fatesOf(finding), tone = isFailure(finding) ? "bad" : finding.nature === "note" ? "quiet" : "warn";
-  const Icon = finding.kind === "dead" ? Unplug : { bad: CircleAlert, warn: TriangleAlert, quiet: Info }[tone];
-  const others = fates.length > 0 ? [] : finding.vms?.filter(vm => !finding.text.includes(vm.name)) ?? [];
+  const { id, category, title, details, objects, consequences = [] } = finding, fates = fatesOf(finding);
+  const tone = category === "failure" ? "bad" : category === "warning" ? "warn" : "quiet";
+  const Icon = id === "members-dead" ? Unplug : { bad: CircleAlert, warn: TriangleAlert, quiet: Info }[tone];
+  const others = fates.length > 0 ? [] : finding.vms?.filter(vm => !objects?.includes(`vm/${vm.name}`)) ?? [];
   return (
     <section class={`card incident ${tone}`}>
       <div class="incident-head">
         <span class="symbol"><Icon /></span>
         <div>
-          <h2 class={finding.text.length > 60 ? "long" : ""}>{finding.text}</h2>
+          <h2>{capitalized(title)}</h2>
+          <Details lines={details} />
           <Summary fates={fates} />
           {others.length > 0 && <p>
             {others.slice(0, 2 * ROWS).map((vm, i) => <>{i > 0 && ", "}<Link page="vms" name={vm.name} /></>)}
             {others.length > 2 * ROWS && ` and ${others.length - 2 * ROWS} more`}
           </p>}
         </div>
-        <RemedyButton action={finding.action ?? (finding.next ? { command: finding.next } : undefined)} />
+        <RemedyButton action={finding.action} />
+        {id && category === "warning" && <Button needs="acknowledgeWarning" onClick={() => acknowledge(finding)}>Acknowledge</Button>}
       </div>
       {fates.length > 0 && <Fates fates={fates} next={next} />}
-      {finding.consequences?.slice(0, ROWS).map(text => <p class="risk" key={text}><TriangleAlert class="warn" />{text}</p>)}
+      <Fold label={count(consequences.length, "consequence")} icon={TriangleAlert} items={consequences} />
     </section>
   );
 }
 
-/** Failures come first. Only the first VM that a button can help has a filled one. */
+/** The daemon has put the worst finding first. Only the first VM that a button can help has a filled one. */
 export function Incidents({ findings }: { findings: Finding[] }) {
-  const [isOpen, setOpen] = useState(false), sorted = [...findings].sort((a, b) => Number(isFailure(b)) - Number(isFailure(a)));
-  const next = sorted.flatMap(fatesOf).find(vm => remedyOf(vm.action));
+  const [isOpen, setOpen] = useState(false), next = findings.flatMap(fatesOf).find(vm => remedyOf(vm.action));
+  const over = findings.filter(one => one.category === "over"), acknowledged = findings.filter(one => one.category === "acknowledged");
+  const cards = findings.filter(one => !over.includes(one) && !acknowledged.includes(one)), shown = isOpen ? cards : cards.slice(0, CARDS);
   return findings.length === 0 ? null : (
     <div class="stack" id="incidents">
-      {(isOpen ? sorted : sorted.slice(0, CARDS)).map(finding =>
-        <Incident key={[finding.check, finding.kind ?? finding.text, finding.object, finding.node].join()} finding={finding} next={next} />)}
-      {!isOpen && sorted.length > CARDS && <div><Button onClick={() => setOpen(true)}>{count(sorted.length - CARDS, "further finding")}</Button></div>}
+      {shown.map(finding => <Incident key={finding.id || finding.title} finding={finding} next={next} />)}
+      {shown.length < cards.length
+        && <div><Button onClick={() => setOpen(true)}>{count(cards.length - CARDS, "further finding")}</Button></div>}
+      <Fold look="card" label="In the last hour" icon={History} items={over} />
+      <Fold look="card" label={`${acknowledged.length} acknowledged`} icon={BellOff} items={acknowledged} />
     </div>
   );
 }

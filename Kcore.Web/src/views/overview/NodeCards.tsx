@@ -1,5 +1,6 @@
 import { ArrowRight, Plus, Scale, Server } from "lucide-preact";
 import { addressOf, nodes, status, vms } from "../../api/cluster";
+import { stateOf } from "../../api/findings";
 import type { Node, Schema } from "../../api/types";
 import { Mark, NodeState, toneOf, wordOf } from "../../kit/Badge";
 import { count, percent, size, sizeOf } from "../../kit/format";
@@ -31,8 +32,8 @@ function Guests({ node }: { node: Node }) {
     <ul>
       {own.slice(0, own.length > VMS_MAX ? VMS_MAX - 1 : VMS_MAX).map(vm => (
         <li key={vm.name}>
-          <Mark tone={toneOf(vm.state)} /><a href={href("vms", addressOf(vm))}>{vm.name}</a>
-          <small class={vm.state === "Running" ? "unseen" : toneOf(vm.state)}>{wordOf(vm.state).toLowerCase()}</small>
+          <Mark tone={toneOf(stateOf(vm))} /><a href={href("vms", addressOf(vm))}>{vm.name}</a>
+          <small class={vm.state === "Running" ? "unseen" : toneOf(stateOf(vm))}>{wordOf(stateOf(vm)).toLowerCase()}</small>
         </li>
       ))}
       {own.length > VMS_MAX && <li><a href={href("nodes", node.name)}>{own.length - VMS_MAX + 1} more</a></li>}

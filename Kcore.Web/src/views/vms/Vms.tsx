@@ -1,5 +1,6 @@
 import { Box, Check, Import, Minus, Plus, ShieldCheck, TriangleAlert } from "lucide-preact";
 import { addressOf, vms } from "../../api/cluster";
+import { stateOf } from "../../api/findings";
 import { useQuery } from "../../api/query";
 import type { Vm } from "../../api/types";
 import { State } from "../../kit/Badge";
@@ -56,7 +57,7 @@ export function VmList({ rows }: { rows: Vm[] }) {
       title: "Name", value: vm => `${vm.name} ${vm.description ?? ""}`,
       cell: vm => <><Link page="vms" name={addressOf(vm)} /><small>{sizeLine(capacityOf(vm))}{vm.untilRestart && " until a restart"}</small></>,
     },
-    { title: "State", value: vm => vm.state, cell: vm => <span title={vm.reason}><State of={vm.state} /></span> },
+    { title: "State", value: stateOf, cell: vm => <span title={vm.reason}><State of={stateOf(vm)} /></span> },
     { title: "Node", value: vm => vm.node, cell: vm => <Link page="nodes" name={vm.node} /> },
     { title: "Address", value: vm => vm.address },
     { title: "CPU", kind: "number", order: vm => loadOf(vm) ?? -1, cell: vm => loadOf(vm) !== undefined && `${loadOf(vm)}%` },
@@ -70,7 +71,7 @@ export function VmList({ rows }: { rows: Vm[] }) {
       actions={vm => <Menu label={`Actions for ${vm.name}`} items={[...powerActions([vm]), ...furtherActions(vm)]} />}
       segments={[
         { value: "running", title: "Running", has: vm => vm.state === "Running" },
-        { value: "stopped", title: "Stopped", has: vm => vm.state === "Stopped" },
+        { value: "stopped", title: "Stopped", has: vm => stateOf(vm) === "Stopped" },
         { value: "attention", title: "Needs attention", has: vm => isTroubled(vm) || vm.protected === false || Boolean(backups.get(vm.name)?.failure) },
       ]}
       filters={[

@@ -1,0 +1,55 @@
+using System.Collections.Immutable;
+using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Gossip;
+
+namespace Kcore.Daemon.Api.Findings;
+
+/// <summary>Finds the finding from which another one follows. Pure.</summary>
+/// <param name="self">The node that has derived the findings of the whole cluster.</param>
+internal sealed class FindingCauses(ImmutableArray<FindingInfo> all, CatalogSnapshot now, string self)
+{
+    private readonly ILookup<(string Check, string? Kind, string? Node), FindingInfo> _found = all.ToLookup(f => (f.Check, f.Kind, f.Node));
+    private readonly LostNode[] _lost = [.. LostNodes.Of(all, now)];
+
+    /// <returns>The finding itself if it follows from no other.</returns>
+    public FindingInfo RootOf(FindingInfo finding) => CauseOf(finding) is { } cause ? RootOf(cause) : finding;
+
+    /// <summary>A warning can be acknowledged, so it must not hide a failure.</summary>
+    private FindingInfo? CauseOf(FindingInfo finding) => Candidates(finding).OfType<FindingInfo>()
+        .FirstOrDefault(cause => cause.Severity == FindingInfos.Failure || finding.Severity == FindingInfos.Warning);
+
+    private IEnumerable<FindingInfo?> Candidates(FindingInfo finding)
+    {
+        Causes follows = FindingKinds.Find(finding.Check, finding.Kind)?.Follows ?? Causes.None;
+        string node = finding.Node ?? self;
+        if (follows.HasFlag(Causes.Link) || (follows.HasFlag(Causes.Uplink) && IsUplinkDown(finding)))
+        {
+            yield return Find("address", "no-carrier", node) ?? Find("address", "no-carrier", FindingTitles.PeerOf(finding));
+        }
+
+        yield return follows.HasFlag(Causes.Gateway) ? Find("address", "gateway-silent", node) : null;
+        yield return follows.HasFlag(Causes.FullDisk) ? Find("log", "disk-full", node) : null;
+        yield return follows.HasFlag(Causes.Upgrade) ? Find("versions", "older") : null;
+        yield return _lost.FirstOrDefault(lost => lost.Explains(finding))?.Finding;
+
+        // Lost voters and the lost quorum are one incident. The quorum leads, because all other remedies need it.
+        if (Find("quorum", "lost") is { } quorum
+            && (LostNodes.IsLoss(finding) ? _lost.Any(l => IsVoter(l.Member)) : follows.HasFlag(Causes.Quorum) && NeedsQuorum(finding)))
+        {
+            yield return quorum;
+        }
+    }
+
+    private FindingInfo? Find(string check, string kind, string? node = null) => _found[(check, kind, node)].FirstOrDefault();
+
+    private bool IsVoter(Member node) => now.View.Voters.IsEmpty || now.View.Voters.Contains(node.Id);
+
+    private bool NeedsQuorum(FindingInfo finding) => FindingInfos.KeyOf(finding).Key.Vm is not { } vm
+        || now.View.Protections.Values.Any(row => row.Name == vm && row.Ending == CopyEnding.None);
+
+    private bool IsUplinkDown(FindingInfo finding) => now.View.AllNetworks.Where(network => finding.Object == $"network {network.Name}")
+        .SelectMany(network => now.View.ParticipantsOf(network.Uid))
+        .Any(part => part.Fact.Connection is { IsDown: true } && now.NameOf(part.Node) == finding.Node);
+}

@@ -1,0 +1,67 @@
+using Kcore.Contracts;
+using Kcore.Daemon.Reconciliation;
+using Kcore.Daemon.Vms.Records;
+
+namespace Kcore.Daemon.Api.Findings;
+
+/// <summary>Words the findings that are shown as one. Pure.</summary>
+internal static class FindingTitles
+{
+    public const int NamesMax = 3;
+
+    private const int TitleBytes = 160;
+
+    /// <summary>Findings with the same id are shown as one.</summary>
+    public static string IdOf(FindingInfo finding) => FindingKinds.Find(finding.Check, finding.Kind) switch
+    {
+        null => $"{finding.Check}-{FindingMarks.OfKey(finding)}",
+        var kind when kind.Title.Contains("{name}", StringComparison.Ordinal) =>
+            $"{kind.Check}-{kind.Kind}-{NameOf(finding).Replace('/', '.')}",
+        var kind => $"{kind.Check}-{kind.Kind}",
+    };
+
+    /// <param name="self">The node that has derived the findings of the whole cluster.</param>
+    public static string TitleOf(IReadOnlyList<FindingInfo> same, string self)
+    {
+        if (FindingKinds.Find(same[0].Check, same[0].Kind) is not { Title: var title })
+        {
+            return FactText.Shortened(same[0].Text, TitleBytes)!;
+        }
+
+        string[] nodes = [.. same.Select(NodeOf).OfType<string>()], peers = [.. same.Select(PeerOf).OfType<string>()];
+        return (nodes is [] || title.Contains("{nodes}", StringComparison.Ordinal) ? title : title + " on {nodes}")
+            .Replace("{nodes}", Listed(nodes is [] ? [self] : nodes), StringComparison.Ordinal)
+            .Replace("{peers}", Listed(peers), StringComparison.Ordinal)
+            .Replace("{is}", peers.Length == 1 ? "is" : "are", StringComparison.Ordinal)
+            .Replace("{name}", NameOf(same[0]), StringComparison.Ordinal);
+    }
+
+    /// <summary>Returns each text once. It names its nodes unless all nodes of the title have it.</summary>
+    public static IEnumerable<string> DetailsOf(IReadOnlyList<FindingInfo> same)
+    {
+        int all = same.DistinctBy(f => f.Node).Count();
+        return from finding in same
+               group finding by finding.OwnText ?? finding.Text into text
+               let nodes = text.Select(f => f.Node).OfType<string>().Distinct(StringComparer.Ordinal).ToArray()
+               let isClear = nodes.Length == 0 || (nodes.Length == all && all <= NamesMax)
+                   || FindingKinds.Find(same[0].Check, same[0].Kind) is { NamesItsNode: true }
+               select isClear ? text.Key : $"{Listed(nodes, most: 10 * NamesMax)}: {text.Key}";
+    }
+
+    /// <summary>The node that a finding is about, such as the other end of a tunnel.</summary>
+    public static string? PeerOf(FindingInfo finding) => new FindingKey(finding.Check, "", finding.Object ?? "").Node;
+
+    public static string Listed(IEnumerable<string> nodes, int most = NamesMax) =>
+        nodes.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).ToArray() switch
+        {
+            [] => "a node",
+            [var only] => $"node {only}",
+            var all when all.Length <= most => $"nodes {string.Join(", ", all[..^1])} and {all[^1]}",
+            var all => $"nodes {string.Join(", ", all[..(most - 1)])} and {all.Length - most + 1} more",
+        };
+
+    /// <summary>An object has the form <c>type/name</c> or <c>type/name@node</c>.</summary>
+    private static string NameOf(FindingInfo finding) => (finding.Object ?? "").Split('/', 2)[^1].Split('@')[0];
+
+    private static string? NodeOf(FindingInfo finding) => finding.Node ?? (finding.Object?.Split('@') is [_, var node] ? node : null);
+}
