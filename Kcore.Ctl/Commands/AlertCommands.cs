@@ -10,7 +10,7 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Commands for alerts, which send the problems of the cluster to a webhook or by mail.</summary>
 internal static class AlertCommands
 {
-    private const string List = "kctl get alerts";
+    private static readonly Remedy List = Remedy.ListAlerts;
     private const string Example = "kctl create alert ops --to https://chat.example.org/hooks/abc123";
 
     public static Command BuildCreate(Func<ParseResult, Session> open)
@@ -52,7 +52,8 @@ internal static class AlertCommands
     public static Command BuildGet(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("only this alert");
-        var command = new CommandWithExamples("alerts", "List the receivers of problems, and how many messages wait for each.", List) { name };
+        var command = new CommandWithExamples(
+            "alerts", "List the receivers of problems, and how many messages wait for each.", List.Command) { name };
         return command.Does(open, (parsed, session) =>
         {
             Reply<ImmutableArray<AlertSummary>> all = session.Client.ListAlerts();

@@ -10,7 +10,7 @@ namespace Kcore.Ctl.Commands;
 /// <summary>Commands for schedules, by which the hosts back up VMs themselves.</summary>
 internal static class ScheduleCommands
 {
-    public const string List = "kctl get schedules";
+    public static readonly Remedy List = Remedy.ListSchedules;
 
     public static Command BuildCreate(Func<ParseResult, Session> open)
     {
@@ -40,7 +40,8 @@ internal static class ScheduleCommands
     public static Command BuildGet(Func<ParseResult, Session> open)
     {
         Argument<string?> name = NameArgument.Create("only this schedule");
-        var command = new CommandWithExamples("schedules", "List backup schedules, and the latest backup of each VM.", List, $"{List} -o yaml") { name };
+        var command = new CommandWithExamples(
+            "schedules", "List backup schedules, and the latest backup of each VM.", List.Command, $"{List} -o yaml") { name };
         return command.Does(open, (parsed, session) =>
         {
             string? wanted = GivenText.Of(parsed.GetValue(name));
@@ -95,5 +96,5 @@ internal static class ScheduleCommands
     }
 
     private static ProblemException Missing(string name) =>
-        new(new Problem(ErrorCode.NotFound, $"schedule '{name}' does not exist", [], "kctl get schedules"));
+        new(new Problem(ErrorCode.NotFound, $"schedule '{name}' does not exist", [], Remedy.ListSchedules));
 }
