@@ -15,6 +15,10 @@ public sealed partial class KcoreClient
 
     public Reply<ImmutableArray<FindingInfo>> ListFindings() => List("/v1/findings", Json.ImmutableArrayFindingInfo);
 
+    public Reply<ChangeReceipt> AcknowledgeWarning(string id) => Post(Paths.Named("/v1/acknowledgements", id), []);
+
+    public Reply<ChangeReceipt> UnacknowledgeWarning(string id) => Delete(Paths.Named("/v1/acknowledgements", id));
+
     public Reply<DoctorReport> GetDoctor() => Get(Routes.Doctor, Json.DoctorReport);
 
     public Reply<PlanReport> GetPlan() => Get(Routes.Plan, Json.PlanReport);

@@ -15,6 +15,9 @@ public sealed record FindingInfo(string Check, string Severity, string Text, str
     /// <summary>The node that has the problem. Null if it concerns the whole cluster.</summary>
     public string? Node { get; init; }
 
+    /// <summary>For a finding of another node, <see cref="Text"/> as that node has it.</summary>
+    public string? OwnText { get; init; }
+
     /// <summary>What is wrong, such as <c>dead</c>. Null for the findings of older nodes.</summary>
     public string? Kind { get; init; }
 

@@ -40,6 +40,9 @@ public sealed record StatusReport
     /// <summary>The problems of <see cref="Degraded"/> and warnings, with details. Null if the node has an older version.</summary>
     public ImmutableArray<FindingInfo>? Findings { get; init; }
 
+    /// <summary>The same for people, with the worst cause first. Null from 0.2.0 and older.</summary>
+    public ImmutableArray<FindingSummary>? Summary { get; init; }
+
     /// <summary>The command for the most urgent failure. Null if there is none, or if the node has an older version.</summary>
     public string? Next { get; init; }
 

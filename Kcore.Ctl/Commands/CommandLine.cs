@@ -141,6 +141,7 @@ internal static class CommandLine
         root.Add(ClusterCommands.Build(Open));
         root.Add(ClusterCommands.BuildDiscover(Open));
         root.Add(NodeViews.BuildStatus(Open));
+        root.Add(AcknowledgeCommand.Build(Open));
         root.Add(NodeViews.BuildDoctor(Open));
         root.Add(NodeViews.BuildPlan(Open));
         root.Add(TopCommand.Build(Open));

@@ -16,7 +16,8 @@ internal static class NodeViews
         {
             Reply<StatusReport> body = session.Client.GetStatus();
             StatusReport status = body.Value;
-            session.Print(body, (output, report) => StatusText.Write(output, report, session.Times.Now), name: null);
+            bool isWide = session.Format == OutputFormat.Wide;
+            session.Print(body, (output, report) => StatusText.Write(output, report, session.Times.Now, isWide), name: null);
             return status.Degraded.OrEmpty().IsEmpty ? ExitCode.Done : ExitCode.Degraded;
         });
     }

@@ -19,6 +19,7 @@ internal static class ObjectNames
     {
         "NODE" => "node",
         "VM" or "SOURCE" => "vm",
+        "WARNING" => "warning",
         "SNAPSHOT" => "snapshot",
         "NAME" when command.Name == "logs" => "vm",
         "NAME" when group?.Name is not ("create" or "attach" or "pull") => ForeignWords.Kind(command.Name) ?? ForeignWords.Kind(group?.Name ?? "") ?? "",
@@ -49,6 +50,12 @@ internal static class ObjectNames
         "schedule" => [.. client.ListSchedules().Value.Select(b => b.Name)],
         "group" => [.. client.ListGroups().Value.Select(g => g.Name)],
         "alert" => [.. client.ListAlerts().Value.Select(a => a.Name)],
+        "warning" =>
+        [
+            .. from finding in client.GetStatus().Value.Summary ?? []
+               where finding?.Category is FindingSummary.Warning or FindingSummary.Acknowledged
+               select finding.Id,
+        ],
         "image" => [.. client.ListImages().Value.Select(i => i.Name)],
         _ => [],
     };

@@ -6,20 +6,18 @@ namespace Kcore.Ctl.Output;
 
 internal static class StatusText
 {
-    public static void Write(TextWriter output, StatusReport status, DateTimeOffset now)
+    public static void Write(TextWriter output, StatusReport status, DateTimeOffset now, bool isWide)
     {
         ConsensusStatus raft = status.Consensus;
         DataplaneStatus kernel = status.Dataplane;
         ImmutableArray<string> degraded = status.Degraded.OrEmpty();
-        FindingInfo[] findings = [.. (status.Findings ?? []).Where(f => f is not null)];
         ImmutableArray<MemberLine> members = [.. status.Members.OrEmpty().Where(m => m is not null)];
         int width = members.Select(m => (m.Name ?? "").Length).DefaultIfEmpty(0).Max();
         int drained = members.Count(m => m.Drained == true);
 
         Labels lines = new Labels()
             .Add("Health", degraded.IsEmpty ? "ok" : "degraded")
-            .Indent(findings.Any(f => f.Details is not null) ? findings.Where(f => f.Severity != "warning").SelectMany(f => LinesOf(f, "")) : degraded)
-            .Indent(findings.Where(f => f.Severity == "warning").SelectMany(f => LinesOf(f, "warning: ")))
+            .Indent(FindingLines.Of(status, isWide))
             .Add("Node", $"{status.Node} ({status.NodeId}), kcored {status.Version}")
             .Add("Members", $"{members.Length}, {members.Count(m => m.Status == "alive")} alive{(drained == 0 ? "" : $", {drained} in maintenance mode")}")
             .Indent(members.Select(m => $"{(m.Name ?? "").PadRight(width)}  {m.Address,-15}  {StateOf(m)}"))
@@ -27,6 +25,7 @@ internal static class StatusText
         if (status.Vms?.Where(v => v is not null).ToArray() is { } vms)
         {
             lines.Add("VMs", string.Join(", ", vms.Select(v => $"{v.Count} {v.State?.ToLowerInvariant()}").Prepend($"{vms.Sum(v => (long)v.Count)}")));
+            lines.Indent(FindingLines.Fates(status));
         }
 
         if (status.Schedules?.Where(s => s is not null).Select(s => AgesOf(s, now)).ToArray() is [var first, .. var others])
@@ -46,9 +45,6 @@ internal static class StatusText
             .Write(output);
         NextLine.Write(output, status.Next);
     }
-
-    private static IEnumerable<string> LinesOf(FindingInfo finding, string prefix) =>
-        (finding.Details ?? []).Select(line => $"  {line}").Prepend(prefix + finding.Text);
 
     private static string AgesOf(ScheduleStatus schedule, DateTimeOffset now)
     {

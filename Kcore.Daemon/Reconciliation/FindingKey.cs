@@ -8,12 +8,15 @@ namespace Kcore.Daemon.Reconciliation;
 /// <param name="Object">What it is about, such as <c>vm/db-01</c>. Empty if it is about the node or the cluster.</param>
 internal readonly record struct FindingKey(string Check, string Kind, string Object = "")
 {
-    private const string VmPrefix = "vm/";
+    private const string VmPrefix = "vm/", NodePrefix = "node/";
 
     /// <summary>Null if the object is no VM.</summary>
     public string? Vm => Object.StartsWith(VmPrefix, StringComparison.Ordinal) ? Object[VmPrefix.Length..] : null;
 
-    public static string ObjectOfNode(string node) => $"node/{node}";
+    /// <summary>Null if the object is no node.</summary>
+    public string? Node => Object.StartsWith(NodePrefix, StringComparison.Ordinal) ? Object[NodePrefix.Length..] : null;
+
+    public static string ObjectOfNode(string node) => NodePrefix + node;
 
     public static FindingKey OfNode(string check, string kind, string node) => new(check, kind, ObjectOfNode(node));
 
@@ -32,10 +35,16 @@ internal static partial class FindingText
 {
     public static string WithoutNumbers(string text) => Numbers().Replace(text, "#");
 
+    /// <summary>Also removes the word after each number, because a unit or a plural changes with it.</summary>
+    public static string WithoutQuantities(string text) => Units().Replace(WithoutNumbers(text), "#");
+
     /// <summary>Splits a text so that each name of a node or guest is one of the words.</summary>
     public static string[] Words(string text) => text.Split([' ', ',', ':', ';', '(', ')', '\'', '/', '@', '='], StringSplitOptions.RemoveEmptyEntries);
 
     /// <summary>Matches numbers that are words, but not digits in names and addresses.</summary>
     [GeneratedRegex(@"(?<![\w.:/-])\d+(\.\d+)?(?![\w:/-]|\.\d)", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex Numbers();
+
+    [GeneratedRegex(@"# \w+", RegexOptions.None, matchTimeoutMilliseconds: 1000)]
+    private static partial Regex Units();
 }

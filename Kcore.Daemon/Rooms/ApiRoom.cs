@@ -122,6 +122,7 @@ internal static class ApiRoom
         .AddUpkeep<UsageHistory>()
         .AddLoop<FindingEvents>((events, token) => events.RunAsync(token))
         .AddLoop<FindingFacts>((facts, token) => facts.RunAsync(token))
+        .AddLoop<AcknowledgementService>((acknowledgements, token) => acknowledgements.RunAsync(token))
         .AddSingleton<AlertStore>()
         .AddSingleton<Webhook>()
         .AddSingleton<Sendmail>()

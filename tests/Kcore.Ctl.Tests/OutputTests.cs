@@ -232,6 +232,37 @@ public sealed class OutputTests
     }
 
     [Fact]
+    public void Status_has_consequences_below_their_cause_and_one_line_for_what_is_over()
+    {
+        string report = Samples.Status("\"node b is dead\"").Insert(1, """
+            "vms":[{"state":"Unknown","count":1}],
+            "summary":[
+              {"id":"a","category":"failure","title":"node b is dead","details":[],"action":{"command":"kctl describe node b"},
+               "vms":[{"name":"web","state":"down","text":"VM web is down"}],
+               "consequences":[{"title":"VM db is not protected","details":["no replica"]}]},
+              {"id":"b","category":"over","title":"VM x crashed","details":["at noon"]},
+              {"id":"c","category":"over","title":"VM y crashed","details":[]}],
+            """);
+        string output = Kctl.Against(_ => Reply(report), "status").Out;
+
+        Assert.StartsWith(
+            """
+            Health:    degraded
+              1 failure, 0 warnings (more with -o wide)
+              failure: node b is dead
+                VM web is down
+                Also: VM db is not protected
+                -> kctl describe node b
+              over: VM x crashed; VM y crashed
+            Node:
+            """,
+            output,
+            StringComparison.Ordinal);
+        Assert.Contains("VMs:       1, 1 unknown\n  of dead nodes: 1 down\n", output, StringComparison.Ordinal);
+        Assert.Matches("(?s)      no replica\n.*    at noon\n", Kctl.Against(_ => Reply(report), "status", "-o", "wide").Out);
+    }
+
+    [Fact]
     public void Status_ends_with_the_next_command() => Assert.EndsWith(
         "\nNext: kctl describe node node-bb\n",
         Kctl.Against(_ => Reply(Samples.Status("\"node-bb is dead\"").Insert(1, """ "next":"kctl describe node node-bb",""")), "status").Out,

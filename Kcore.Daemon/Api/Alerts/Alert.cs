@@ -23,6 +23,12 @@ internal sealed record Incident(string Id, string Alert, FindingInfo Finding, Da
 
     public Delivered Delivered { get; init; }
 
+    /// <summary>That of the <see cref="FindingGroup"/>. Null from versions that have an incident for each single finding.</summary>
+    public string? Title { get; init; }
+
+    /// <summary>The <see cref="FindingMarks"/> of the findings that the messages have told of.</summary>
+    public string? Parts { get; init; }
+
     /// <summary>Further lines for the messages before the end.</summary>
     public string? Details { get; init; }
 

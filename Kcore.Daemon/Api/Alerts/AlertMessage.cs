@@ -26,7 +26,8 @@ internal sealed record AlertMessage(string Id, string Type, string Alert, string
         FindingInfo finding = incident.Finding;
         bool isEnd = incident is { Delivered: not Delivered.Nothing, HasUpdate: false };
         DateTimeOffset time = AlertRules.WaitingSince(incident);
-        string headline = OneLine($"Kcore {(isEnd ? "solved" : incident.HasUpdate ? "update" : finding.Severity)}: {finding.Text}");
+        string news = isEnd ? "solved" : incident.HasUpdate ? "update" : finding.Severity;
+        string headline = OneLine($"Kcore {news}: {incident.Title ?? finding.Text}");
         string?[] lines = isEnd ? [incident.IsRemoved == true ? "The node was removed from the cluster, with the VMs that were not restored." : null] :
         [
             incident.Details,

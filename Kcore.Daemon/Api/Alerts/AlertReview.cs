@@ -26,7 +26,7 @@ internal sealed class AlertReview(LocalNode self, ICatalog catalog, AlertStore s
         _rules = store.Current.Alerts.Where(a => store.SenderOf(a)?.Id == self.Id)
             .ToDictionary(a => a, a => _rules.GetValueOrDefault(a) ?? new AlertRules(a, AlertStore.NewId));
         var situation = new AlertSituation(
-            _rules.Count == 0 ? new FindingReport([], []) : findings.ReadShared(),
+            _rules.Count == 0 ? new FindingReport([], [], []) : findings.ReadShared(),
             [.. now.Members.Where(m => m.Status != MemberStatus.Left)],
             Now,
             Time.GetUtcNow());

@@ -30,8 +30,14 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     /// <summary>How long an update waits for failovers that are in progress, so that one message tells of all VMs.</summary>
     private static readonly TimeSpan Failovers = TimeSpan.FromMinutes(3);
 
-    private readonly HoldingSince<(string?, FindingKey)> _present = new();
-    private readonly HoldingSince<string> _worse = new();
+    /// <summary>After this many updates, a part of a problem ends only after <see cref="Calm"/>, because it may be flapping.</summary>
+    private const int PromptUpdates = 4;
+
+    /// <summary>More marks do not fit into a setting beside the texts.</summary>
+    private const int PartsMax = 50;
+
+    private readonly HoldingSince<string> _present = new();
+    private readonly HoldingSince<(string Incident, bool IsWorse)> _changed = new();
     private readonly HoldingSince<string> _absent = new();
     private readonly HoldingSince<NodeId> _active = new();
 
@@ -58,19 +64,36 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     {
         Member[] down = [.. now.Members.Where(m => m.Status != MemberStatus.Alive)];
         Incident[] open = [.. incidents.Where(i => i.Ended is null)];
-        FindingInfo[] fresh = [.. now.Findings.Causes.Where(f => IsNews(f, incidents) && !open.Any(i => FindingInfos.AreSame(i.Finding, f)))];
+        ILookup<string, Incident> told = open.ToLookup(i => FindingTitles.IdOf(i.Finding), StringComparer.Ordinal);
+        HashSet<string> present = [.. now.Findings.All.Select(FindingTitles.IdOf)];
+        (FindingGroup Group, Incident? Incident)[] groups =
+        [
+            .. from shown in now.Findings.Groups
+               where shown.Summary.Category != FindingSummary.Acknowledged
+               select (shown, told[shown.Summary.Id].FirstOrDefault(i => i.Title is not null)
+                   ?? open.FirstOrDefault(i => shown.Own.Any(f => FindingInfos.AreSame(i.Finding, f)))),
+        ];
+        FindingGroup[] fresh =
+            [.. groups.Where(g => g.Incident is null && g.Group.Own.Any(f => IsNews(f, incidents))).Select(g => g.Group)];
 
         // The findings of a node that is down are unknown, not solved.
         Incident[] absent =
         [
             .. open.Where(i => !now.Findings.All.Any(f => FindingInfos.AreSame(i.Finding, f)))
+                .Where(i => i.Title is null || !present.Contains(FindingTitles.IdOf(i.Finding)))
                 .Where(i => !down.Any(m => m.Name == i.Finding.Node || IsDeathOf(m.Name, i.Finding))),
         ];
-        (Incident Incident, FindingInfo Finding)[] worse =
-            [.. from i in open from f in now.Findings.Causes where FindingInfos.AreSame(i.Finding, f) && IsWorse(f, i) select (i, f)];
-        _present.Update(fresh.Select(FindingInfos.KeyOf), now.Now);
+        (Incident Incident, FindingGroup Group, bool IsWorse)[] changed =
+        [
+            .. from pair in groups
+               where pair.Incident is not null
+               let isWorse = IsWorse(pair.Group, pair.Incident, open)
+               where isWorse || (pair.Incident.Parts is { } parts && parts != PartsOf(pair.Group))
+               select (pair.Incident, pair.Group, isWorse),
+        ];
+        _present.Update(fresh.Select(g => g.Summary.Id), now.Now);
         _absent.Update(absent.Select(i => i.Id), now.Now);
-        _worse.Update(worse.Select(w => w.Incident.Id), now.Now);
+        _changed.Update(changed.Select(c => (c.Incident.Id, c.IsWorse)), now.Now);
         _active.Update(now.Members.Where(m => m.IsActive).Select(m => m.Id), now.Now);
         if (!IsSettled(now))
         {
@@ -81,33 +104,57 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
         return
         [
             .. absent.Select(i => End(i, now)).OfType<Incident>(),
-            .. from change in worse.DistinctBy(w => w.Incident.Id)
-               let isInProgress = (change.Finding.Vms ?? []).Any(vm => vm.State == VmFates.FailingOver)
-               where _worse.IsFor(change.Incident.Id, isInProgress ? Failovers : FindingChanges.Lasting, now.Now)
-               select Showing(change.Incident, change.Finding) with { Revision = change.Incident.Revision + 1, Revised = now.Clock },
-            .. fresh.DistinctBy(FindingInfos.KeyOf)
-                .Where(f => _present.IsFor(FindingInfos.KeyOf(f), FindingChanges.Lasting, now.Now))
-                .OrderBy(IsWarning)
-                .TakeWhile((f, index) => used + index < (IsWarning(f) ? Capacity / 2 : Capacity))
-                .Select(f => Showing(new Incident(newId(), alert.Id, f, now.Clock), f) with
+            .. changed.Select(c => Update(c.Incident, c.Group, c.IsWorse, now)).OfType<Incident>(),
+            .. fresh.Where(g => _present.IsFor(g.Summary.Id, FindingChanges.Lasting, now.Now))
+                .TakeWhile((g, index) => used + index < (IsWarning(g.Own[0]) ? Capacity / 2 : Capacity))
+                .Select(g => Showing(new Incident(newId(), alert.Id, g.Own[0], now.Clock), g) with
                 {
-                    IsRecurring = f.Nature is null && incidents.Any(i => now.Clock - i.Ended < Retention && FindingInfos.AreSame(i.Finding, f)),
-                    IsFromMinority = f.Node is null && 2 * down.Length > now.Members.Length,
+                    IsRecurring = g.Own[0].Nature is null
+                        && incidents.Any(i => now.Clock - i.Ended < Retention && g.Own.Any(f => FindingInfos.AreSame(i.Finding, f))),
+                    IsFromMinority = g.Own[0].Node is null && 2 * down.Length > now.Members.Length,
                 }),
         ];
     }
 
-    private static Incident Showing(Incident incident, FindingInfo finding) => incident with
+    private static Incident Showing(Incident incident, FindingGroup group)
     {
-        Finding = AlertSettings.Limited(finding),
-        Details = finding.Details is { } lines ? string.Join('\n', lines.Select(AlertMessage.OneLine)) : null,
-        States = finding.Vms?.CountBy(vm => vm.State).ToImmutableSortedDictionary(StringComparer.Ordinal),
-    };
+        FindingSummary summary = group.Summary;
+        ImmutableArray<AffectedVm> vms =
+            [.. (summary.Vms ?? []).Concat(group.Following.SelectMany(f => f.Vms ?? [])).DistinctBy(v => v.Name)];
+        string[] lines =
+        [
+            .. summary.Details,
+            .. VmFates.Lines((summary.Vms ?? []).Where(VmFates.IsFate)),
+            .. (summary.Consequences ?? []).Select(following => $"Also: {following.Title}"),
+        ];
+        return incident with
+        {
+            Finding = AlertSettings.Limited(group.Own[0] with { Vms = vms.IsEmpty ? null : vms }),
+            Title = summary.Title,
+            Parts = PartsOf(group),
+            Details = lines is [] ? null : string.Join('\n', lines.Select(AlertMessage.OneLine)),
+            States = summary.Vms?.CountBy(vm => vm.State).ToImmutableSortedDictionary(StringComparer.Ordinal),
+        };
+    }
 
-    /// <summary>Whether a warning has become a failure, or a failure has reached further VMs. VMs that have got back their replica are no news.</summary>
-    private static bool IsWorse(FindingInfo finding, Incident incident) => !IsWarning(finding) && incident.Finding.Kind is not null
-        && (IsWarning(incident.Finding) || (finding.Vms ?? []).CountBy(vm => vm.State)
-            .Any(s => s.Key is not (VmFates.FailingOver or "unprotected") && s.Value > (incident.States?.GetValueOrDefault(s.Key) ?? 0)));
+    private static string PartsOf(FindingGroup group) =>
+        group.Own.Length > PartsMax ? $"#{group.Own.Length}" : FindingMarks.Joined(group.Own.Select(FindingMarks.OfKey));
+
+    /// <summary>Whether a problem has reached further nodes, a warning has become a failure, or a failure has reached further VMs.</summary>
+    private static bool IsWorse(FindingGroup group, Incident incident, Incident[] open)
+    {
+        bool hasSpread = incident.Parts is null
+            ? group.Own.Any(f => !open.Any(i => FindingInfos.AreSame(i.Finding, f)))
+            : FindingMarks.Split(PartsOf(group)).Except(FindingMarks.Split(incident.Parts), StringComparer.Ordinal).Any();
+        bool hasMoreVms = (group.Summary.Vms ?? []).CountBy(vm => vm.State)
+            .Any(s => s.Key != VmFates.FailingOver && s.Value > (incident.States?.GetValueOrDefault(s.Key) ?? 0));
+        return incident.Finding.Kind is not null && group.Summary.Category != FindingSummary.Note
+            && (hasSpread || (!IsWarning(group.Own[0]) && (IsWarning(incident.Finding) || hasMoreVms)));
+    }
+
+    private static bool HasToldOfDeath(Incident incident, string? node) => incident is { Finding.Kind: "dead", IsFromMinority: false }
+        && (incident.Finding.Object == node
+            || FindingMarks.Split(incident.Parts).Contains(FindingMarks.OfKey(incident.Finding with { Object = node })));
 
     /// <summary>Older versions have stored no key.</summary>
     private static bool IsDeathOf(string node, FindingInfo finding) =>
@@ -119,9 +166,21 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     private bool IsNews(FindingInfo finding, IReadOnlyCollection<Incident> incidents) => finding.Nature switch
     {
         FindingInfos.Note => false,
-        FindingInfos.Event => !incidents.Any(i => i is { Finding.Kind: "dead", IsFromMinority: false } && i.Finding.Object == finding.Object),
+        FindingInfos.Event => !incidents.Any(i => HasToldOfDeath(i, finding.Object)),
         _ => FindingInfos.KeyOf(finding).Key != alert.Undeliverable(),
     };
+
+    /// <summary>A warning that has ended on some of its nodes causes no message.</summary>
+    private Incident? Update(Incident incident, FindingGroup group, bool isWorse, AlertSituation now)
+    {
+        bool isNews = isWorse || !IsWarning(group.Own[0]);
+        TimeSpan wait = !isNews || (!isWorse && incident.Revision >= PromptUpdates) ? Calm
+            : (group.Summary.Vms ?? []).Any(vm => vm.State == VmFates.FailingOver) ? Failovers
+            : FindingChanges.Lasting;
+        return !_changed.IsFor((incident.Id, isWorse), wait, now.Now) ? null
+            : isNews ? Showing(incident, group) with { Revision = incident.Revision + 1, Revised = now.Clock }
+            : Showing(incident, group);
+    }
 
     private Incident? End(Incident incident, AlertSituation now) => incident switch
     {

@@ -54,6 +54,7 @@ internal sealed class AlertSettings(ImmutableSortedDictionary<string, SettingFac
             { Finding.Vms: { Length: > 0 } vms } => ValueOf(incident with { Finding = incident.Finding with { Vms = vms[..(vms.Length * 3 / 4)] } }),
             { Details: { } details } =>
                 ValueOf(incident with { Details = details.Length < TextBytes ? null : FactText.Shortened(details, details.Length * 3 / 4) }),
+            { Title: not null } => ValueOf(incident with { Title = null, Parts = null }),
             _ => value,
         };
     }
@@ -64,6 +65,7 @@ internal sealed class AlertSettings(ImmutableSortedDictionary<string, SettingFac
         Text = FactText.Shortened(AlertMessage.OneLine(finding.Text), TextBytes)!,
         Next = finding.Next is { } command && Encoding.UTF8.GetByteCount(command) <= CommandBytes && !command.Any(char.IsControl) ? finding.Next : null,
         Vms = finding.Vms is { } vms ? [.. vms.Select(vm => vm with { Text = null, Action = null })] : null,
+        OwnText = null,
         Details = null,
         Consequences = null,
         Action = null,

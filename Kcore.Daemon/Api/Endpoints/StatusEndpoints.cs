@@ -21,7 +21,7 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes for the state of the cluster: status, findings, plan, metrics and usage.</summary>
 internal sealed class StatusEndpoints(
     LocalNode self, StatusReports status, AllFindings findings, PlanReports plans, DoctorReports doctor, NodeMetrics metrics, UsageReports usage,
-    UsageHistory history, TargetNode target, IHostApplicationLifetime daemon) : IApiEndpoints
+    UsageHistory history, AcknowledgementService acknowledgements, TargetNode target, IHostApplicationLifetime daemon) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -33,6 +33,11 @@ internal sealed class StatusEndpoints(
             .Answers(_ => status.Report()).Shows(Shown.Status),
         Get<ImmutableArray<FindingInfo>>(Viewer, "/v1/findings", "listFindings", "Lists the findings of all nodes, one for each cause.")
             .Answers(_ => findings.Read().Causes).Shows(Shown.Findings),
+        Post<ChangeReceipt>(Admin, "/v1/acknowledgements/{id}", "acknowledgeWarning",
+            "Acknowledges a warning in the `summary` of the status for the whole cluster, until it changes.")
+            .Answers(call => acknowledgements.AcknowledgeAsync(call.Value("id"), call.Token)),
+        Delete<ChangeReceipt>(Admin, "/v1/acknowledgements/{id}", "unacknowledgeWarning", "Shows an acknowledged warning again.")
+            .Answers(call => acknowledgements.UndoAsync(call.Value("id"), call.Token)),
         Get<DoctorReport>(Viewer, "/v1/doctor", "getDoctor", "Runs every check.")
             .Answers(call => doctor.ReportAsync(call.Token)).Shows(Shown.Doctor),
         Get<PlanReport>(ViewerOfAll, "/v1/plan", "getPlan", "Tells what the next pass over the kernel would change.")

@@ -9,8 +9,18 @@ namespace Kcore.Daemon.Api.Findings;
 
 /// <summary>The findings of all nodes at one moment.</summary>
 /// <param name="All">As the nodes have found them.</param>
-/// <param name="Causes">One for each cause. Findings that only follow from a lost node are details of its finding.</param>
-internal sealed record FindingReport(ImmutableArray<FindingInfo> All, ImmutableArray<FindingInfo> Causes);
+/// <param name="Causes">For programs. Findings that only follow from a lost node are details of its finding.</param>
+/// <param name="Groups">For people.</param>
+internal sealed record FindingReport(
+    ImmutableArray<FindingInfo> All, ImmutableArray<FindingInfo> Causes, ImmutableArray<FindingGroup> Groups)
+{
+    /// <param name="hostAnswers">Whether the host of a node answers pings, so that only its daemon is gone.</param>
+    public static FindingReport Of(ImmutableArray<FindingInfo> all, CatalogSnapshot now, string self, Func<NodeId, bool> hostAnswers)
+    {
+        ImmutableArray<FindingInfo> causes = LostNodes.Combine(all, now, hostAnswers);
+        return new FindingReport(all, causes, FindingGroups.Of(all, causes, now, self));
+    }
+}
 
 /// <summary>The one source of findings for <c>kctl status</c>, alerts, metrics and the web UI.</summary>
 internal sealed class AllFindings(LocalNode self, ICatalog catalog, NodeFindings findings, Published<HostObservations> hosts)
@@ -29,6 +39,6 @@ internal sealed class AllFindings(LocalNode self, ICatalog catalog, NodeFindings
             .. own.Select(f => FindingInfos.Of(f with { Next = Checks.NextOf(f) }, f.IsClusterWide ? null : self.Name)),
             .. RemoteFindings.Of(now, skipped),
         ];
-        return new FindingReport(all, LostNodes.Combine(all, now, node => hosts.Current.Of(node) == HostState.Answers));
+        return FindingReport.Of(all, now, self.Name, node => hosts.Current.Of(node) == HostState.Answers);
     }
 }

@@ -7,43 +7,53 @@ using Kcore.Gossip;
 
 namespace Kcore.Daemon.Api.Findings;
 
+/// <summary>A node that does not answer.</summary>
+/// <param name="Vms">The VMs whose disk or replica it has.</param>
+internal sealed record LostNode(Member Member, FindingInfo Finding, HashSet<string> Vms)
+{
+    /// <summary>The loss of the quorum, a VM that fails on its new node and a schedule without a node are news of their own.</summary>
+    public bool Explains(FindingInfo other) => other switch
+    {
+        _ when LostNodes.IsLoss(other) => false,
+        { Kind: "unprotected" or "stranded", Vms: [var vm] } => Vms.Contains(vm.Name),
+        { Kind: "failed-over" } => other.Object == Finding.Object,
+        { Check: "members" or "catalog" or "paths" or "upkeep" } or { Kind: null, Severity: FindingInfos.Warning } =>
+            FindingText.Words(other.Text).Contains(Member.Name, StringComparer.Ordinal),
+        _ => false,
+    };
+}
+
 /// <summary>Makes one finding of a node that does not answer, its VMs, and all that follows from its loss. Pure.</summary>
 internal static class LostNodes
 {
     private const int LinesMax = 20;
+
+    public static bool IsLoss(FindingInfo finding) => finding.Kind is "dead" or "suspect";
+
+    public static IEnumerable<LostNode> Of(ImmutableArray<FindingInfo> all, CatalogSnapshot now) =>
+        from node in now.Members
+        where node.Status is MemberStatus.Suspect or MemberStatus.Dead
+        join loss in all.Where(IsLoss) on ClusterFindings.KeyOf(node) equals FindingInfos.KeyOf(loss).Key
+        let own = node.Status == MemberStatus.Dead ? now.View.Origins.GetValueOrDefault(node.Id)?.Vms ?? [] : []
+        let replicas = now.View.Protections.Values.Where(row => row.Copy == node.Id)
+        select new LostNode(node, loss, [.. own.Select(vm => vm.Fact.Name), .. replicas.Select(row => row.Name)]);
 
     /// <param name="hostAnswers">Whether the host of a node answers pings, so that only its daemon is gone.</param>
     public static ImmutableArray<FindingInfo> Combine(ImmutableArray<FindingInfo> all, CatalogSnapshot now, Func<NodeId, bool> hostAnswers)
     {
         List<FindingInfo> causes = [.. all];
         var fates = new Lazy<VmFates>(() => new VmFates(now, all));
-        foreach (Member node in now.Members.Where(m => m.Status is MemberStatus.Suspect or MemberStatus.Dead))
+        foreach (LostNode lost in Of(all, now))
         {
-            if (causes.Find(f => FindingInfos.KeyOf(f).Key == ClusterFindings.KeyOf(node)) is not { } loss)
-            {
-                continue;
-            }
-
+            Member node = lost.Member;
             AffectedVm[] own = node.Status == MemberStatus.Dead ? [.. fates.Value.Of(node.Id, hostAnswers(node.Id))] : [];
-            HashSet<string> related = [.. own.Select(vm => vm.Name), .. now.View.Protections.Values.Where(row => row.Copy == node.Id).Select(row => row.Name)];
-            FindingInfo[] following = [.. causes.Where(f => Follows(f, node.Name, related))];
+            FindingInfo[] following = [.. causes.Where(lost.Explains)];
             causes.RemoveAll(following.Contains);
-            causes[causes.IndexOf(loss)] = Combined(loss, own, following);
+            causes[causes.FindIndex(f => FindingInfos.AreSame(f, lost.Finding))] = Combined(lost.Finding, own, following);
         }
 
         return [.. causes];
     }
-
-    /// <summary>The loss of the quorum, a VM that fails on its new node and a schedule without a node are news of their own.</summary>
-    private static bool Follows(FindingInfo finding, string node, HashSet<string> vms) => finding switch
-    {
-        { Kind: "dead" or "suspect" } => false,
-        { Kind: "unprotected" or "stranded", Vms: [var vm] } => vms.Contains(vm.Name),
-        { Kind: "failed-over" } => finding.Object == FindingKey.ObjectOfNode(node),
-        { Check: "members" or "catalog" or "paths" } or { Check: "upkeep" } or { Kind: null, Severity: FindingInfos.Warning } =>
-            FindingText.Words(finding.Text).Contains(node, StringComparer.Ordinal),
-        _ => false,
-    };
 
     private static FindingInfo Combined(FindingInfo loss, AffectedVm[] own, FindingInfo[] following)
     {

@@ -13,11 +13,17 @@ internal static class RemoteFindings
 {
     /// <summary>Omits nodes that are dead or have left, because their findings are stale.</summary>
     public static IEnumerable<FindingInfo> Of(CatalogSnapshot now, NodeId self) =>
-        from member in now.Gossip.Members.Members
-        where member.Id != self && member.Status is MemberStatus.Alive or MemberStatus.Suspect && now.View.Nodes.ContainsKey(member.Id)
+        Of(now, now.Gossip.Members.Members.Where(m => m.Id != self && m.IsActive));
+
+    /// <summary>The last findings of the dead nodes.</summary>
+    public static IEnumerable<FindingInfo> OfDead(CatalogSnapshot now) => Of(now, now.Members.Where(m => m.Status == MemberStatus.Dead));
+
+    private static IEnumerable<FindingInfo> Of(CatalogSnapshot now, IEnumerable<Member> members) =>
+        from member in members
+        where now.View.Nodes.ContainsKey(member.Id)
         from fact in FactsOf(now.View.Origins[member.Id])
         orderby member.Name, fact.Slot
-        select FindingInfos.Of(FindingOf(fact, member), member.Name);
+        select FindingInfos.Of(FindingOf(fact, member), member.Name) with { OwnText = ShownUrl.Of(fact.Text) };
 
     private static Finding FindingOf(FindingFact fact, Member node) => new(fact.Key(), fact.Severity, TextOf(fact, node), NextOf(fact, node))
     {
@@ -33,7 +39,7 @@ internal static class RemoteFindings
             .Select(vm => new FindingFact(0, "vms", Severity.Failure, $"VM {vm.Name} is {vm.State}: {vm.Reason}", $"kctl describe vm {vm.Name}"));
 
     private static string TextOf(FindingFact fact, Member node) =>
-        fact.Text.StartsWith($"node {node.Name} ", StringComparison.Ordinal) ? fact.Text : $"node {node.Name}: {fact.Text}";
+        FindingKinds.Find(fact.Check, fact.Kind) is { NamesItsNode: true } ? fact.Text : $"node {node.Name}: {fact.Text}";
 
     /// <summary>Uses the address of the node, because its name need not be in DNS.</summary>
     private static Remedy? NextOf(FindingFact fact, Member node) => fact.ReadRemedy() switch

@@ -31,10 +31,14 @@ internal sealed class VmFates(CatalogSnapshot now, ImmutableArray<FindingInfo> f
     private readonly ILookup<string, HostedVm> _live =
         now.View.Vms.Where(vm => now.MemberOf(vm.Node) is { IsActive: true }).ToLookup(vm => vm.Fact.Name, StringComparer.Ordinal);
 
+    public static int UrgencyOf(AffectedVm vm) => Array.FindIndex(Texts, t => t.State == vm.State);
+
+    public static bool IsFate(AffectedVm vm) => vm.Text is not null && UrgencyOf(vm) >= 0;
+
     /// <summary>Returns one line for all VMs with the same fate, and one for each VM that has a command.</summary>
     public static IEnumerable<string> Lines(IEnumerable<AffectedVm> vms) =>
         from vm in vms
-        orderby Array.FindIndex(Texts, t => t.State == vm.State)
+        orderby UrgencyOf(vm)
         group vm.Name by (vm.State, vm.Node, vm.Action?.Command) into same
         select Sentence([.. same], same.Key.State, same.Key.Node) + (same.Key.Command is { } command ? $": {command}" : "");
 

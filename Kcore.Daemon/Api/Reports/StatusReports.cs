@@ -41,7 +41,7 @@ internal sealed class StatusReports(
         CatalogSnapshot now = catalog.Current.Current;
         ClusterState state = cluster.Current;
         ReconcileStatus pass = kernel.Status.Current;
-        (ImmutableArray<FindingInfo> all, ImmutableArray<FindingInfo> causes) = findings.Read();
+        (ImmutableArray<FindingInfo> all, ImmutableArray<FindingInfo> causes, ImmutableArray<FindingGroup> groups) = findings.Read();
         return new StatusReport
         {
             Node = self.Name,
@@ -64,7 +64,8 @@ internal sealed class StatusReports(
                 [.. all.Where(f => f.Check == "networks" && (f.Node ?? self.Name) == self.Name).Select(f => f.Text)]),
             Degraded = [.. all.Where(f => f.Severity == "failure").Select(f => f.Text)],
             Findings = causes,
-            Next = FindingOrder.MostUrgent(all)?.Next,
+            Summary = [.. groups.Select(group => group.Summary)],
+            Next = FindingOrder.MostUrgent(all, self.Name)?.Next,
             Vms = [.. CountVms(now)],
             Schedules = backups.Status(),
         };

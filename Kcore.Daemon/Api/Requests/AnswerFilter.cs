@@ -66,6 +66,13 @@ internal static class Shown
     public static AnswerFilter Status => Edit((sight, status) =>
     {
         EditFindings(sight, status["findings"]);
+        foreach (JsonObject finding in Items(status["summary"]))
+        {
+            Keep(sight, finding["vms"], "name");
+            PruneLists(sight, finding);
+        }
+
+        Prune(sight, status["summary"]);
         Prune(sight, status["degraded"]);
         PruneLists(sight, status["dataplane"]);
         PruneNext(sight, status);
@@ -107,8 +114,7 @@ internal static class Shown
                 from vm in Items(finding["vms"])
                 where vm["text"] is not null && (string?)vm["state"] != "unprotected"
                 select $"{vm["text"]}{(vm["action"]?["command"] is { } command ? $": {command}" : "")}";
-            IEnumerable<string> following = (finding["details"] as JsonArray ?? []).Select(line => (string?)line ?? "")
-                .Where(line => line.StartsWith("Also: ", StringComparison.Ordinal) && !sight.NamesOthers(line));
+            IEnumerable<string> following = (finding["consequences"] as JsonArray ?? []).Select(text => $"Also: {text}");
             finding["details"] = new JsonArray([.. fates.Concat(following).Select(line => (JsonNode)line)]);
         }
 

@@ -104,7 +104,9 @@ internal sealed class GroupReports(CatalogHub catalog, DataplaneReports kernel) 
             yield return new Finding(new("groups", "refused", who), Severity.Warning, $"{who}: {why}", Remedy.ShowGroup(refused.Group))
             {
                 Nature = FindingNature.Note,
-                TextInCheck = string.Create(CultureInfo.InvariantCulture, $"{who} ({refused.Times} times, last {refused.Last.ToLocalTime():HH:mm}): {why}. If it should: {refused.Next}"),
+                TextInCheck = string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{who} ({refused.Times} times, last {refused.Last.UtcDateTime:HH:mm} UTC): {why}. If it should: {refused.Next}"),
             };
         }
     }

@@ -8,7 +8,7 @@ using Kcore.TestKit;
 
 namespace Kcore.Daemon.Tests.Reference;
 
-/// <summary>The daemon has no list of its findings, so these tests read them from the expressions that create their keys.</summary>
+/// <summary>These tests read the findings from the expressions that create their keys.</summary>
 public sealed partial class FindingsReferenceTests
 {
     private static readonly ReferencePage Page = new("findings");
@@ -29,6 +29,16 @@ public sealed partial class FindingsReferenceTests
         string? difference = Page.Difference(All.Select(finding => finding.Name), Listed().Select(finding => finding.Name));
 
         Assert.True(difference is null, difference);
+    }
+
+    [Fact]
+    public void Each_kind_that_is_created_has_a_short_title_without_a_command()
+    {
+        Assert.Equal(
+            All.Select(finding => finding.Name).Distinct().Order(StringComparer.Ordinal),
+            FindingKinds.All.Select(kind => $"{kind.Check}/{kind.Kind}").Order(StringComparer.Ordinal));
+        Assert.All(
+            FindingKinds.All, kind => Assert.Matches("^(?!.*(kctl|kcored|--))([A-Za-z6' :]|{(nodes|peers|is|name)}){1,60}$", kind.Title));
     }
 
     [Fact]
@@ -66,7 +76,7 @@ public sealed partial class FindingsReferenceTests
     private static IEnumerable<Created> In(string path)
     {
         string source = Repository.Read(path);
-        if (!source.Contains("Finding", StringComparison.Ordinal))
+        if (!source.Contains("Finding", StringComparison.Ordinal) || Path.GetFileName(path) == "FindingKinds.cs")
         {
             return [];
         }

@@ -12,7 +12,8 @@ public sealed class OneFindingTests(ITestOutputHelper output)
 {
     [SkippableFact]
     public Task No_KVM_a_dead_host_a_second_one_and_a_switch_that_is_off_are_one_finding_each() =>
-        ProtectedCluster.RunAsync(output, RunAsync, VmNodes.BiosSettings with { Absent = [.. VmNodes.BiosSettings.Absent, "/dev/kvm"] });
+        ProtectedCluster.RunAsync(
+            output, RunAsync, new DaemonSettings { Absent = [.. VmNodes.BiosSettings.Absent.Add("/dev/kvm").Where(Path.Exists)] });
 
     private async Task RunAsync(ProtectedCluster cluster)
     {

@@ -51,7 +51,7 @@ public sealed class DemoTests(ITestOutputHelper output)
             await SeeFailoverAsync(demo, page);
             await page.SeesAsync("via node-a", ".sidebar");
             await RunningDemo.RunAsync("demo/power off node-a");
-            await page.SeesAsync("node node-a is dead", ".incident.bad");
+            await page.SeesAsync("Node node-a is dead", ".incident.bad");
             await KillAsync(demo);
         }
         finally
@@ -75,8 +75,8 @@ public sealed class DemoTests(ITestOutputHelper output)
         await page.GoAsync("overview");
         await RunningDemo.ProtectedAsync("db");
         await demo.RunPrintedAsync("demo/power off");
-        await page.SeesAsync("node node-b is dead", ".incident.bad");
-        await page.SeesAsync("db Running It has restarted on node", ".incident.bad");
+        await page.SeesAsync("Node node-b is dead", ".incident.bad");
+        await page.SeesAsync("db Running VM db has restarted on node", ".incident.bad");
         await UseConsoleAsync(page, "db");
 
         await demo.RunPrintedAsync("demo/power on");

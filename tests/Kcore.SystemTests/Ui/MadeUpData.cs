@@ -67,18 +67,26 @@ internal static class MadeUpData
             Operation = "restoreBackup",
             Arguments = new { Name = "nightly", Vm = "wiki" },
         };
-        Status(cluster, [
+        object[] vms =
+        [
+            new { Name = "wiki", State = "down", Text = "VM wiki is down", Action = restore },
+            new { Name = "web-02", State = "restarted", Node = "node-a", Text = "VM web-02 has restarted on node node-a" },
+        ];
+        Status(
+            cluster,
+            [new { Check = "members", Severity = "failure", Kind = "dead", Object = "node/node-b", Text = "", Vms = vms }],
             new
             {
-                Check = "members", Severity = "failure", Kind = "dead", Object = "node/node-b", Text = "node node-b is dead",
-                Consequences = (string[])["VM web-02 is not protected: no node can keep a replica"],
-                Vms = (object[])[
-                    new { Name = "web-02", State = "restarted", Node = "node-a", Text = "VM web-02 has restarted on node node-a" },
-                    new { Name = "wiki", State = "down", Text = "VM wiki is down", Action = restore },
-                ],
+                Id = "members-dead", Category = "failure", Title = "node node-b is dead", Details = _none, Vms = vms,
+                Objects = (string[])["node/node-b"],
+                Consequences = (Consequence[])[new("VM web-02 is not protected", ["no node can keep a replica"])],
             },
-            new { Check = "memory", Severity = "warning", Text = "3 VMs may use more memory than node-a has", Next = "kctl top" },
-        ]);
+            new FindingSummary("memory-overcommitted", "warning", "little memory", ["3 VMs may use more memory than node-a has"])
+            {
+                Action = Remedy.Run("kctl top"),
+            },
+            new FindingSummary("vms-crashed-web-01", "over", "VM web-01 crashed", ["at 07:16 UTC, and on 2020-03-01 23:30:00Z"]),
+            new FindingSummary("kvm-emulated", "acknowledged", "no KVM", []) { AcknowledgedBy = "maria", AcknowledgedAt = Ago(1) });
     }
 
     /// <summary>The first VM has a name that tries to run a script.</summary>
@@ -106,9 +114,10 @@ internal static class MadeUpData
         Reason = vm.State == "Unknown" ? $"node {vm.Node} does not answer" : null,
     };
 
-    private static void Status(MadeUpCluster cluster, object[] findings) => cluster.Answer(Routes.Status, new
+    private static void Status(MadeUpCluster cluster, object[] findings, params object[] summary) => cluster.Answer(Routes.Status, new
     {
         Node = "node-a", NodeId = Id(0), Version = "1.0.0", Phase = "member", Members = _none, Degraded = _none, Findings = findings,
+        Summary = summary,
         Consensus = new { Role = "leader", Leader = "node-a", Voters = (string[])["node-a"], Quorum = true, Missing = _none, Margin = 1 },
     });
 

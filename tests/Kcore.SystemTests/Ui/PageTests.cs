@@ -65,7 +65,7 @@ public sealed class PageTests : PageTest
             MadeUpData.Outage(cluster);
             Array.ForEach(names, name => cluster.Replace(name, name + MadeUpCluster.Hostile));
         });
-        await Page.SeesAsync($"node node-b{MadeUpCluster.Hostile} is dead");
+        await Page.SeesAsync($"Node node-b{MadeUpCluster.Hostile} is dead");
         foreach (string view in AppearanceTests.Lists.Concat(AppearanceTests.Objects))
         {
             IEnumerable<string> parts = view.Split('/').Select(part => names.Contains(part) ? part + MadeUpCluster.Hostile : part);
@@ -204,9 +204,11 @@ public sealed class PageTests : PageTest
     public async Task The_overview_has_the_findings_in_the_words_of_the_daemon_and_the_header_has_the_running_tasks()
     {
         await OpenAsync("overview", MadeUpData.Outage);
-        await Page.SeesAsync("node node-b is dead 1 VM failed over. 1 VM is still down. wiki Down It is down. Last backup:", ".incident.bad");
+        await Page.SeesAsync("Node node-b is dead 1 VM failed over. 1 VM is still down. wiki Down VM wiki is down. Last backup:", ".incident.bad");
         await Page.SeesAsync("3 VMs may use more memory than node-a has kctl top", ".incident.warn");
         await Page.SeesAsync("Down No load data", ".node.absent");
+        await Page.SeesAsync("wiki down", ".node.absent");
+        await Page.SeesAsync("1 down", "#counts");
         Appearance.Desktop.Show(Page, "outage");
 
         // The user must confirm that the VM cannot run twice.
@@ -233,6 +235,29 @@ public sealed class PageTests : PageTest
         await Page.SeesAsync("VM web-01 runs node-a root on node-a, web UI", "tbody");
         await Page.SeesAsync("Solved: no quorum", "tbody");
         await Page.SeesAsync("no quorum (solved)", "tbody");
+    }
+
+    [SkippableFact]
+    public async Task Findings_have_the_zone_of_the_browser_and_the_notice_of_an_acknowledgement_covers_no_button()
+    {
+        await OpenAsync("overview", MadeUpData.Outage);
+        Page.Driver.ExecuteCdpCommand("Emulation.setTimezoneOverride", new Dictionary<string, object?> { ["timezoneId"] = "Asia/Tokyo" });
+        await Page.Driver.Navigate().RefreshAsync();
+        await Page.SeesAsync("In the last hour VM web-01 crashed", "#incidents");
+        Page.Run("all('.fold').forEach(fold => fold.open = true)");
+        await Page.SeesAsync("at 16:16, and on Mar 2, 2020 08:30", "#incidents");
+
+        Cluster.Reply = new { Warnings = (string[])["an older node still has it"] };
+        await Page.PressAsync("Show again");
+        await Cluster.ChangedAsync("DELETE /v1/acknowledgements/kvm-emulated");
+        await Page.PressAsync("Acknowledge");
+        await Cluster.ChangedAsync("POST /v1/acknowledgements/memory-overcommitted");
+        await Page.SeesAsync("an older node", ".notices");
+        Appearance.Desktop.Show(Page, "notice");
+        await Page.UntilAsync("the view ends above the notice", """
+            scrollTo(0, document.body.scrollHeight);
+            return all('main')[0].getBoundingClientRect().bottom <= all('.notices')[0].getBoundingClientRect().top + 1;
+            """);
     }
 
     private static async Task<HttpStatusCode> AskAsync(HttpMethod method, string url, string cookie, params (string Name, string Value)[] headers)

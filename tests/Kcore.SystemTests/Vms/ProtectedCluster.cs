@@ -32,7 +32,7 @@ internal sealed class ProtectedCluster(NodeLan lan)
 
     public string Image => Path.Combine(lan.Directory, "sector.raw");
 
-    public static async Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Task> test)
+    public static async Task RunAsync(ITestOutputHelper output, Func<ProtectedCluster, Task> test, DaemonSettings? settings = null)
     {
         RequiresVms.Hypervisor();
         await OwnLan.OnAsync(3, output, async lan =>
@@ -40,7 +40,7 @@ internal sealed class ProtectedCluster(NodeLan lan)
             var cluster = new ProtectedCluster(lan);
             foreach (LanNode node in lan.Nodes)
             {
-                node.Start(VmNodes.BiosSettings);
+                node.Start(settings ?? VmNodes.BiosSettings);
             }
 
             BootSector.WriteImage(cluster.Image);

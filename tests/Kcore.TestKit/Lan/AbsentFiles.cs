@@ -12,6 +12,7 @@ internal static class AbsentFiles
         mount -t tmpfs none "$scratch"
         while [ "$1" != -- ]; do
           if [ -d "$1" ]; then mount -t tmpfs none "$1"; shift; continue; fi
+          if [ -c "$1" ]; then mount --bind /dev/null "$1"; shift; continue; fi
           layer=$(mktemp -d -p "$scratch")
           mkdir "$layer/upper" "$layer/work"
           directory=$(dirname "$1")

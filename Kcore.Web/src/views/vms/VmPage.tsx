@@ -1,6 +1,7 @@
 import { Box, Monitor, SquareTerminal } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { addressOf, status, vms } from "../../api/cluster";
+import { stateOf } from "../../api/findings";
 import { useQuery } from "../../api/query";
 import type { Schema, Vm } from "../../api/types";
 import { Mark, State, toneOf } from "../../kit/Badge";
@@ -40,7 +41,8 @@ function Head({ vm, detail }: { vm: Vm; detail: Schema<"VmDetail"> | undefined }
   const system = systemOf(detail?.disks[0]?.image), name = addressOf(vm), hasScreen = Boolean(detail?.spec?.os);
   const facts = [vm.description, system && `${system.title} ${system.version}`, `${sizeLine(capacityOf(vm))} memory`, `${size(vm.diskBytes)} disk`];
   return (
-    <PageHead title={vm.name} parent={PARENT} symbol={system?.title.charAt(0) ?? <Box />} badge={<><State of={vm.state} /><Labels of={vm} /></>}
+    <PageHead title={vm.name} parent={PARENT} symbol={system?.title.charAt(0) ?? <Box />}
+      badge={<><State of={stateOf(vm)} /><Labels of={vm} /></>}
       subtitle={<>{facts.filter(Boolean).join(" · ")}{vm.startedAt && isOn(vm) && <> · up <Age of={vm.startedAt} /></>}</>}>
       {isOn(vm) && hasScreen && <Button needs="openScreen" kind="primary" icon={Monitor} href={href("screen", name)}>VNC console</Button>}
       {isOn(vm) && <Button needs="openConsole" kind={hasScreen ? undefined : "primary"} icon={SquareTerminal} href={href("console", name)}>Console</Button>}

@@ -162,7 +162,7 @@ public sealed class AlertRulesTests
     }
 
     [Theory]
-    [InlineData(true, 4)]
+    [InlineData(true, 2)]
     [InlineData(false, 0)]
     public void A_lone_node_reports_the_others_unless_it_was_cut_off_from_the_receiver_too(bool reachesReceiver, int messages)
     {
@@ -184,6 +184,59 @@ public sealed class AlertRulesTests
         Assert.Equal(AlertRules.Capacity, _incidents.Count);
     }
 
+    [Fact]
+    public void The_same_warning_of_several_nodes_is_one_problem_that_ends_on_the_last()
+    {
+        Pass(60, NoKvm("n1"), NoKvm("n2"));
+        Pass(60, NoKvm("n1"), NoKvm("n2"), NoKvm("n3"));
+        Pass(60, NoKvm("n3"));
+        Assert.Equal(
+            ["warning: VMs run slowly without KVM on nodes n1 and n2", "update: VMs run slowly without KVM on nodes n1, n2 and n3"], Titles);
+        Pass(60);
+        Assert.Equal("ProblemSolved", Assert.Single(_received.Skip(2)).Type);
+    }
+
+    [Fact]
+    public void A_node_that_flaps_beside_a_dead_one_causes_few_updates()
+    {
+        _nodes = 5;
+        for (int i = 0; i < 40; i++)
+        {
+            _dead = i % 2 == 0 ? ["n3"] : ["n3", "n4"];
+            Pass(60);
+        }
+
+        Assert.Equal(["failure: node n3 is dead", "update: nodes n3 and n4 are dead", "update: node n3 is dead"], Titles.Take(3));
+        Assert.Equal(6, _received.Count);
+    }
+
+    [Fact]
+    public void The_incidents_of_a_released_sender_are_not_repeated_and_end_one_by_one()
+    {
+        foreach (string node in (string[])["n1", "n3"])
+        {
+            _incidents[node] = new Incident(node, Ops.Id, NoKvm(node), DateTimeOffset.UnixEpoch) { Delivered = Delivered.Beginning };
+        }
+
+        Pass(60, NoKvm("n1"), NoKvm("n3"));
+        Pass(60, NoKvm("n3"));
+
+        Assert.Equal(["ProblemSolved n1"], _received.Select(m => $"{m.Type} {m.Id}"));
+    }
+
+    [Fact]
+    public void An_acknowledged_warning_is_sent_only_when_it_changes()
+    {
+        var given = new Acknowledgement("kvm-emulated", FindingMarks.OfContent(NoKvm("n1")), "root", default, "n1");
+        _catalog = [TestFacts.Node(new NodeId(1), "n1"), TestFacts.Setting(new NodeId(1), given.ToValue(), 1, "acknowledged/0")];
+        Pass(60, NoKvm("n1"));
+        Assert.Empty(_received);
+        Pass(60, NoKvm("n1"), NoKvm("n2"));
+        Assert.Single(_received);
+    }
+
+    private static FindingInfo NoKvm(string node) => new("kvm", "warning", "no KVM") { Node = node, Kind = "emulated" };
+
     private void Pass(int seconds, params FindingInfo[] findings)
     {
         for (int i = 0; i < seconds; i++, _now += TimeSpan.FromSeconds(1))
@@ -193,7 +246,7 @@ public sealed class AlertRulesTests
                 .. _dead.Select(node => new FindingInfo("members", "failure", $"node {node} is dead") { Kind = "dead", Object = $"node/{node}" }),
                 .. findings,
             ];
-            var report = new FindingReport(all, LostNodes.Combine(all, TestFacts.Snapshot(_catalog, [.. Members]), _ => false));
+            var report = FindingReport.Of(all, TestFacts.Snapshot(_catalog, [.. Members]), "n2", _ => false);
             var situation = new AlertSituation(report, [.. Members], _now, DateTimeOffset.UnixEpoch + _now);
             foreach (Incident changed in _rules.Review(situation, _incidents.Values))
             {

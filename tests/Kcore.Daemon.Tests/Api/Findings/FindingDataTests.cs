@@ -79,6 +79,29 @@ public sealed class FindingDataTests
         Assert.Contains("power cut", (await FindAsync(bench, "unclean-start")).Text, StringComparison.Ordinal);
     }
 
+    [SkippableFact]
+    public async Task The_printed_commands_acknowledge_a_warning_across_a_restart_and_undo_that()
+    {
+        const string Acknowledge = "acknowledge tokens-expires-ci";
+        await using VmBench bench = await VmBench.StartAsync();
+        await bench.RunAsync("create token ci --role viewer --expires 1h");
+        await ShowsAsync("status", $"    to accept it: kctl {Acknowledge}\n");
+        Assert.Equal(3, (await bench.TryAsync("acknowledge nothing")).ExitCode);
+
+        await bench.RunAsync(Acknowledge);
+        await bench.RestartAsync();
+
+        await ShowsAsync("status", "\n  acknowledged: token ci expires soon\nNode:");
+        await ShowsAsync("status -o wide", $"to undo: kctl {Acknowledge} --undo\n");
+        Assert.StartsWith("unchanged", (await bench.RunAsync(Acknowledge)).Stdout, StringComparison.Ordinal);
+        Assert.Equal("warning", (await FindAsync(bench, "expires")).Severity);
+        await bench.RunAsync($"{Acknowledge} --undo");
+        await ShowsAsync("status", "\n  warning: token ci expires soon\n");
+
+        Task ShowsAsync(string command, string text) => Until.SeenAsync(text, async () =>
+            (await bench.TryAsync(command)).Stdout is var shown && shown.Contains(text, StringComparison.Ordinal) ? null : shown);
+    }
+
     private static async Task<FindingInfo> FindAsync(VmBench bench, string kind)
     {
         FindingInfo[] found = [];

@@ -10,13 +10,24 @@ public sealed class FindingOrderTests
 
     [Fact]
     public void A_failover_comes_before_the_dead_node_and_before_other_VMs() =>
-        Assert.Equal(Failover, FindingOrder.MostUrgent([Dead, new FindingInfo("vms", "failure", "VM web is Failed", "kctl describe vm web"), Failover]));
+        Assert.Equal(Failover, MostUrgent([Dead, new FindingInfo("vms", "failure", "VM web is Failed", "kctl describe vm web"), Failover]));
 
     [Fact]
     public void The_quorum_comes_first() =>
-        Assert.Equal("quorum", FindingOrder.MostUrgent([Dead, Failover, new FindingInfo("quorum", "failure", "no quorum", "kctl cluster status")])?.Check);
+        Assert.Equal("quorum", MostUrgent([Dead, Failover, new FindingInfo("quorum", "failure", "no quorum", "kctl cluster status")])?.Check);
 
     [Fact]
     public void Warnings_and_failures_without_a_command_are_skipped() =>
-        Assert.Null(FindingOrder.MostUrgent([Dead with { Next = null }, Dead with { Severity = "warning" }]));
+        Assert.Null(MostUrgent([Dead with { Next = null }, Dead with { Severity = "warning" }]));
+
+    [Theory]
+    [InlineData("b", "address")]
+    [InlineData("c", "quorum")]
+    public void A_node_without_a_link_suggests_no_recovery(string node, string check) => Assert.Equal(check, MostUrgent(
+    [
+        new FindingInfo("quorum", "failure", "no quorum", "kcored recover --lost a"),
+        new FindingInfo("address", "failure", "no carrier", "ip address") { Kind = "no-carrier", Node = node },
+    ])?.Check);
+
+    private static FindingInfo? MostUrgent(FindingInfo[] findings) => FindingOrder.MostUrgent(findings, "b");
 }

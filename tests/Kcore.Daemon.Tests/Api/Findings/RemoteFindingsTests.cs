@@ -21,7 +21,9 @@ public sealed class RemoteFindingsTests
         CatalogSnapshot now = Snapshot([Current(B), Full(B, published)], Member(B));
 
         FindingInfo finding = Assert.Single(RemoteFindings.Of(now, A));
-        Assert.Equal(new FindingInfo("log", "failure", "node node-b: the disk is full", shown) { Node = "node-b" }, finding with { Action = null });
+        Assert.Equal(
+            new FindingInfo("log", "failure", "node node-b: the disk is full", shown) { Node = "node-b", OwnText = "the disk is full" },
+            finding with { Action = null });
         Assert.Equal(shown, finding.Action?.Command);
         Assert.Empty(RemoteFindings.Of(now, B));
     }
