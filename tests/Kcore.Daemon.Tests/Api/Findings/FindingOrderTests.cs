@@ -6,7 +6,8 @@ namespace Kcore.Daemon.Tests.Api.Findings;
 public sealed class FindingOrderTests
 {
     private static readonly FindingInfo Dead = new("members", "failure", "node a is dead", "kctl describe node a");
-    private static readonly FindingInfo Failover = new("vms", "failure", "node b: VM db does not start", "kctl failover vm db");
+    private static readonly FindingInfo Failover =
+        new("vms", "failure", "node b: VM db does not start", "kctl failover vm db") { Action = Remedy.FailOver("db") };
 
     [Fact]
     public void A_failover_comes_before_the_dead_node_and_before_other_VMs() =>
