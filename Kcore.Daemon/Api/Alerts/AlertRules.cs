@@ -140,7 +140,7 @@ internal sealed class AlertRules(Alert alert, Func<string> newId)
     private static string PartsOf(FindingGroup group) =>
         group.Own.Length > PartsMax ? $"#{group.Own.Length}" : FindingMarks.Joined(group.Own.Select(FindingMarks.OfKey));
 
-    /// <summary>Whether a problem has reached further nodes, a warning has become a failure, or a failure has reached further VMs.</summary>
+    /// <summary>Whether a problem has reached further nodes, a warning has become a failure, or a failure has hit further VMs.</summary>
     private static bool IsWorse(FindingGroup group, Incident incident, Incident[] open)
     {
         bool hasSpread = incident.Parts is null

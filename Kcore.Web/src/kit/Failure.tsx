@@ -59,7 +59,8 @@ export function Notices() {
       {notices.value.map(({ id, text, lines, error }) => (
         <div class="notice" key={id}>
           {error ? <Failure error={error} onRemedied={() => dismiss(id)} />
-            : <div><strong>{text}</strong>{lines.map(line => <Warning key={line}><p class="sentence">{inOwnZone(line)}</p></Warning>)}</div>}
+            : <div><strong>{text}</strong>{lines.map(line =>
+              <Warning key={line}><p class="sentence">{inOwnZone(line)}</p></Warning>)}</div>}
           <Button kind="plain" icon={X} label="Close the notice" onClick={() => dismiss(id)} />
         </div>
       ))}

@@ -204,7 +204,8 @@ public sealed class PageTests : PageTest
     public async Task The_overview_has_the_findings_in_the_words_of_the_daemon_and_the_header_has_the_running_tasks()
     {
         await OpenAsync("overview", MadeUpData.Outage);
-        await Page.SeesAsync("Node node-b is dead 1 VM failed over. 1 VM is still down. wiki Down VM wiki is down. Last backup:", ".incident.bad");
+        await Page.SeesAsync(
+            "Node node-b is dead 1 VM failed over. 1 VM is still down. wiki Down VM wiki is down. Last backup:", ".incident.bad");
         await Page.SeesAsync("3 VMs may use more memory than node-a has kctl top", ".incident.warn");
         await Page.SeesAsync("Down No load data", ".node.absent");
         await Page.SeesAsync("wiki down", ".node.absent");

@@ -191,7 +191,8 @@ public sealed class AlertRulesTests
         Pass(60, NoKvm("n1"), NoKvm("n2"), NoKvm("n3"));
         Pass(60, NoKvm("n3"));
         Assert.Equal(
-            ["warning: VMs run slowly without KVM on nodes n1 and n2", "update: VMs run slowly without KVM on nodes n1, n2 and n3"], Titles);
+            ["warning: VMs run slowly without KVM on nodes n1 and n2", "update: VMs run slowly without KVM on nodes n1, n2 and n3"],
+            Titles);
         Pass(60);
         Assert.Equal("ProblemSolved", Assert.Single(_received.Skip(2)).Type);
     }

@@ -15,7 +15,8 @@ public sealed class FindingOrderTests
 
     [Fact]
     public void The_quorum_comes_first() =>
-        Assert.Equal("quorum", MostUrgent([Dead, Failover, new FindingInfo("quorum", "failure", "no quorum", "kctl cluster status")])?.Check);
+        Assert.Equal(
+            "quorum", MostUrgent([Dead, Failover, new FindingInfo("quorum", "failure", "no quorum", "kctl cluster status")])?.Check);
 
     [Fact]
     public void Warnings_and_failures_without_a_command_are_skipped() =>
