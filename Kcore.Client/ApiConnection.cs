@@ -124,22 +124,6 @@ public sealed class ApiConnection(ApiEndpoint endpoint, CancellationToken token)
         return ProblemException.BadReply($"kcored answered HTTP {(int)response.StatusCode} without saying why", start.Length == 0 ? [] : [start]);
     }
 
-    /// <summary>The handler gets only this connection. It would silently repeat a request on another one, also a change.</summary>
-    private static SocketsHttpHandler HandlerOn(ApiStream stream)
-    {
-        int connections = 0;
-        return new SocketsHttpHandler
-        {
-            ConnectCallback = (_, _) => ++connections == 1 ? new ValueTask<Stream>(stream) : throw new HttpIOException(HttpRequestError.ResponseEnded),
-            PooledConnectionLifetime = TimeSpan.Zero,
-            MaxResponseHeadersLength = HeaderMaxKibibytes,
-            MaxResponseDrainSize = 0,
-            AllowAutoRedirect = false,
-            UseCookies = false,
-            UseProxy = false,
-        };
-    }
-
     private HttpRequestMessage RequestOf(HttpMethod method, string path, byte[]? content, string? protocol)
     {
         if (path.AsSpan().ContainsAnyExceptInRange('!', '~'))
@@ -164,7 +148,9 @@ public sealed class ApiConnection(ApiEndpoint endpoint, CancellationToken token)
         using ApiStream stream = endpoint.Connect(token);
         stream.LimitWaits(timeout);
         using CancellationTokenRegistration closing = token.Register(stream.Abort);
-        using var invoker = new HttpMessageInvoker(HandlerOn(stream));
+        SocketsHttpHandler handler = ApiHandler.On(stream);
+        (handler.PooledConnectionLifetime, handler.MaxResponseHeadersLength) = (TimeSpan.Zero, HeaderMaxKibibytes);
+        using var invoker = new HttpMessageInvoker(handler);
         try
         {
             (stream.IsSendingRequest, stream.IsBeforeUpgrade) = (true, protocol is not null);

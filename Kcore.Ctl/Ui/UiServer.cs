@@ -24,16 +24,7 @@ internal sealed class UiServer : IDisposable
     private UiServer(HttpListener listener, int port, ApiEndpoint endpoint, UiSecrets secrets, string view)
     {
         (_listener, _endpoint, Access) = (listener, endpoint, new UiAccess(port, secrets) { View = view });
-        _daemon = new HttpClient(new SocketsHttpHandler
-        {
-            ConnectCallback = (_, token) => new ValueTask<Stream>(endpoint.Connect(token)),
-            AllowAutoRedirect = false,
-            UseProxy = false,
-            UseCookies = false,
-        })
-        {
-            Timeout = Timeout.InfiniteTimeSpan,
-        };
+        _daemon = new HttpClient(ApiHandler.Of(token => new(endpoint.Connect(token)))) { Timeout = Timeout.InfiniteTimeSpan };
 
         // The daemon records in its events that a change came from the page.
         _daemon.DefaultRequestHeaders.UserAgent.ParseAdd("kctl-ui");

@@ -113,8 +113,8 @@ public sealed partial class BackupCommandTests
     public void A_backup_waits_for_a_refusal_that_ends_by_itself()
     {
         int refusals = 3;
-        string problem = $$"""{"code":"FailedPrecondition","message":"the VM is starting","details":["{{ReleasedTexts.Busy}}"]}""";
-        _daemon.Override = request => request.Contains($"{Routes.Disk}?", StringComparison.Ordinal) && refusals-- > 0 ? FakeDaemon.Reply(problem, 409) : null;
+        Problem problem = Problem.Busy("web", "the VM is starting", Remedy.ListVms);
+        _daemon.Override = request => request.Contains($"{Routes.Disk}?", StringComparison.Ordinal) && refusals-- > 0 ? FakeDaemon.Refusal(problem) : null;
 
         Made made = BackUp(0);
 

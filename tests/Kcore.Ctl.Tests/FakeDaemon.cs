@@ -1,5 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
+using System.Text.Json;
+using Kcore.Contracts;
 
 namespace Kcore.Ctl.Tests;
 
@@ -43,6 +45,9 @@ internal sealed class FakeDaemon : IDisposable
 
     public static byte[] Reply(string body, int status = 200) =>
         Encoding.UTF8.GetBytes($"HTTP/1.1 {status} X\r\nContent-Type: application/json\r\nContent-Length: {Encoding.UTF8.GetByteCount(body)}\r\n\r\n{body}");
+
+    public static byte[] Refusal(Problem problem) =>
+        Reply(JsonSerializer.Serialize(problem, ApiJson.Default.Problem), Problem.StatusOf(problem.Code));
 
     public static byte[] Chunked(params string[] chunks) => Encoding.UTF8.GetBytes(
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"

@@ -298,7 +298,8 @@ public sealed class ManifestTests : IDisposable
     public void Networks_that_exclude_each_other_are_refused_before_the_first_is_made()
     {
         File.WriteAllText(_file, Both);
-        using var daemon = new FakeDaemon(_ => Reply("""{"code":"FailedPrecondition","message":"network 'lan': subnet overlaps","details":[]}""", 412));
+        using var daemon = new FakeDaemon(
+            _ => Refusal(ReleasedTexts.AboutNetwork(new Problem(ErrorCode.FailedPrecondition, "subnet overlaps", [], null), "lan")));
         (ExitCode code, string output, string error) = Kctl.Run(daemon.Path, "apply", "-f", _file);
         Assert.Equal((ExitCode.Refused, ""), (code, output));
         Assert.Contains($"{_file}:8: network 'lan': subnet overlaps", error, StringComparison.Ordinal);

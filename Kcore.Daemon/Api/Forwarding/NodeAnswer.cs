@@ -1,4 +1,5 @@
 using System.Net;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Catalog;
 
@@ -32,7 +33,7 @@ internal sealed class NodeAnswer : IAsyncDisposable
     /// <exception cref="RefusedException">Unavailable: the connection to the node was lost before it answered.</exception>
     public static async Task<NodeAnswer> ReceiveAsync(NodeStream stream, HttpRequestMessage request, CancellationToken token)
     {
-        var http = new HttpMessageInvoker(HandlerOf(stream.Stream));
+        var http = new HttpMessageInvoker(ApiHandler.On(stream.Stream));
         try
         {
             HttpResponseMessage response = await http.SendAsync(request, token);
@@ -51,25 +52,6 @@ internal sealed class NodeAnswer : IAsyncDisposable
         Response.Dispose();
         _http.Dispose();
         await _stream.DisposeAsync();
-    }
-
-    /// <summary>Creates a handler for a single request on the open stream. It never reconnects, because the request might then be executed twice.</summary>
-    private static SocketsHttpHandler HandlerOf(Stream stream)
-    {
-        Stream? unused = stream;
-        return new SocketsHttpHandler
-        {
-            ConnectCallback = (_, _) => Interlocked.Exchange(ref unused, null) is { } first
-                ? ValueTask.FromResult(first)
-                : throw new IOException("the connection broke"),
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-
-            // If the answer is disposed early, close the connection instead of reading the rest.
-            MaxResponseDrainSize = 0,
-        };
     }
 
     private static RefusedException Lost(RemoteNode node, HttpMethod method, Exception e)

@@ -118,13 +118,13 @@ internal sealed class OpenApiDocument
         {
             // Null is omitted. In requests, flags, numbers and other members that are neither required nor parameters have defaults.
             bool isRequest = name.EndsWith("Request", StringComparison.Ordinal);
-            IEnumerable<JsonPropertyInfo> required = info.Properties.Where(p => !p.IsGetNullable
+            IEnumerable<JsonPropertyInfo> required = info.Properties.Where(p => p.Get is not null && !p.IsGetNullable
                 && (!isRequest || p.IsRequired || (p.AssociatedParameter is { IsMemberInitializer: false } && !p.PropertyType.IsPrimitive)));
 
             // Add the name first, because a record may contain itself.
             JsonObject members = [];
             _schemas[name] = new JsonObject { ["type"] = "object", ["required"] = Texts(required.Select(p => p.Name)), ["properties"] = members };
-            foreach (JsonPropertyInfo property in info.Properties)
+            foreach (JsonPropertyInfo property in info.Properties.Where(p => p.Get is not null))
             {
                 members[property.Name] = Schema(property.PropertyType);
             }

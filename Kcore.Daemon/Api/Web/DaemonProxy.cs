@@ -5,6 +5,7 @@ using System.Net.Http.Json;
 using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Requests;
 using Kcore.Daemon.Cluster.Streams;
@@ -24,17 +25,7 @@ internal sealed class DaemonProxy(string socket) : IDisposable
     /// <summary>HttpClient sends a body of up to this size also after a refusal.</summary>
     private const int SmallBodyBytes = 1024;
 
-    private readonly HttpMessageInvoker _daemon = new(new SocketsHttpHandler
-    {
-        ConnectCallback = async (_, token) => await Platform.Host.Current.ConnectAsync(socket, token),
-        UseProxy = false,
-        UseCookies = false,
-        AllowAutoRedirect = false,
-        Expect100ContinueTimeout = Timeout.InfiniteTimeSpan,
-
-        // The daemon must notice at once that a client has left.
-        MaxResponseDrainSize = 0,
-    });
+    private readonly HttpMessageInvoker _daemon = new(ApiHandler.Of(async token => await Platform.Host.Current.ConnectAsync(socket, token)));
 
     public static Task RefuseAsync(HttpContext context, ErrorCode code, string message, params ImmutableArray<string> details)
     {
@@ -178,7 +169,7 @@ internal sealed class DaemonProxy(string socket) : IDisposable
         Problem? refusal = null;
         if (answer.StatusCode >= HttpStatusCode.BadRequest)
         {
-            refusal = await answer.Content.ReadFromJsonAsync(ApiJson.Default.Problem, ended.Token);
+            refusal = await answer.Content.ReadFromJsonAsync(Replies.Json.Problem, ended.Token);
         }
         else
         {

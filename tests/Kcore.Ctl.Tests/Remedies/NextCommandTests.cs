@@ -50,7 +50,7 @@ public sealed partial class NextCommandTests
                select ContentOf(call.ArgumentList.Arguments[0].Expression) ?? "",
         ];
 
-        Assert.All(texts.Distinct(), text => Assert.Null(FaultOf(text) ?? ReleasedTexts.RemedyOf(Filled(text)).Label));
+        Assert.All(texts.Distinct(), text => Assert.Null(FaultOf(text) ?? ReleasedTexts.RemedyOf(text.Replace(Hole, 'x')).Label));
         Assert.True(texts.Length > 200, $"only {texts.Length} texts were found");
     }
 
@@ -137,7 +137,10 @@ public sealed partial class NextCommandTests
     /// <summary>Replaces each interpolation by a word that is valid in its place. One at the beginning stands for the command that the user has typed.</summary>
     private static string Filled(string text)
     {
-        string[] words = text.Split(' ');
+        // A restore repeats the source and the options that the user has given.
+        string[] words = text.Split(' ') is ["kctl", "restore", var kind, var name, [Hole, ..]]
+            ? ["kctl", "restore", kind, .. kind == "disk" ? (string[])[$"{name}/data", "--attach-to", name] : [name], "--from", Sample]
+            : text.Split(' ');
         for (int i = 0; i < words.Length; i++)
         {
             string sample = i > 0 && Samples.TryGetValue(words[i - 1], out string? special) ? special : Sample;

@@ -13,7 +13,7 @@ namespace Kcore.Fuzz.Targets;
 /// <summary>API requests of users: the JSON and the validation of its content.</summary>
 internal static class ApiTargets
 {
-    public static readonly Func<FuzzTarget>[] All = [Network, Nic];
+    public static readonly Func<FuzzTarget>[] All = [Network, Nic, ReleasedProblem];
 
     public static readonly string[] NetworkSamples =
     [
@@ -28,6 +28,11 @@ internal static class ApiTargets
         "\"name\":\"b\"", "\"type\":\"nat\"", "\"vxlan\"", "\"bridge\"", "\"nat\"", "\"/proc/1/ns/net\"", "\"network\":\"x\"", "\"netns\":\"1\"",
         "\"uplink\":\"eth0\"", "\"publish\":[\"1:a:1\"]", "\"8080:web:80/udp\"", "\"allowedTcpPorts\":[22]",
     ];
+
+    private static FuzzTarget ReleasedProblem() => Request(
+        "api-released-problem",
+        ["""{"code":"Unavailable","message":"node b no longer has VM 'db'","details":["x"],"next":"kctl move vm db --to c"}"""],
+        bytes => JsonSerializer.Serialize(JsonSerializer.Deserialize(bytes, ApiJson.Default.Problem)?.Shown()!, ApiJson.Default.Problem));
 
     // Other nodes must be able to read every network that was accepted.
     private static FuzzTarget Network() => Request(

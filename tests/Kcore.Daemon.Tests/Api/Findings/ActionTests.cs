@@ -3,6 +3,8 @@ using System.Text.Json.Nodes;
 using Kcore.Contracts;
 using Kcore.Daemon.Api.Access;
 using Kcore.Daemon.Api.Requests;
+using Kcore.Daemon.Catalog.Facts;
+using Kcore.Daemon.Reconciliation;
 using Kcore.Daemon.Tests.Vms.Commands;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
@@ -49,6 +51,28 @@ public sealed class ActionTests
             Remedy read = ReleasedTexts.RemedyOf(line.Split('|')[0]);
             Assert.Equal(line, $"{read}|{read.Label}|{read.Operation}|{string.Concat(read.Arguments!)}|{read.Body}");
         });
+
+    [Fact]
+    public void A_published_remedy_keeps_its_button_if_it_works_on_every_node() => Assert.All(KnownRemedies.All, remedy =>
+    {
+        var fact = new FindingFact(0, "vms", Severity.Failure, "", "reworded") { Action = FindingFact.ActionOf(remedy) };
+        Assert.Equivalent(remedy.RunsAnywhere ? remedy with { Command = "reworded" } : Remedy.Run("reworded"), fact.ReadRemedy());
+    });
+
+    [Fact]
+    public void The_reader_of_released_commands_finds_any_names_and_changes_no_command()
+    {
+        var random = new Random(1);
+        string[] words = ["vm", "get", "db@node-a", "--to", "", "'", "\"", "{0}", "a b", "$(id)", "x:"];
+        for (int i = 0; i < 1000; i++)
+        {
+            Remedy migration = Remedy.Migrate(words[random.Next(3)], words[random.Next(3)]);
+            string other = $"kctl move vm {string.Join(' ', random.GetItems(words, random.Next(5)))}";
+
+            Assert.Equivalent(migration, ReleasedTexts.RemedyOf(migration.Command));
+            Assert.Equal(other, ReleasedTexts.RemedyOf(other).Command);
+        }
+    }
 
     [SkippableFact]
     public async Task A_refusal_has_its_button_and_whoami_tells_who_may_press_it()

@@ -177,7 +177,24 @@ public sealed class ForwardingTests : IAsyncLifetime
 
         Problem problem = await _nodes.RefusalAsync("/v1/vms").WaitAsync(Patience);
 
-        Assert.Equal((ErrorCode.Unavailable, "node node-b no longer has VM 'web-01'"), (problem.Code, problem.Message));
+        Assert.Equal("node node-b no longer has VM 'web-01'; nothing was changed", problem.Message);
+        Assert.Equal((ErrorCode.Unavailable, Reasons.Undelivered, Retries.Safe), (problem.Code, problem.Reason, problem.Retry));
+    }
+
+    [Fact]
+    public async Task The_answer_of_a_newer_node_may_have_unknown_members()
+    {
+        Task<VersionInfo> AskAsync() =>
+            _nodes.Proxy.SendAsync(TwoNodes.B, HttpMethod.Get, "/v1/version", null, ApiJson.Default.VersionInfo, null, default);
+        _nodes.Answer = context => context.Response.WriteAsync("""{"version":"9","node":"node-b","colour":"red"}""");
+        Assert.Equal("node-b", (await AskAsync()).Node);
+
+        _nodes.Answer = context =>
+        {
+            context.Response.StatusCode = StatusCodes.Status404NotFound;
+            return context.Response.WriteAsync("""{"code":"NotFound","message":"gone","reason":"new","retry":"no","colour":"red"}""");
+        };
+        Assert.Equal("new", (await Assert.ThrowsAsync<RefusedException>(AskAsync)).Problem.Reason);
     }
 
     [Fact]
