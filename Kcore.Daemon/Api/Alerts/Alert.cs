@@ -11,9 +11,6 @@ namespace Kcore.Daemon.Api.Alerts;
 /// <param name="Home">Name of the node that has delivered the test message.</param>
 internal sealed record Alert(string Id, CreateAlertRequest Spec, string Home)
 {
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes send alerts.</summary>
-    public const int Level = 13;
-
     /// <summary>The key of the finding that the receiver accepts no messages.</summary>
     public FindingKey Undeliverable() => new("alerts", "undeliverable", $"alert/{Spec.Name}");
 }
@@ -25,6 +22,12 @@ internal sealed record Incident(string Id, string Alert, FindingInfo Finding, Da
     public DateTimeOffset? Ended { get; init; }
 
     public Delivered Delivered { get; init; }
+
+    /// <summary>That of the <see cref="FindingGroup"/>. Null from versions that have an incident for each single finding.</summary>
+    public string? Title { get; init; }
+
+    /// <summary>The <see cref="FindingMarks"/> of the findings that the messages have told of.</summary>
+    public string? Parts { get; init; }
 
     /// <summary>Further lines for the messages before the end.</summary>
     public string? Details { get; init; }

@@ -21,7 +21,9 @@ public sealed class RemoteFindingsTests
         CatalogSnapshot now = Snapshot([Current(B), Full(B, published)], Member(B));
 
         FindingInfo finding = Assert.Single(RemoteFindings.Of(now, A));
-        Assert.Equal(new FindingInfo("log", "failure", "node node-b: the disk is full", shown) { Node = "node-b" }, finding with { Action = null });
+        Assert.Equal(
+            new FindingInfo("log", "failure", "node node-b: the disk is full", shown) { Node = "node-b", OwnText = "the disk is full" },
+            finding with { Action = null });
         Assert.Equal(shown, finding.Action?.Command);
         Assert.Empty(RemoteFindings.Of(now, B));
     }
@@ -42,7 +44,8 @@ public sealed class RemoteFindingsTests
     }
 
     private static CatalogEntry Current(NodeId node) => Entry(
-        node, FactKeys.Node, FactKind.Node, FactCodec.Encode(new NodeFact("b", IPAddress.Loopback, false, "", 1500, "", false) { Level = FindingFact.Level }));
+        node, FactKeys.Node, FactKind.Node,
+        FactCodec.Encode(new NodeFact("b", IPAddress.Loopback, false, "", 1500, "", false) { Level = Feature.PublishedFindings.Level }));
 
     private static CatalogEntry Full(NodeId node, string? next = null) =>
         Entry(node, FactKeys.Finding(0), FactKind.Finding, FactCodec.Encode(new FindingFact(0, "log", Severity.Failure, "the disk is full", next)));
