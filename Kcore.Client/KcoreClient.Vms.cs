@@ -24,10 +24,9 @@ public sealed partial class KcoreClient
 
     public Reply<VmReceipt> StartVm(string vm) => Post(Paths.Vm(vm) + Routes.Start, [], Json.VmReceipt);
 
-    public Reply<VmReceipt> StopVm(string vm, StopVmRequest request) => Post(Paths.Vm(vm) + Routes.Stop, Body(request, Json.StopVmRequest), Json.VmReceipt);
+    public Reply<VmReceipt> StopVm(string vm, StopVmRequest request) => ShutDown(Paths.Vm(vm) + Routes.Stop, request);
 
-    public Reply<VmReceipt> RestartVm(string vm, StopVmRequest request) =>
-        Post(Paths.Vm(vm) + Routes.Restart, Body(request, Json.StopVmRequest), Json.VmReceipt);
+    public Reply<VmReceipt> RestartVm(string vm, StopVmRequest request) => ShutDown(Paths.Vm(vm) + Routes.Restart, request);
 
     public Reply<VmReceipt> RenameVm(string vm, RenameVmRequest request) =>
         Post(Paths.Vm(vm) + Routes.Rename, Body(request, Json.RenameVmRequest), Json.VmReceipt);
@@ -55,4 +54,9 @@ public sealed partial class KcoreClient
 
     public void GetVmLog(string vm, bool follow, Action<ReadOnlySpan<byte>> onPiece) =>
         Connection.Copy(HttpMethod.Get, (Paths.Vm(vm) + Routes.Log).With("follow", follow), null, Patience(follow), onPiece);
+
+    /// <summary>Only the daemon knows the timeout of the VM. It then needs up to two minutes to kill and start a hypervisor.</summary>
+    private Reply<VmReceipt> ShutDown(string path, StopVmRequest request) =>
+        Within(TimeSpan.FromMinutes(2, seconds: request.Force == true ? 0 : request.TimeoutSeconds ?? StopVmRequest.LongestSeconds))
+            .Post(path, Body(request, Json.StopVmRequest), Json.VmReceipt);
 }

@@ -12,8 +12,8 @@ namespace Kcore.Client;
 /// <param name="token">Ends every request with an <see cref="OperationCanceledException"/>.</param>
 public sealed partial class KcoreClient(ApiEndpoint endpoint, CancellationToken token)
 {
-    /// <summary>Maximum time between two lines of progress. Converting a large image or copying it to a slow disk can take minutes without progress.</summary>
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromMinutes(15);
+    /// <summary>Maximum time between two lines of progress. There is none while a guest shuts down, or while a disk is flushed.</summary>
+    private static readonly TimeSpan SilenceMax = TimeSpan.FromMinutes(5, seconds: StopVmRequest.LongestSeconds);
 
     /// <summary>For a program that passes on the requests of others.</summary>
     public ApiConnection Connection { get; } = new(endpoint, token);

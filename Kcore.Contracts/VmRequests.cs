@@ -265,7 +265,13 @@ public sealed record RenameVmRequest(string Name);
 /// <summary>Request of <c>kctl stop vm</c> and <c>kctl restart vm</c>.</summary>
 public sealed record StopVmRequest
 {
-    /// <summary>Time in seconds that the guest has to shut down. After that, the hypervisor is killed. Null means 90.</summary>
+    /// <summary>The shutdown timeout of a new VM.</summary>
+    public const int UsualSeconds = 90;
+
+    /// <summary>The longest shutdown timeout of a VM. systemd forces a reboot after 30 minutes (JobTimeoutSec= of reboot.target).</summary>
+    public const int LongestSeconds = 25 * 60;
+
+    /// <summary>Seconds that the guest has to shut down, before its hypervisor is killed. Null means the timeout of the VM.</summary>
     public int? TimeoutSeconds { get; init; }
 
     /// <summary>If true, kills the hypervisor immediately, which is like a power failure for the guest.</summary>

@@ -17,8 +17,6 @@ internal static class VmCommands
     /// <summary>The first feature level whose nodes have a dry run of a move.</summary>
     private const int DryMoveLevel = 16;
 
-    private static readonly TimeSpan UsualStop = TimeSpan.FromSeconds(90);
-
     public static Command BuildStart(Func<ParseResult, Session> open)
     {
         Argument<string[]> names = SeveralVms.Names();
@@ -225,23 +223,26 @@ internal static class VmCommands
         Func<ParseResult, Session> open, Func<KcoreClient, string, StopVmRequest, Reply<VmReceipt>> send, string description, params string[] examples)
     {
         Argument<string[]> names = SeveralVms.Names();
-        var timeout = new Option<string?>("--timeout") { Description = "limit for the shutdown, such as 90s or 5m (default 90s). Then the VM is switched off", HelpName = "DURATION" };
+        var timeout = new Option<string?>("--timeout")
+        {
+            Description = "limit for the shutdown, such as 5m (default: the shutdown timeout of the VM). Then the VM is switched off",
+            HelpName = "DURATION",
+        };
         var force = new Option<bool>("--force") { Description = "switch the VM off at once, without shutdown" };
         var command = new CommandWithExamples("vm", description, [.. examples]) { names, timeout, force };
         return command.Does(open, (parsed, session) =>
         {
             TimeSpan? patience = parsed.GetValue(timeout) is { } text ? Durations.Parse(text, TimeSpan.FromHours(1)) : null;
             var request = new StopVmRequest { TimeoutSeconds = patience is { } p ? (int)Math.Ceiling(p.TotalSeconds) : null, Force = parsed.GetValue(force) ? true : null };
-            TimeSpan longest = (patience ?? UsualStop) + Grace;
             return SeveralVms.Change(session, parsed.GetValue(names), vm =>
             {
                 using var progress = new ProgressText(session.Surroundings);
                 if (session.Surroundings.IsErrorTerminal && !parsed.GetValue(force))
                 {
-                    progress.Show($"waiting for VM '{vm}' to shut down, {(patience ?? UsualStop).TotalSeconds:0} s at most");
+                    progress.Show($"waiting for VM '{vm}' to shut down");
                 }
 
-                return send(session.Client.Within(longest), vm, request);
+                return send(session.Client, vm, request);
             });
         });
     }

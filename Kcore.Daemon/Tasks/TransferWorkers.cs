@@ -103,7 +103,9 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
 
     private async Task<WorkerLine> FollowAsync(Process worker, WorkerOrder order, DaemonTask? task, CancellationToken token)
     {
-        using var silence = new TimeLimit(program.SilenceMax, time, token);
+        // A forced restore reports nothing while its guest shuts down.
+        TimeSpan limit = program.SilenceMax + TimeSpan.FromSeconds(order.Restore is { Forces: true } ? StopVmRequest.LongestSeconds : 0);
+        using var silence = new TimeLimit(limit, time, token);
         string? activity = null;
         try
         {
@@ -130,7 +132,7 @@ internal sealed partial class TransferWorkers(WorkerProgram program, NodeOptions
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new StuckException(program.SilenceMax, activity);
+            throw new StuckException(limit, activity);
         }
         catch (Exception e) when (e is IOException or JsonException)
         {

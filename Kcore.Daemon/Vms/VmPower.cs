@@ -30,7 +30,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
     public async Task<VmReceipt> StopAsync(string name, StopVmRequest request, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
-        TimeSpan timeout = TimeoutOf(request);
+        TimeSpan timeout = TimeoutOf(vm, request);
         LocalVm local = locals.Of(vm);
         bool isOff = !vm.IsWanted && local.Status.Current.State == VmState.Stopped;
         if (isOff)
@@ -47,7 +47,7 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
     public async Task<VmReceipt> RestartAsync(string name, StopVmRequest request, CancellationToken token)
     {
         VmRecord vm = locals.FindReady(name);
-        TimeSpan timeout = TimeoutOf(request);
+        TimeSpan timeout = TimeoutOf(vm, request);
         LocalVm local = locals.Of(vm);
         VmStatus before = local.Status.Current;
         locals.Edit(vm, v => v with { IsWanted = true, IsRestarting = true, StopSeconds = (int)timeout.TotalSeconds });
@@ -59,7 +59,9 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
     public async Task<VmReceipt> RolledBackAsync(VmRecord vm, CancellationToken token)
     {
         await locals.Of(vm).WithinAsync(
-            t => table.Current.WhenAsync(s => s.Find(vm.Name) is not { Phase: VmPhase.RollingBack }, t), VmRecord.UsualStop + Grace, token);
+            t => table.Current.WhenAsync(s => s.Find(vm.Name) is not { Phase: VmPhase.RollingBack }, t),
+            vm.Spec.ShutdownTimeout() + Grace,
+            token);
         return vm.IsWanted ? await StartAsync(vm.Name, token) : reports.Receipt("stopped", locals.Find(vm.Name), []);
     }
 
@@ -106,10 +108,10 @@ internal sealed class VmPower(VmTable table, LocalVms locals, VmReports reports)
         bool IsOffAgain(VmStatus s) => s.State == VmState.Stopped && table.Current.Current.Find(vm.Name) is { IsWanted: false };
     }
 
-    private static TimeSpan TimeoutOf(StopVmRequest request) => request.TimeoutSeconds switch
+    private static TimeSpan TimeoutOf(VmRecord vm, StopVmRequest request) => request.TimeoutSeconds switch
     {
         _ when request.Force == true => TimeSpan.Zero,
-        null => VmRecord.UsualStop,
+        null => vm.Spec.ShutdownTimeout(),
         >= 0 and <= 3600 and { } seconds => TimeSpan.FromSeconds(seconds),
         _ => throw new RefusedException(ErrorCode.InvalidArgument, "the time-out must be 0 to 3600 seconds"),
     };

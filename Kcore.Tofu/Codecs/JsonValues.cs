@@ -26,6 +26,10 @@ internal static class JsonValues
         }
     }
 
+    /// <summary>Gives new attributes their defaults, so that the plan of an older state is empty also without a refresh.</summary>
+    public static Value UpgradeState(Block schema, ReadOnlyMemory<byte> json) =>
+        ReadState(schema, json) is { IsNull: false } state ? schema.WithDefaults(state) : Value.Null;
+
     /// <returns>Empty for null.</returns>
     public static byte[] WriteState(Block schema, Value state) => Encoding.UTF8.GetBytes(Write(schema, state, field => field.Name)?.ToJsonString() ?? "");
 

@@ -44,7 +44,8 @@ internal sealed class ProviderService(CancellationTokenSource stop) : Provider.P
     {
         Block schema = ResourceTypes.Schemas[request.TypeName];
         var reply = new StateReply();
-        return Diagnostics.CollectAsync(reply, reply.Diagnostics, _ => reply.State = Encode(JsonValues.ReadState(schema, request.StoredState.Json.Memory)));
+        return Diagnostics.CollectAsync(reply, reply.Diagnostics, _ => reply.State = Encode(
+            JsonValues.UpgradeState(schema, request.StoredState.Json.Memory)));
     }
 
     public override Task<StateReply> ReadResource(ReadRequest request, ServerCallContext context)

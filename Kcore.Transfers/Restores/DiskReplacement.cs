@@ -14,9 +14,6 @@ namespace Kcore.Transfers.Restores;
 /// <param name="again">Returns the command that repeats the restore with other options.</param>
 internal sealed class DiskReplacement(TransferContext context, RestoreJob job, Func<RestoreJob, Remedy> again)
 {
-    /// <summary>A guest has 90 s to shut down.</summary>
-    private static readonly TimeSpan StopTime = TimeSpan.FromMinutes(3);
-
     /// <summary>Makes the checks that need no disk.</summary>
     /// <param name="backup">The machine in the backup.</param>
     /// <exception cref="ProblemException">The VM cannot get these disks.</exception>
@@ -102,7 +99,7 @@ internal sealed class DiskReplacement(TransferContext context, RestoreJob job, F
         {
             if (!TrySeparate(stored, vm) || (job.IsStopped && job.Forces))
             {
-                context.Client.Within(StopTime).StopVm(vm, new StopVmRequest());
+                context.Client.StopVm(vm, new StopVmRequest());
             }
 
             var request = new RollbackRequest { Force = job.Forces ? true : null };

@@ -48,9 +48,6 @@ internal enum VmRestart
 /// <summary>A VM of this node. The record is stored before any part of the VM is created.</summary>
 internal sealed record VmRecord
 {
-    /// <summary>How long a guest may take to shut down, unless the user sets another limit.</summary>
-    public static readonly TimeSpan UsualStop = TimeSpan.FromSeconds(90);
-
     /// <summary>Number of PCIe ports for data disks and NICs.</summary>
     public const int Ports = 16;
 
@@ -121,7 +118,7 @@ internal sealed record VmRecord
     /// <summary>The node from which a drain moved the VM. Null for all other VMs.</summary>
     public NodeId? DrainedFrom { get; init; }
 
-    /// <summary>How long the guest may take for the present stop, in seconds. Null for the usual time.</summary>
+    /// <summary>How long the guest may take for the present stop, in seconds. Null for the timeout of the VM.</summary>
     public int? StopSeconds { get; init; }
 
     /// <summary>
@@ -179,8 +176,9 @@ internal sealed record VmRecord
     /// <summary>The ports of the NICs and of the USB controller.</summary>
     public ImmutableArray<int> OtherPorts => [.. Nics.Select(n => n.Port).OfType<int>(), .. Devices.Where(d => d.IsUsb).Select(d => d.Port)];
 
-    /// <summary>How long the guest may take to shut down before it is killed. A host that shuts down gives all guests the usual time.</summary>
-    public TimeSpan StopLimit => StopSeconds is { } seconds && (!IsWanted || IsRestarting) ? TimeSpan.FromSeconds(seconds) : UsualStop;
+    /// <summary>How long the guest may take to shut down before it is killed.</summary>
+    public TimeSpan StopLimit =>
+        StopSeconds is { } seconds && (!IsWanted || IsRestarting) ? TimeSpan.FromSeconds(seconds) : Spec.ShutdownTimeout();
 
     /// <summary>
     /// Returns the record of a VM that a user starts. If it was not wanted, a hypervisor that is still there is shutting down and must end first. It would otherwise

@@ -36,6 +36,9 @@ internal sealed record VmSpec
 
     public StartOrder? After { get; init; }
 
+    /// <summary>How long the guest may take to shut down, unless a command sets another limit.</summary>
+    public TimeSpan ShutdownTimeout() => TimeSpan.FromSeconds(StopVmRequest.UsualSeconds);
+
     public VmSpec WithKeys(ImmutableArray<string> keys) => this with { SshKeys = keys, SshKeysRevision = SshKeysRevision + 1 };
 
     /// <summary>The generated comparison would compare arrays by reference.</summary>

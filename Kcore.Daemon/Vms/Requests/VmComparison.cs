@@ -59,7 +59,7 @@ internal sealed record VmComparison(VmRecord Present)
     public VmComparison AndProcessor(VmProcessor? processor) => AndSpec("cpuType", s => s with { Processor = processor });
 
     public VmComparison AndState(bool? isWanted) => And("desiredState", v =>
-        isWanted is null || isWanted == v.IsWanted ? v : v.IsWanted ? v with { IsWanted = false } : v.Started());
+        isWanted is null || isWanted == v.IsWanted ? v : v.IsWanted ? v with { IsWanted = false, StopSeconds = null } : v.Started());
 
     /// <param name="identity">For a VM that has none yet.</param>
     public VmComparison AndMachine(string? machine, MachineIdentity? identity) =>

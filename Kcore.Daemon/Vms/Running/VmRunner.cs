@@ -98,7 +98,7 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
     public async Task StopAsync(VmRecord vm, VmFiles files, CancellationToken token)
     {
         // If the unit cannot get a longer time for the stop, systemd would cut the power too early.
-        if (Restarts && (await RememberAsync(vm, token) is null || vm.StopLimit <= VmRecord.UsualStop))
+        if (Restarts && (await RememberAsync(vm, token) is null || vm.StopLimit <= vm.Spec.ShutdownTimeout()))
         {
             // Stopping the unit runs vm-shutdown, which presses the power button repeatedly.
             await supervisor.StopAsync(units.Vm(vm), TimeSpan.Zero, token);
@@ -116,14 +116,14 @@ internal sealed class VmRunner(IProgramSupervisor supervisor, VmUnits units, Tim
         }
     }
 
-    /// <summary>Asks the guest to shut down, and waits until the hypervisor has ended. Kills it after <see cref="VmRecord.UsualStop"/>.</summary>
+    /// <summary>Asks the guest to shut down, and waits until the hypervisor has ended. Kills it after its timeout.</summary>
     public async Task ShutDownAsync(VmRecord vm, VmFiles files, CancellationToken token)
     {
         long begun = time.GetTimestamp();
         var clock = new StopClock(TimeSpan.Zero);
         while ((await LookAsync(vm, files, token)).Process is { } process)
         {
-            switch (clock.Next(time.GetElapsedTime(begun), VmRecord.UsualStop))
+            switch (clock.Next(time.GetElapsedTime(begun), vm.Spec.ShutdownTimeout()))
             {
                 case StopStep.PressPowerButton:
                     await StopAsync(vm, files, token);

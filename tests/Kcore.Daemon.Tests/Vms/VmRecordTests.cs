@@ -195,5 +195,8 @@ public sealed class VmRecordTests : IDisposable
 
         Assert.Equal(TimeSpan.FromMinutes(5), stopping.StopLimit);
         Assert.Equal(TimeSpan.FromSeconds(90), stopping.Started().StopLimit);
+
+        VmRecord restarted = VmSample.Record with { StopSeconds = 0 };
+        Assert.Equal(TimeSpan.FromSeconds(90), new VmComparison(restarted).AndState(isWanted: false).Apply(restarted).StopLimit);
     }
 }

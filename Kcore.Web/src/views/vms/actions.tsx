@@ -17,7 +17,7 @@ import { TakeSnapshot } from "./Snapshots";
 import { isOff, isOn, type LatestBackup } from "./vm";
 
 const WAYS = {
-  stop: { verb: "Shut down", text: "Kcore presses the power button. A guest that is not off after 90 s is switched off." },
+  stop: { verb: "Shut down", text: "Kcore presses the power button. A guest that is not off after its shutdown timeout is switched off." },
   restart: { verb: "Restart", text: "The guest shuts down, and starts again. Changes of vCPUs, memory and keys then take effect." },
   force: { verb: "Force off", text: "This is like a power cut: the guest loses what it has not saved." },
 };
