@@ -49,6 +49,9 @@ public sealed record VmField(string Member, string Flag, string Placeholder, VmF
         { Label = "After" },
         new("afterTimeoutSeconds", "--after-timeout", "DURATION", Seconds, Power,
             "limit for --after, such as 90s or 10m (default 5m). Then the VM starts anyway"),
+        new("shutdownTimeoutSeconds", "--shutdown-timeout", "DURATION", Seconds, Power,
+            "limit for each shutdown of the guest, also with its host; at most 25m (default 90s). Then the VM is switched off")
+        { Label = "Shutdown timeout" },
         new("os", "--os", "SYSTEM", Word, Hardware,
             "linux, windows or other: the system for which the VM has hardware, with a VNC console (default with --iso: linux)")
         { ChangeHelp = null },

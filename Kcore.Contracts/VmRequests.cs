@@ -98,6 +98,9 @@ public sealed record CreateVmRequest
     /// <summary>How long a start waits for <see cref="After"/>, 1 to 3600. Null means 300 for a new VM.</summary>
     public int? AfterTimeoutSeconds { get; init; }
 
+    /// <summary>How long the guest may take to shut down, also with its host: 1 to 1500. Null means 90 for a new VM.</summary>
+    public int? ShutdownTimeoutSeconds { get; init; }
+
     /// <summary><c>cloud-hypervisor</c> or <c>qemu</c>. Null means <c>qemu</c>.</summary>
     public string? Hypervisor { get; init; }
 
@@ -212,6 +215,9 @@ public sealed record SetVmRequest
     /// <inheritdoc cref="CreateVmRequest.AfterTimeoutSeconds"/>
     public int? AfterTimeoutSeconds { get; init; }
 
+    /// <inheritdoc cref="CreateVmRequest.ShutdownTimeoutSeconds"/>
+    public int? ShutdownTimeoutSeconds { get; init; }
+
     /// <summary>What the CD drives contain from now on. An empty list ejects everything.</summary>
     public ImmutableArray<VmDiskRequest>? Isos { get; init; }
 
@@ -268,7 +274,7 @@ public sealed record StopVmRequest
     /// <summary>The shutdown timeout of a new VM.</summary>
     public const int UsualSeconds = 90;
 
-    /// <summary>The longest shutdown timeout of a VM. systemd forces a reboot after 30 minutes (JobTimeoutSec= of reboot.target).</summary>
+    /// <summary>The longest timeout of a VM. systemd forces a reboot after 30 minutes (JobTimeoutSec= of reboot.target).</summary>
     public const int LongestSeconds = 25 * 60;
 
     /// <summary>Seconds that the guest has to shut down, before its hypervisor is killed. Null means the timeout of the VM.</summary>

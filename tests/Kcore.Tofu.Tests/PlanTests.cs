@@ -1,4 +1,5 @@
 using Kcore.Contracts;
+using Kcore.Tofu.Codecs;
 using Kcore.Tofu.Planning;
 using Kcore.Tofu.Plugin;
 using Kcore.Tofu.Resources;
@@ -30,6 +31,17 @@ public sealed class PlanTests
     public void Defaults_and_other_spellings_are_no_changes_after_an_apply_or_an_import(string changes) => Assert.All(
         [Created.Refreshed(Vm, Observe(Detail)).State, Observe(Detail)],
         state => Assert.Empty(Differences(state, Plan.Of(Vm, state, Config.Changed(changes)).State)));
+
+    [Fact]
+    public void A_state_that_lacks_a_new_attribute_has_an_empty_plan_with_and_without_a_refresh()
+    {
+        const string Added = "shutdown_timeout_seconds";
+        Value upgraded = JsonValues.UpgradeState(Vm, JsonValues.WriteState(Vm, Created.State.With(Added, Value.Null)));
+        Value refreshed = new Snapshot(upgraded, Created.Baseline.With(Added, Value.Null)).Refreshed(Vm, Observe(Detail)).State;
+
+        Assert.All([upgraded, refreshed], state => Assert.Empty(Differences(state, Plan.Of(Vm, state, Config).State)));
+        Assert.Null(VmRequests.ForCreation(upgraded).ShutdownTimeoutSeconds);
+    }
 
     [Fact]
     public void A_URL_that_was_read_without_its_credentials_is_no_change()

@@ -18,6 +18,7 @@ public sealed class VmRequestTests
     [InlineData("{'protect': false}", $"{Boot},'protect':false")]
     [InlineData("{'labels': {'env': 'prod'}}", $"'labels':{{'env':'prod','tofu':'123'}},{Boot}")]
     [InlineData("{'after': 'db'}", $"{Boot},'after':'db','afterTimeoutSeconds':300")]
+    [InlineData("{'shutdown_timeout_seconds': 600}", $"{Boot},'shutdownTimeoutSeconds':600")]
     [InlineData("{'target_node': 'node-b'}", $"{Boot},'targetNode':'node-b'")]
     public void An_update_sends_only_what_changes(string changes, string members) =>
         Assert.Equal($"{{'name':'web',{members}}}", Text(VmRequests.ForUpdate(Created.State, PlanFor(changes).State, Detail.Spec!)));

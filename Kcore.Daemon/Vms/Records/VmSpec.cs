@@ -36,8 +36,11 @@ internal sealed record VmSpec
 
     public StartOrder? After { get; init; }
 
+    /// <summary>Null for the default, which older nodes have too.</summary>
+    public int? ShutdownSeconds { get; init; }
+
     /// <summary>How long the guest may take to shut down, unless a command sets another limit.</summary>
-    public TimeSpan ShutdownTimeout() => TimeSpan.FromSeconds(StopVmRequest.UsualSeconds);
+    public TimeSpan ShutdownTimeout() => TimeSpan.FromSeconds(ShutdownSeconds ?? StopVmRequest.UsualSeconds);
 
     public VmSpec WithKeys(ImmutableArray<string> keys) => this with { SshKeys = keys, SshKeysRevision = SshKeysRevision + 1 };
 

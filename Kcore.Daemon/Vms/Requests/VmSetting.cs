@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Kcore.Contracts;
+using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Storage.Events;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Seed;
@@ -39,6 +40,10 @@ internal sealed record VmSetting(
                 After = s.After?.Vm,
                 AfterTimeoutSeconds = s.After?.Seconds is StartOrder.UsualSeconds ? null : s.After?.Seconds,
             }) { Needs = Feature.StartOrders },
+        new("shutdownTimeoutSeconds", "shutdown timeout", s => s.ShutdownSeconds,
+            (s, r) => r.ShutdownTimeoutSeconds is { } seconds ? s with { ShutdownSeconds = CheckShutdown(seconds) } : s,
+            (s, r) => r with { ShutdownTimeoutSeconds = s.ShutdownSeconds })
+        { Needs = Feature.ShutdownTimeout, Text = s => $"{s.ShutdownTimeout().TotalSeconds:0} s" },
 
         // ProcessorChoice reads the type, because it needs the host. A chosen type is not written, so that a backup runs on other CPUs.
         new("cpuType", "CPU type", s => s.Processor is { Model: not VmProcessor.OfHost } named ? named.Describe() : null,
@@ -82,7 +87,7 @@ internal sealed record VmSetting(
     private Func<VmSpec, string?>? OldText { get; init; }
 
     /// <summary>Returns the settings after a request. A new VM begins with <see cref="VmSpec.Default"/>.</summary>
-    /// <exception cref="Catalog.RefusedException">InvalidArgument.</exception>
+    /// <exception cref="RefusedException">InvalidArgument.</exception>
     public static VmSpec Wanted(VmSpec present, CreateVmRequest request) => All.Aggregate(present, (spec, row) => row.Read(spec, request));
 
     public static CreateVmRequest RequestFor(string name, VmSpec spec) =>
@@ -98,6 +103,16 @@ internal sealed record VmSetting(
 
     public ChangedValue? ChangeOf(VmSpec before, VmSpec after) =>
         Equals(Value(before), Value(after)) ? null : new ChangedValue(Title, (OldText ?? Text)(before), Text(after));
+
+    private static int? CheckShutdown(int seconds) => seconds switch
+    {
+        StopVmRequest.UsualSeconds => null,
+        >= 1 and <= StopVmRequest.LongestSeconds => seconds,
+        _ => throw new RefusedException(
+            ErrorCode.InvalidArgument,
+            $"shutdownTimeoutSeconds must be 1 to {StopVmRequest.LongestSeconds} seconds, not {seconds}",
+            ["systemd ends the shutdown of a host after 30 minutes"]),
+    };
 
     private static int? RevisionOf(VmSpec spec) => spec.SshKeysRevision == 0 ? null : spec.SshKeysRevision;
 

@@ -74,6 +74,7 @@ internal static class VmSchema
         Spec.Attribute("after", "A VM that must answer a ping before each start."),
         Spec.Attribute("after_timeout_seconds", $"How long a start waits for that VM. The default is {UsualAfterSeconds}.")
             .Or("after", after => string.IsNullOrEmpty(after.AsText) ? Value.Null : UsualAfterSeconds),
+        Spec.Attribute("shutdown_timeout_seconds", "How long the guest may take to shut down.").Or(StopVmRequest.UsualSeconds),
         Spec.Attribute("protect", "Turns on high availability. `copy_on` implies it.").Or("copy_on", node => !node.IsNull),
         Spec.Attribute("copy_on", "The node of the replica. It counts when the VM is created and when the value changes.").Kept().NotRefreshed(),
         Spec.Attribute("target_node", "The node of a new VM, instead of the one with the most free capacity. A new value migrates the VM.")

@@ -13,6 +13,7 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
 {
     private const string Plain = "web-01";
     private const string Protected = "db-01";
+    private const string Slow = "win-01";
 
     private static readonly string[] Both = [Plain, Protected];
     private static readonly string[] Units = [.. Both.Select(UnitOf)];
@@ -35,6 +36,8 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
             await UnitsStopAsync();
             await HostShutsDownAsync();
             await GuestPowersOffWithoutDaemonAsync();
+            await TimeoutFollowsVmAsync();
+            await HostWaitsForSlowGuestAsync();
         }
         catch
         {
@@ -123,6 +126,46 @@ public sealed class VmShutdownTests(VmHosts cluster, ITestOutputHelper output) :
         await SeenAsync(Plain, "off", v => v.Summary is { State: "Stopped", Reason: null });
         await RunAsync("kctl", "start", "vm", Plain);
         await SeenAsync(Plain, "running", v => v.Summary.State == "Running");
+    }
+
+    private async Task TimeoutFollowsVmAsync()
+    {
+        SystemdHost first = Cluster.Hosts[1], second = Cluster.Hosts[2];
+        BootSector.WriteImage(first.PathOf("/root/deaf.raw"), BootSector.WaitsForKey);
+        await first.RunAsync(["kctl", .. TestVm.CreateWords(Slow, "private", "/root/deaf.raw", "--firmware", "bios")]);
+        await RunAsync("kctl", "set", "vm", Slow, "--shutdown-timeout", "7s");
+        await HasTimeoutAsync(first, "7s");
+        await RunAsync("kctl", "move", "vm", Slow, "--to", second.Name);
+        await HasTimeoutAsync(second, "7s");
+        await RunAsync("kctl", "set", "vm", Slow, "--copy-on", Host.Name);
+        await SeenAsync(Slow, "protected", v => v.Copy is { IsComplete: true });
+        await RunAsync("kctl", "failover", "vm", Slow);
+        await HasTimeoutAsync(Host, "7s");
+    }
+
+    /// <summary>The guest ignores the power button for longer than the default, and than the timeout with which it has started.</summary>
+    private async Task HostWaitsForSlowGuestAsync()
+    {
+        await SeenAsync(Slow, "protected", v => v.Copy is { IsComplete: true });
+        await RunAsync("kctl", "set", "vm", Slow, "--shutdown-timeout", "20m");
+        await HasTimeoutAsync(Host, "20min");
+        string process = Host.PathOf($"/proc/{(await ProcessesAsync(Host, UnitOf(Slow))).Trim()}");
+
+        await Host.TryAsync("systemctl", "poweroff");
+        await Task.Delay(TimeSpan.FromSeconds(StopVmRequest.UsualSeconds + 10));
+        Assert.True(Directory.Exists(process), "the host has not waited for its guest");
+
+        // A key makes the guest switch itself off. The shutdown may end the command before it exits.
+        await Host.TryAsync("sh", "-c", $"echo | kctl console vm {Slow}");
+        await Host.EndedAsync(Patience);
+        await Host.PowerOnAsync(Patience);
+        await HasTimeoutAsync(Host, "20min");
+    }
+
+    private async Task HasTimeoutAsync(SystemdHost host, string timeout)
+    {
+        await SeenAsync(Slow, $"running on {host.Name}", v => v.Summary.State == "Running" && v.Summary.Node == host.Name);
+        Assert.Equal($"{timeout}\n", await host.RunAsync("systemctl", "show", "--value", "--property=TimeoutStopUSec", UnitOf(Slow)));
     }
 
     /// <summary>Waits until VMs run on their host, and the protected one has its copy. Each earlier guest must have obeyed the power button.</summary>

@@ -20,9 +20,10 @@ public sealed class UiTests(VmNodes nodes, ITestOutputHelper output) : VmTest(no
         await using Browser page = await Browser.OpenAsync(Nodes.A.Socket, Nodes.A.Directory);
         await page.GoAsync("vms/pet/hardware");
         await page.PressAsync("Change the hardware");
-        await page.FillAsync(("memory", "320M"));
+        await page.FillAsync(("memory", "320M"), ("shutdown", "600"));
         await page.FinishAsync("Change");
         await page.SeesAsync("320 MiB", "#hardware");
+        await page.SeesAsync("600 s", "#hardware");
 
         // A rollback keeps the present state as a second snapshot.
         await page.PressAsync("Snapshots", "Take a snapshot");

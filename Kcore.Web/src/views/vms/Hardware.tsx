@@ -24,6 +24,8 @@ const RESTARTS = [
   { value: "on-failure", label: "After a crash" }, { value: "always", label: "Always, also if the guest powers off" }, { value: "never", label: "Never" },
 ];
 
+const shutdownTimeoutOf = (detail: Props["detail"]) => detail.spec?.shutdownTimeoutSeconds ?? 90;
+
 /** Sends only the members that are set, so that the changes of others stay. */
 async function change(vm: Vm, request: Schema<"SetVmRequest">) {
   if (Object.values(request).every(value => value === undefined)) return;
@@ -33,12 +35,14 @@ async function change(vm: Vm, request: Schema<"SetVmRequest">) {
 function ChangeHardware({ vm, detail }: Props) {
   const present = {
     cpu: `${vm.cpu}`, memory: sizeText(vm.memoryBytes), disk: sizeText(vm.diskBytes), restart: detail.restart, after: detail.spec?.after ?? "",
+    shutdown: `${shutdownTimeoutOf(detail)}`,
   };
   const { values, field } = useForm(present), changed = <T,>(name: keyof typeof present, value: T) => values[name] === present[name] ? undefined : value;
   const save = () => change(vm, {
     cpu: changed("cpu", Number(values.cpu)), memoryBytes: changed("memory", parseSize(values.memory)),
     storageSizeBytes: changed("disk", parseSize(values.disk)),
     restart: changed("restart", values.restart), after: changed("after", values.after),
+    shutdownTimeoutSeconds: changed("shutdown", Number(values.shutdown)),
   });
   return (
     <Dialog title={`Hardware of ${vm.name}`} submit="Change" onSubmit={save} outcome={isOn(vm) && "vCPUs and memory change at the next start."}>
@@ -50,6 +54,8 @@ function ChangeHardware({ vm, detail }: Props) {
       <Select label="Start again by itself" options={RESTARTS} {...field("restart")} />
       <TextField label="Start after" placeholder="No other VM" hint="Each start waits until this VM answers a ping." {...field("after")}
         suggestions={vms.value.map(other => other.name).filter(name => name !== vm.name)} />
+      <TextField label="Shutdown timeout in seconds" type="number" min={1} max={1500} required {...field("shutdown")}
+        hint="A guest that needs longer is switched off, also when its host shuts down." />
     </Dialog>
   );
 }
@@ -141,6 +147,7 @@ export function Hardware({ vm, detail }: Props) {
             <Fact name="Hypervisor">{detail.hypervisor}</Fact>
             <Fact name="Starts again">{RESTARTS.find(way => way.value === detail.restart)?.label}</Fact>
             <Fact name="Starts after">{after}</Fact>
+            <Fact name="Shutdown timeout">{`${shutdownTimeoutOf(detail)} s`}</Fact>
           </Facts>
         </Card>
         <Card id="notes" title="About" icon={Tag} actions={edit("description and labels", () => openDialog(<ChangeNotes vm={vm} />))}>

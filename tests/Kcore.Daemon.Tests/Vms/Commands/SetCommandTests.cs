@@ -3,6 +3,7 @@ using Kcore.Contracts;
 using Kcore.Daemon.Vms.Seed;
 using Kcore.TestKit;
 using Kcore.TestKit.Lan;
+using Kcore.TestKit.Vms;
 
 namespace Kcore.Daemon.Tests.Vms.Commands;
 
@@ -120,6 +121,37 @@ public sealed class SetCommandTests
         await Until.SeenAsync("only the running VM counts", async () =>
             (await bench.RunAsync("top nodes -o json")).Read(ApiJson.Default.UsageReport).Nodes[0].VmMemoryBytes is var bytes
                 && bytes == 160 << 20 ? null : $"{bytes}");
+    }
+
+    [Trait("Category", "long")]
+    [SkippableFact]
+    public async Task A_shutdown_timeout_limits_each_stop_and_reaches_suggested_commands_clones_and_backups()
+    {
+        await using VmBench bench = await VmBench.StartAsync();
+        string deaf = BootSector.WriteImage(bench.PathOf("deaf.raw"), BootSector.WaitsForKey), folder = bench.PathOf("backups");
+        string create = VmBench.CreateWords("db", deaf).Replace("160M", "1M", StringComparison.Ordinal);
+        KctlResult refused = await bench.TryAsync($"{create} --disk 16M --stopped --shutdown-timeout 20m");
+        await bench.RunAsync(refused.Stderr.Split("Next: kctl ")[1].Trim());
+        Assert.Matches("Shutdown timeout: +1200s\n", (await bench.RunAsync("describe vm db")).Stdout);
+        Assert.Matches("--shutdown-timeout must be 1 to 1500", (await bench.TryAsync("set vm db --shutdown-timeout 26m")).Stderr);
+
+        await bench.RunAsync("set vm db --memory 160M");
+        await bench.RunAsync("start vm db");
+        await bench.RunAsync("set vm db --shutdown-timeout 1s");
+        await bench.RunAsync("stop vm db");
+        Assert.Contains("VM db was changed: shutdown timeout: 1200 s → 1 s", await ChangesAsync(bench), StringComparer.Ordinal);
+        await Until.SeenAsync("the guest was killed", async () => (await bench.RunAsync("events")).Stdout is var events
+            && events.Contains("ignored the power button for 1 s", StringComparison.Ordinal) ? null : events);
+
+        await bench.RunAsync($"backup vm db --to {Directory.CreateDirectory(folder).FullName} --new");
+        await bench.RunAsync("delete vm db");
+        await bench.RunAsync($"restore vm db --from {folder}");
+        await bench.RunAsync("clone vm db twin --stopped");
+        Assert.Equal(1, (await bench.DescribeAsync("twin")).Spec!.ShutdownTimeoutSeconds);
+
+        // Older nodes refuse the member, so the default must remove it.
+        await bench.RunAsync("set vm db --shutdown-timeout 90s");
+        Assert.Null((await bench.DescribeAsync("db")).Spec!.ShutdownTimeoutSeconds);
     }
 
     private static async Task<(string?, string?)> NotesAsync(VmBench bench, string vm) =>

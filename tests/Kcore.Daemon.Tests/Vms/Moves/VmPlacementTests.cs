@@ -48,6 +48,18 @@ public sealed class VmPlacementTests
     }
 
     [Fact]
+    public void A_node_that_would_drop_a_setting_does_not_get_the_VM()
+    {
+        CatalogSnapshot now = Now([At(B, KcoreRelease.Version020), At(C, KcoreRelease.Unreleased)]);
+
+        Assert.Equal(2, VmPlacement.Of(Vm, A, UsageOf(Free), now).Nodes.Length);
+        Assert.Equal([C], VmPlacement.Of(Vm.With(s => s with { ShutdownSeconds = 600 }), A, UsageOf(Free), now).Nodes.ToArray());
+
+        static CatalogEntry At(NodeId id, KcoreRelease release) =>
+            Entry(id, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now([]).View.Nodes[id] with { Level = (int)release }), version: 2);
+    }
+
+    [Fact]
     public void Memory_that_guests_have_not_used_yet_does_not_count() => Assert.Equal(
         [B, C], VmPlacement.Of(Vm, A, UsageOf(Free).Select(n => n.Node == "node-c" ? n with { VmMemoryBytes = 6 * GiB } : n), Now([])).Nodes.ToArray());
 
