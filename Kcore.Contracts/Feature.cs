@@ -76,7 +76,6 @@ public sealed record Feature(KcoreRelease Since, string Lack)
     public static readonly Feature HostDevices = new(Version020, "does not know devices");
 
     public static readonly Feature DhcpIdentity = new(Unreleased, "chooses no DHCP client id for VMs");
-    public static readonly Feature StructuredProblems = new(Unreleased, "knows causes and remedies only as text");
     public static readonly Feature Acknowledgements = new(Unreleased, "does not know acknowledged warnings");
     public static readonly Feature ShutdownTimeout = new(Unreleased, "does not know shutdown timeouts");
 

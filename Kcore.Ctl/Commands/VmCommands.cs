@@ -14,9 +14,6 @@ internal static class VmCommands
     /// </summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(120);
 
-    /// <summary>The first feature level whose nodes have a dry run of a move.</summary>
-    private const int DryMoveLevel = 16;
-
     public static Command BuildStart(Func<ParseResult, Session> open)
     {
         Argument<string[]> names = SeveralVms.Names();
@@ -181,10 +178,10 @@ internal static class VmCommands
             }
 
             // Released daemons ignore an unknown parameter, and would move the VM.
-            if (session.Client.Nodes().FirstOrDefault(n => n is { Status: "alive", FeatureLevel: < DryMoveLevel }) is { } older)
+            if (session.Client.Nodes().FirstOrDefault(n => n.Status == "alive" && n.FeatureLevel < Feature.MoveDryRuns.Level) is { } older)
             {
                 throw CommandFailure.Invalid(
-                    $"node {older.Name} runs version {older.Version}, which has no dry run of a move", Remedy.ListVersions);
+                    Feature.MoveDryRuns.LackOf(older.Name, older.Version), Remedy.ListVersions);
             }
 
             session.Print(

@@ -10,14 +10,9 @@ namespace Kcore.Daemon.Catalog;
 /// <summary>Finds nodes whose version is too old for the newest features, which the cluster therefore cannot use.</summary>
 internal static class OlderNodes
 {
-    /// <summary>Returns a node of the cluster whose feature level is lower, or null.</summary>
-    public static NodeFact? Below(int level, CatalogSnapshot now) => AllBelow(level, now).FirstOrDefault().Value;
-
-    /// <summary>Returns the nodes of the cluster whose feature level is lower.</summary>
-    public static IEnumerable<KeyValuePair<NodeId, NodeFact>> AllBelow(int level, CatalogSnapshot now) =>
-        now.View.Nodes.Where(n => n.Value.Level < level && now.Gossip.Members.Find(n.Key) is not { Status: MemberStatus.Left });
-
-    public static IEnumerable<KeyValuePair<NodeId, NodeFact>> All(CatalogSnapshot now) => AllBelow(FeatureLevel.Current, now);
+    /// <summary>Returns the nodes of the cluster whose feature level is lower than that of this version.</summary>
+    public static IEnumerable<KeyValuePair<NodeId, NodeFact>> All(CatalogSnapshot now) => now.View.Nodes
+        .Where(n => n.Value.Level < FeatureLevel.Current && now.Gossip.Members.Find(n.Key) is not { Status: MemberStatus.Left });
 
     /// <summary>Returns a sentence for each node that ignores a part of a network, ordered by name.</summary>
     /// <param name="home">The only node of the network. Null if it can be on all.</param>

@@ -121,14 +121,15 @@ internal sealed class DeviceService(LocalNode self, ICatalog catalog, VmTable ta
         return locals.Find(vm.Name);
     }
 
-    private VmRecord CheckVersions(VmRecord before, VmRecord after) =>
-        after.Devices.Length > before.Devices.Length && OlderNodes.Below(VmDevice.Level, catalog.Current.Current) is { } older
-            ? throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{after.Name}' cannot get a device, because node {older.Name} runs version {older.Version}, which does not know devices",
-                [$"it is possible after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions)
-            : after;
+    private VmRecord CheckVersions(VmRecord before, VmRecord after)
+    {
+        if (after.Devices.Length > before.Devices.Length)
+        {
+            catalog.Current.Current.Require(Feature.HostDevices, $"VM '{after.Name}' cannot get a device");
+        }
+
+        return after;
+    }
 
     private DeviceChoice ChoiceFor(VmRecord vm, ImmutableArray<HostDevice> present) =>
         new(present, [.. table.Current.Current.Records.Values.Where(other => other.Id != vm.Id)], self.Name);

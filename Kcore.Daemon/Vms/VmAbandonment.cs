@@ -12,9 +12,6 @@ namespace Kcore.Daemon.Vms;
 /// <summary>Gives up a VM of a dead node, so that a restore can use its name and its addresses. <see cref="AbandonRules"/> decides.</summary>
 internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmedCatalog log, IQuorum quorum, VmOwnership ownership, EventLog events)
 {
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on read the log before they start VMs, and detach the NICs of such a VM.</summary>
-    private const int Level = 15;
-
     /// <summary>Idempotent. Returns when the catalog of this node shows the result.</summary>
     /// <param name="text"><c>NAME</c> or <c>NAME@NODE</c>.</param>
     /// <exception cref="RefusedException">No dead node has the VM, a replica can replace it, or there is no quorum.</exception>
@@ -24,7 +21,9 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
         string name = AbandonRules.Find(text, catalog.Current.Current).Fact.Name;
         CatalogSnapshot now = await ReadAsync(name, token);
         HostedVm vm = AbandonRules.Find(text, now);
-        CheckVersions(name, now);
+        now.Require(
+            Feature.DiskLabels, $"VM '{name}' cannot be abandoned",
+            instead: "the VM can also be restored after its dead node was removed");
         await CheckHoldersAsync(vm, now, token);
         string node = now.NameOf(vm.Node);
         while (!dryRun && AbandonRules.Next(vm, self.Id, now) is { } command)
@@ -43,22 +42,10 @@ internal sealed class VmAbandonment(LocalNode self, ICatalog catalog, IConfirmed
 
         return new ChangeReceipt(dryRun ? "would abandon" : "abandoned", "VM", name, node)
         {
-            Warnings = now.View.Nodes.GetValueOrDefault(vm.Node) is { Level: < Level } older
+            Warnings = now.View.Nodes.GetValueOrDefault(vm.Node) is { } older && !older.Has(Feature.AbandonedVms)
                 ? [$"node {node} has version {older.Version}: if it returns, it runs VM '{name}' for some seconds, and its NICs must be detached by hand"]
                 : null,
         };
-    }
-
-    private static void CheckVersions(string vm, CatalogSnapshot now)
-    {
-        if (OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot be abandoned, because node {older.Name} runs version {older.Version}",
-                [$"it is possible after an upgrade of kcored on {older.Name}", "the VM can also be restored after its dead node was removed"],
-                Remedy.ListVersions);
-        }
     }
 
     /// <summary>Refuses while a live node has the VM or a usable replica. A node that does not answer may have one.</summary>

@@ -5,7 +5,6 @@ using Kcore.Daemon.Catalog.Validation;
 using Kcore.Daemon.Catalog.View;
 using Kcore.Daemon.Cluster;
 using Kcore.Daemon.Ledger;
-using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Vms.Protection;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Daemon.Vms.Requests;
@@ -53,20 +52,15 @@ internal sealed class VmAdmission(
     public void CheckPermissions(string vm, IEnumerable<VmNic> wanted, IEnumerable<VmNic> present)
     {
         VmTrunks.Check(vm, wanted, present, self.Id, catalog.Current.Current);
-        if (wanted.Any(nic => nic.AllowSpoofing && !present.Any(n => n.AllowSpoofing && n.Key == nic.Key))
-            && OlderNodes.Below(VmNic.SpoofingLevel, catalog.Current.Current) is { } older)
+        if (wanted.Any(nic => nic.AllowSpoofing && !present.Any(n => n.AllowSpoofing && n.Key == nic.Key)))
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot use other addresses, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
-                [$"it is possible after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
+            catalog.Current.Current.Require(Feature.VmSpoofing, $"VM '{vm}' cannot use other addresses");
         }
 
         string? added = wanted.Any(nic => nic.Number > 0 && present.All(n => n.Key != nic.Key)) ? "several NICs on one network"
             : wanted.Any(nic => nic.IsLinkDown == true && !present.Any(n => n.IsLinkDown == true && n.Key == nic.Key)) ? "a link that is down"
             : null;
-        CheckKnown(vm, added, VmRecord.WiringLevel);
+        CheckKnown(vm, added, Feature.NicWiring);
     }
 
     /// <summary>Refuses what an older node of the cluster would drop from the record of the VM when the VM moves there.</summary>
@@ -75,24 +69,20 @@ internal sealed class VmAdmission(
     public void CheckVersions(VmRecord wanted, VmRecord? present)
     {
         bool hasOtherBootDisk = wanted.Hardware?.BootDisk is { } boot && boot != present?.Hardware?.BootDisk;
-        CheckKnown(wanted.Name, hasOtherBootDisk ? "another boot disk" : null, VmRecord.WiringLevel);
-        CheckKnown(wanted.Name, wanted.Hardware is not null && present is null ? "imported hardware" : null, VmRecord.HardwareLevel);
+        CheckKnown(wanted.Name, hasOtherBootDisk ? "another boot disk" : null, Feature.BootDisks);
+        CheckKnown(wanted.Name, wanted.Hardware is not null && present is null ? "imported hardware" : null, Feature.ImportedHardware);
         foreach (Feature feature in VmSetting.FeaturesFor(wanted.Spec, present?.Spec))
         {
             catalog.Current.Current.Require(feature, $"VM '{wanted.Name}' was not {(present is null ? "created" : "changed")}");
         }
     }
 
-    /// <param name="added">What the VM would get. Null if nothing needs the level.</param>
-    private void CheckKnown(string vm, string? added, int level)
+    /// <param name="added">What the VM would get. Null if nothing needs the feature.</param>
+    private void CheckKnown(string vm, string? added, Feature feature)
     {
-        if (added is not null && OlderNodes.Below(level, catalog.Current.Current) is { } older)
+        if (added is not null)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot get {added}, because node {older.Name} runs version {older.Version}, which does not know this for VMs",
-                [$"it is possible after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
+            catalog.Current.Current.Require(feature, $"VM '{vm}' cannot get {added}");
         }
     }
 
@@ -112,14 +102,7 @@ internal sealed class VmAdmission(
     public void CheckRename(VmRecord vm, string name)
     {
         CatalogSnapshot now = catalog.Current.Current;
-        if (OlderNodes.Below(LedgerCommand.RenameLease.Level, now) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm.Name}' cannot be renamed, because node {older.Name} runs version {older.Version}",
-                [$"it is possible after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
+        now.Require(Feature.VmRenames, $"VM '{vm.Name}' cannot be renamed");
 
         CheckName(name, vm.Id);
         CheckOrder(vm with { Name = name }, present: null);
@@ -135,11 +118,11 @@ internal sealed class VmAdmission(
     }
 
     /// <summary>Returns null while the cluster has an older node, because the VM could not move there.</summary>
-    public MachineIdentity? NewIdentity() => OlderNodes.Below(MachineIdentity.Level, catalog.Current.Current) is null ? MachineIdentity.New() : null;
+    public MachineIdentity? NewIdentity() => catalog.Current.Current.AnyLacks(Feature.MachineIdentity) ? null : MachineIdentity.New();
 
     /// <summary>Returns a warning if <see cref="NewIdentity"/> has none for the VM.</summary>
     public ImmutableArray<string> OlderHardware(VmRecord vm) =>
-        vm.Identity is null && OlderNodes.Below(MachineIdentity.Level, catalog.Current.Current) is { } older
+        vm.Identity is null && catalog.Current.Current.Lacking(Feature.MachineIdentity).FirstOrDefault().Value is { } older
             ? [$"VM '{vm.Name}' has no UUID and no balloon device, because node {older.Name} runs version {older.Version}; "
                 + $"after its upgrade: kctl set vm {vm.Name} --machine {HardwareChoice.Newest}"]
             : [];

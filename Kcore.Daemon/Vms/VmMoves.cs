@@ -145,7 +145,7 @@ internal sealed class VmMoves(
     {
         string? obstacle =
             vm.Hypervisor == HypervisorKind.CloudHypervisor ? "it runs with Cloud Hypervisor"
-            : now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.LiveLevel } old ? $"node {old.Name} runs the older version {old.Version}"
+            : now.Lacks(to, Feature.LiveMigration) ? $"node {now.NameOf(to)} runs the older version {now.View.Nodes[to].Version}"
             : null;
         if (obstacle is not null)
         {

@@ -153,5 +153,5 @@ internal sealed class VmService(
     private string? NewInstance(VmRecord vm) => DhcpIdentity.NewInstance(
         vm.Id,
         isClone: DiskLabel.Read(directories.Of(vm.Name).Label)?.IsRestored == true,
-        hasOlderNodes: OlderNodes.Below(DhcpIdentity.Level, catalog.Current.Current) is not null);
+        hasOlderNodes: catalog.Current.Current.AnyLacks(Feature.DhcpIdentity));
 }

@@ -53,8 +53,7 @@ internal sealed class CloneEndpoints(
         if (node != self.Id)
         {
             Feature needed = request is { Settings: null, AllowSpoofing: null } ? Feature.Clones : Feature.CloneSettings;
-            catalog.Current.Current.Require(
-                needed, on: node, instead: $"on that node, this works now: kctl create vm {name} --from {source}");
+            catalog.Current.Current.Require(needed, on: node, instead: "kctl on that node can make the clone now");
             await proxy.ForwardAsync(call.Http, node, $"VM '{name}'", request with { TargetNode = node.ToString() }, ApiJson.Default.CopyVmRequest);
             return;
         }

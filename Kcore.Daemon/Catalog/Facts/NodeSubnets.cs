@@ -11,12 +11,6 @@ internal static class NodeSubnets
     /// <summary>The largest number of subnets in one network, as a power of two. Each node searches them for a free one.</summary>
     private const int MaxBits = 12;
 
-    /// <summary>The feature level of nodes that know routed networks.</summary>
-    public const int Level = 2;
-
-    /// <summary>The feature level of nodes that know IPv6 addresses in routed networks.</summary>
-    public const int Ipv6Level = 7;
-
     public static bool IsPossible(int rangePrefix, int nodePrefix) => nodePrefix > rangePrefix && nodePrefix <= 30 && nodePrefix - rangePrefix <= MaxBits;
 
     public static int Count(NetworkSpec network) => 1 << (network.NodePrefix - network.PrefixLength);

@@ -77,9 +77,10 @@ public static class CommandCodec
         Of<PutProtection>(69, 4, "protected VMs", static (ref f, c) => new(ProtectionTable.RowFields(ref f, c?.Row), f.U64(c?.Seen))),
         Of<EndProtection>(70, 4, "ending the high availability of VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen))),
         Of<TakeOver>(71, 4, "the failover of protected VMs", static (ref f, c) => new(f.Id(c?.Vm), f.U64(c?.Seen), MovesFields(ref f, c?.Moves))),
-        Of<EndCopy>(72, EndCopy.Level, "rows that outlast the high availability of a VM", static (ref f, c) =>
+        Of<EndCopy>(72, 10, "rows that outlast the high availability of a VM", static (ref f, c) =>
             new(f.Id(c?.Vm), f.U64(c?.Seen), (CopyEnding)f.U8((byte?)c?.Ending))),
-        Of<RenameLease>(73, RenameLease.Level, "renaming VMs", static (ref f, c) => new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Text(c?.NicName))),
+        Of<RenameLease>(73, 13, "renaming VMs", static (ref f, c) =>
+            new(f.Attachment(c?.Attachment), f.Node(c?.NodeUid), f.Text(c?.NicName))),
     ];
 
     /// <exception cref="ArgumentException">An address is not IPv4, a MAC not six bytes, or a bound is exceeded.</exception>

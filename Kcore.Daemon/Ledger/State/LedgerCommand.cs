@@ -157,11 +157,7 @@ public abstract record LedgerCommand
     public sealed record Adopt(AttachmentId Attachment, NodeId NodeUid) : LedgerCommand;
 
     /// <summary>Changes the name in a lease, which decides who may request the address after its release. Idempotent.</summary>
-    public sealed record RenameLease(AttachmentId Attachment, NodeId NodeUid, string NicName) : LedgerCommand
-    {
-        /// <summary>The feature level that all nodes need.</summary>
-        public const int Level = 13;
-    }
+    public sealed record RenameLease(AttachmentId Attachment, NodeId NodeUid, string NicName) : LedgerCommand;
 
     /// <summary>Releases an orphaned lease on request of an operator. Idempotent. Refused if the lease is not orphaned.</summary>
     public sealed record ReleaseOrphan(AttachmentId Attachment) : LedgerCommand;
@@ -295,11 +291,7 @@ public abstract record LedgerCommand
     /// <param name="Vm">The id of the VM.</param>
     /// <param name="Seen">As in <see cref="PutProtection"/>.</param>
     /// <param name="Ending">The reason.</param>
-    public sealed record EndCopy(UInt128 Vm, ulong Seen, CopyEnding Ending) : LedgerCommand
-    {
-        /// <summary>The feature level that all nodes need.</summary>
-        public const int Level = 10;
-    }
+    public sealed record EndCopy(UInt128 Vm, ulong Seen, CopyEnding Ending) : LedgerCommand;
 
     /// <summary>
     /// Makes the copy host the owner of a protected VM and of its NICs, in one entry. The previous owner becomes the copy host, and its copy is incomplete.

@@ -76,7 +76,7 @@ internal sealed class LedgerTables
         0 => LevellessVersion,
         < 3 => NamelessVersion,
         3 => UnprotectedVersion,
-        < LedgerCommand.EndCopy.Level => EndlessVersion,
+        < 10 => EndlessVersion,
         _ => Version,
     };
 

@@ -9,9 +9,6 @@ namespace Kcore.Daemon.Vms.Files;
 /// </summary>
 internal sealed record FirmwareFiles(string Variables, string Tpm)
 {
-    /// <summary>From this <see cref="Cluster.FeatureLevel"/> on, nodes keep both files of a copy current, and take TPMs in live moves and snapshots.</summary>
-    public const int Level = 13;
-
     public ImmutableArray<string> All => [Variables, Tpm];
 
     /// <summary>Whether there is a TPM that must not be lost. It exists from the first start of its VM.</summary>

@@ -23,14 +23,9 @@ internal sealed class MoveAnnouncement(ICatalog catalog, VmDirectories directori
     {
         VmFiles files = directories.Of(vm.Name);
         MovingSnapshot[] snapshots = [.. SnapshotFiles.Of(files).Select(_snapshots.Describe)];
-        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer) is { } peer
-            && snapshots.Any(s => peer.Level < (s.Disks.IsEmpty ? VmMove.LiveLevel : VmMove.SnapshotDisksLevel)))
+        if (snapshots.Length > 0)
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {NameOf(move)} runs version {peer.Version}, which cannot take the snapshots of VM '{vm.Name}'",
-                ["--to can name another node"],
-                Remedy.ListSnapshots(vm.Name));
+            catalog.Current.Current.Require(Feature.Snapshots, $"VM '{vm.Name}' cannot move", move.Peer, "--to can name another node");
         }
 
         // Older nodes take only the TPM of a VM that is off. They would leave it out of a copy.

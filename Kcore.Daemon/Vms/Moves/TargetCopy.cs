@@ -15,7 +15,7 @@ internal sealed class TargetCopy(ICatalog catalog, VmDirectories directories, IV
 
     /// <returns>Null if all data must be sent.</returns>
     public async Task<CopyBases?> FindAsync(VmRecord vm, VmMove move, CancellationToken token) =>
-        vm.Protection?.Peer == move.Peer && catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.ReuseLevel
+        vm.Protection?.Peer == move.Peer && catalog.Current.Current.Has(move.Peer, Feature.MovesOntoReplicas)
         && !vm.Disks.Any(d => d.IsLeaving)
             ? await destination.OfferCopyAsync(move.Peer, vm.Id, token)
             : null;

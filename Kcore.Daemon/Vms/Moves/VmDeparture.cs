@@ -188,7 +188,7 @@ internal sealed class VmDeparture(
         await runner.ShutDownAsync(vm, files, token);
         DiskSet set = _store.AllOf(vm);
         long total = set.Sum(d => d.DataBytes());
-        ImmutableArray<string> others = catalog.Current.Current.View.Nodes.GetValueOrDefault(move.Peer)?.Level >= VmMove.LiveLevel ? files.Others : [];
+        ImmutableArray<string> others = catalog.Current.Current.Has(move.Peer, Feature.LiveMigration) ? files.Others : [];
         CopyBases? copy = await _target.UpdateAsync(vm, move, p => Report(local, p), token);
         await destination.SendDiskAsync(
             move.Peer,

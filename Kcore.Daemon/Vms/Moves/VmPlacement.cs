@@ -71,31 +71,9 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         VmDevice.CheckNone(vm, "move");
         Witnesses.Exclude(to, now, "VMs", "--to");
         MoveCheck.CheckPresence(to, now);
-        if (!vm.Disks.IsEmpty && now.View.Nodes.GetValueOrDefault(to) is { Level: < VmMove.DataDisksLevel } older)
+        foreach (Feature feature in FeaturesOf(vm).OfType<Feature>())
         {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {now.NameOf(to)} runs version {older.Version} of Kcore, which cannot take the data disks of VM '{vm.Name}'",
-                [$"it can after an upgrade of kcored on {now.NameOf(to)}"],
-                Remedy.ListVersions);
-        }
-
-        if (vm.Identity is not null && now.View.Nodes.GetValueOrDefault(to) is { Level: < MachineIdentity.Level } unaware)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {now.NameOf(to)} runs version {unaware.Version} of Kcore, which would start VM '{vm.Name}' without its UUID",
-                [$"it can take the VM after an upgrade of kcored on {now.NameOf(to)}"],
-                Remedy.ListVersions);
-        }
-
-        if (now.View.Nodes.GetValueOrDefault(to) is { } target && UnknownTo(target.Level, vm) is { } unknown)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {now.NameOf(to)} runs version {target.Version} of Kcore, which does not know the {unknown} of VM '{vm.Name}'",
-                [$"it can take the VM after an upgrade of kcored on {now.NameOf(to)}"],
-                Remedy.ListVersions);
+            now.Require(feature, $"VM '{vm.Name}' cannot move", to);
         }
 
         foreach (Feature feature in VmSetting.FeaturesFor(vm.Spec))
@@ -109,16 +87,6 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
                 ErrorCode.FailedPrecondition,
                 $"VM '{vm.Name}' cannot move, because its CD drives have ISO files that are only on node {now.NameOf(self)}",
                 ["the target node can get them again"], Remedy.Eject(vm.Name));
-        }
-
-        if (vm.Os is not null && now.View.Nodes.GetValueOrDefault(to) is { } outdated
-            && outdated.Level < (vm.Hardware is null ? VmMove.LiveLevel : VmRecord.HardwareLevel))
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {outdated.Name} runs version {outdated.Version}, which has no hardware for the system of VM '{vm.Name}'",
-                ["--to can name another node"],
-                Remedy.ListVersions);
         }
 
         foreach (VmNic nic in vm.Nics)
@@ -146,19 +114,9 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
         }
     }
 
-    /// <exception cref="RefusedException">The node is below <see cref="FirmwareFiles.Level"/>.</exception>
-    public static void CheckTakesTpm(VmRecord vm, NodeId to, CatalogSnapshot now)
-    {
-        if (now.View.Nodes.GetValueOrDefault(to) is { Level: < FirmwareFiles.Level } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version} of Kcore, which cannot take the TPM of VM '{vm.Name}' in a live migration, "
-                    + "a replica or a snapshot",
-                [$"it can after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
-    }
+    /// <exception cref="RefusedException">The node lacks <see cref="Feature.FirmwareTransfers"/>.</exception>
+    public static void CheckTakesTpm(VmRecord vm, NodeId to, CatalogSnapshot now) =>
+        now.Require(Feature.FirmwareTransfers, $"the TPM of VM '{vm.Name}' cannot be sent", to);
 
     /// <summary>
     /// Returns the node that a VM remembers when a drain moves it away from its present node. While the node of an earlier drain is still drained, the VM belongs to that
@@ -182,11 +140,14 @@ internal sealed record VmPlacement(ImmutableArray<NodeId> Nodes, ImmutableArray<
     /// <summary>Adds the name of the node to a message that lacks it.</summary>
     private static string ReasonOf(RefusingNode node) => node.Problem.Message.Contains(node.Name, StringComparison.Ordinal) ? node.Problem.Message : $"node {node.Name}: {node.Problem.Message}";
 
-    /// <summary>Returns what a node of this level would drop from the record of a VM, or null.</summary>
-    private static string? UnknownTo(int level, VmRecord vm) =>
-        level < VmProcessor.FeaturesLevel && vm.Spec.Processor?.Features is not null ? "CPU features"
-        : level >= VmRecord.WiringLevel ? null
-        : vm.Nics.Any(n => n.Number > 0 || n.IsLinkDown == true) ? "NICs"
-        : vm.Hardware?.BootDisk is not null ? "boot disk"
-        : null;
+    /// <summary>A node that lacks one of these would drop a part of the VM.</summary>
+    private static Feature?[] FeaturesOf(VmRecord vm) =>
+    [
+        vm.Disks.IsEmpty ? null : Feature.DataDisks,
+        vm.Identity is null ? null : Feature.MachineIdentity,
+        vm.Spec.Processor?.Features is null ? null : Feature.CpuFeatures,
+        vm.Nics.Any(n => n.Number > 0 || n.IsLinkDown == true) ? Feature.NicWiring : null,
+        vm.Hardware?.BootDisk is null ? null : Feature.BootDisks,
+        vm.Os is null ? null : vm.Hardware is null ? Feature.GuestSystems : Feature.ImportedHardware,
+    ];
 }

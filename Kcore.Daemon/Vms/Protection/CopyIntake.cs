@@ -155,7 +155,7 @@ internal sealed class CopyIntake(
 
         // A copy that is here already can always be updated.
         int had = present?.Protection?.Copy == copy.Protection.Copy ? present.AllDisks.Length : 0;
-        int limit = catalog.Current.Current.View.Nodes.GetValueOrDefault(from) is { Level: < VmProtection.FlushesLevel } ? DisksOfOlderNode : DisksOfOneNode;
+        int limit = catalog.Current.Current.Lacks(from, Feature.ReplicaFlushes) ? DisksOfOlderNode : DisksOfOneNode;
         if (copy.AllDisks.Length > Math.Max(had, limit - others))
         {
             throw new RefusedException(

@@ -3,7 +3,6 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Catalog.Facts;
 using Kcore.Daemon.Catalog.Networks;
 using Kcore.Daemon.Catalog.View;
-using Kcore.Daemon.Ledger.State;
 using Kcore.Daemon.Vms.Moves;
 using Kcore.Daemon.Vms.Records;
 using Kcore.Gossip;
@@ -63,17 +62,7 @@ internal static class CopyPlacement
     /// log, without a proof that a newer one exists.
     /// </summary>
     /// <exception cref="RefusedException">The error names the node.</exception>
-    public static void CheckVersions(string vm, CatalogSnapshot now)
-    {
-        if (OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"VM '{vm}' cannot be protected: node {older.Name} runs version {older.Version}, which keeps replicas without labels",
-                ["the command can be repeated after an upgrade"],
-                Remedy.ListVersions);
-        }
-    }
+    private static void CheckVersions(string vm, CatalogSnapshot now) => now.Require(Feature.DiskLabels, $"VM '{vm}' cannot be protected");
 
     /// <summary>Returns the node for the copy. It stays the same as long as this node can keep it.</summary>
     /// <param name="refused">Nodes that have refused the copy, for example for lack of space. They are asked again when all have refused.</param>
@@ -107,7 +96,7 @@ internal static class CopyPlacement
     /// <summary>Whether the node with the copy is being emptied for maintenance, and another node can keep the copy.</summary>
     public static bool IsLeaving(VmRecord vm, NodeId self, CatalogSnapshot now) =>
         vm.Protection is { IsChosen: false, Peer: { } peer } && now.View.Nodes.GetValueOrDefault(peer) is { Drained: true }
-        && OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is null && Able(vm, self, now).Any();
+        && !now.AnyLacks(Feature.DiskLabels) && Able(vm, self, now).Any();
 
     /// <summary>Checks whether a node can keep the copies of all disks of a VM.</summary>
     /// <exception cref="RefusedException">It cannot.</exception>

@@ -425,7 +425,7 @@ internal sealed class CopySource(
     }
 
     /// <summary>Whether a node gets UEFI variables only with announcements.</summary>
-    private bool IsOlder(NodeId peer) => catalog.Current.Current.View.Nodes.GetValueOrDefault(peer) is { Level: < FirmwareFiles.Level };
+    private bool IsOlder(NodeId peer) => catalog.Current.Current.Lacks(peer, Feature.FirmwareTransfers);
 
     private NodeId PeerOf(VmRecord vm) => table.Current.Current.Find(vm.Name)?.Protection?.Peer ?? throw new IOException("no node has the replica");
 }

@@ -22,7 +22,7 @@ internal interface ICopyHost
 
     /// <summary>Opens a connection on which the copy of a disk can be written (<see cref="CopyServer"/>).</summary>
     /// <param name="disk">As <see cref="Disks.Disk.Name"/>.</param>
-    /// <param name="isComparison">As <see cref="ReplicaRequest.IsComparison"/>. The node must have <see cref="VmProtection.FlushesLevel"/> for this.</param>
+    /// <param name="isComparison">As <see cref="ReplicaRequest.IsComparison"/>. Needs <see cref="Feature.ReplicaFlushes"/>.</param>
     Task<PeerConnection> ConnectAsync(NodeId node, VmRecord vm, string disk, bool isComparison, CancellationToken token);
 
     /// <summary>Tells the node what its copy is. It flushes the copy if necessary, and stores this in the labels.</summary>
@@ -33,11 +33,11 @@ internal interface ICopyHost
 
     /// <summary>
     /// Tells a node that this daemon is about to stop. Returns when the guests of that node do not depend on it any more. The node must have
-    /// <see cref="VmProtection.FlushesLevel"/>.
+    /// <see cref="Feature.ReplicaFlushes"/>.
     /// </summary>
     Task NoteStopAsync(NodeId node, CancellationToken token);
 
-    /// <summary>Replaces <see cref="FirmwareFiles"/> of the copy durably. The node must have <see cref="FirmwareFiles.Level"/>.</summary>
+    /// <summary>Replaces <see cref="FirmwareFiles"/> of the copy durably. Needs <see cref="Feature.FirmwareTransfers"/>.</summary>
     Task SendFirmwareAsync(NodeId node, VmRecord vm, FirmwareUpdate update, CancellationToken token);
 
     /// <summary>Asks any node what it has of a VM.</summary>

@@ -27,7 +27,7 @@ internal sealed class VmOwnership(
     private readonly DiskLabels _labels = new(directories);
 
     /// <summary>Whether all nodes can read a row whose copy has ended. Until then, the row stays as it is, and so does the copy.</summary>
-    public static bool CanEnd(CatalogSnapshot now) => OlderNodes.Below(LedgerCommand.EndCopy.Level, now) is null;
+    public static bool CanEnd(CatalogSnapshot now) => !now.AnyLacks(Feature.DiskLabels);
 
     /// <summary>Returns the catalog with everything that the log has committed.</summary>
     /// <exception cref="RefusedException">Unavailable: the log does not answer.</exception>
@@ -63,7 +63,7 @@ internal sealed class VmOwnership(
         VmHolding? answer = null;
         try
         {
-            if (catalog.Current.Current.View.Nodes.GetValueOrDefault(node)?.Level >= LedgerCommand.EndCopy.Level)
+            if (catalog.Current.Current.Has(node, Feature.DiskLabels))
             {
                 await TimeLimit.TryAsync(async t => answer = await copies.AskAsync(node, vm, t), Timeout, time, token);
             }
@@ -107,14 +107,7 @@ internal sealed class VmOwnership(
             return;
         }
 
-        if (catalog.Current.Current.View.Nodes.GetValueOrDefault(to) is { Level: < LedgerCommand.EndCopy.Level } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version} of Kcore, which cannot take VM '{vm.Name}', because the VM is or was protected",
-                [$"it can after an upgrade of kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
+        catalog.Current.Current.Require(Feature.DiskLabels, $"VM '{vm.Name}' is or was protected and cannot move", to);
 
         await SucceedAsync(vm, token);
         CatalogSnapshot now = await ReadAsync(token);

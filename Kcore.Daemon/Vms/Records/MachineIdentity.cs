@@ -13,9 +13,6 @@ namespace Kcore.Daemon.Vms.Records;
 /// </param>
 internal sealed record MachineIdentity(Guid Uuid, Guid Generation)
 {
-    /// <summary>Nodes below this <see cref="Cluster.FeatureLevel"/> would drop the ids from the record, and start the guest with other hardware.</summary>
-    public const int Level = 11;
-
     public static MachineIdentity New() => Of(NewUuid());
 
     /// <summary>Returns the ids for a known guest that continues with an earlier state of its disks.</summary>

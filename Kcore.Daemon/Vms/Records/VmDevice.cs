@@ -11,9 +11,6 @@ namespace Kcore.Daemon.Vms.Records;
 /// <param name="Place">The USB port, the PCI address, or the path in <c>/dev/disk/by-id</c>.</param>
 internal sealed record VmDevice(string Kind, string Id, string Name, string Place)
 {
-    /// <summary>Nodes below this <see cref="Cluster.FeatureLevel"/> refuse descriptions of VMs that have devices.</summary>
-    public const int Level = 18;
-
     /// <summary><c>VENDOR:PRODUCT</c>. Null for a disk.</summary>
     public string? Model { get; init; }
 

@@ -32,18 +32,6 @@ internal enum MoveStage
 /// <param name="Stage">Used on the source node only.</param>
 internal sealed record VmMove(UInt128 Attempt, NodeId Peer, MoveStage Stage)
 {
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on can receive running VMs.</summary>
-    public const int LiveLevel = 4;
-
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on can receive VMs with data disks.</summary>
-    public const int DataDisksLevel = 7;
-
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on can receive snapshots with data disks.</summary>
-    public const int SnapshotDisksLevel = 9;
-
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on can use their copy of a protected VM for its move.</summary>
-    public const int ReuseLevel = 12;
-
     /// <summary>Whether the source node has decided to move the VM.</summary>
     public bool IsBegun => Attempt != 0;
 

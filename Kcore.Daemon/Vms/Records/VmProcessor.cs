@@ -7,12 +7,6 @@ namespace Kcore.Daemon.Vms.Records;
 /// <param name="IsRequested">Whether a user has named the model. Otherwise a node that cannot run it chooses another one.</param>
 internal sealed record VmProcessor(string Model, bool IsRequested)
 {
-    /// <summary>Nodes below this <see cref="Cluster.FeatureLevel"/> would drop the model from the record.</summary>
-    public const int Level = 13;
-
-    /// <summary>Nodes below this level would drop <see cref="Features"/>, and would not check them before a live migration.</summary>
-    public const int FeaturesLevel = 18;
-
     public const string OfHost = "host";
 
     /// <summary>The word that asks for the best model and the shared features of all nodes.</summary>

@@ -10,9 +10,6 @@ namespace Kcore.Daemon.Vms.Records;
 /// <param name="Copy">Identifies the copy in requests, and in the names of the dirty bitmaps.</param>
 internal sealed record VmProtection(NodeId? Peer, UInt128 Copy)
 {
-    /// <summary>The <see cref="Cluster.FeatureLevel"/> of a node that passes flushes on, has streams for replicas, and compares them.</summary>
-    public const int FlushesLevel = 14;
-
     /// <summary>Whether a user has chosen the node of the copy. Otherwise, Kcore chooses another one when this node is removed or drained.</summary>
     public bool IsChosen { get; init; }
 

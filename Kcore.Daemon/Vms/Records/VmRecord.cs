@@ -51,15 +51,6 @@ internal sealed record VmRecord
     /// <summary>Number of PCIe ports for data disks and NICs.</summary>
     public const int Ports = 16;
 
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="Hardware"/>.</summary>
-    public const int HardwareLevel = 13;
-
-    /// <summary>
-    /// Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="VmNic.Number"/>, <see cref="VmNic.IsLinkDown"/> and
-    /// <see cref="VmHardware.BootDisk"/>.
-    /// </summary>
-    public const int WiringLevel = 18;
-
     public required UInt128 Id { get; init; }
 
     public required string Name { get; init; }
@@ -217,9 +208,6 @@ internal sealed record VmImage(string Asked, string? Format, PathCaller? Caller,
 /// <summary>A NIC as the user requested it. The attachment on this network (<see cref="NameIn"/>) has all other data.</summary>
 internal sealed record VmNic(string Network, PhysicalAddress? Mac, IPAddress? Address)
 {
-    /// <summary>Nodes from this <see cref="Cluster.FeatureLevel"/> on keep <see cref="AllowSpoofing"/> in the record of a VM.</summary>
-    public const int SpoofingLevel = 12;
-
     /// <summary>Whether the guest may send with other MAC and IP addresses. The attachment follows this value.</summary>
     public bool AllowSpoofing { get; init; }
 

@@ -20,7 +20,7 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
     /// <summary>A named model has 40 address bits, and devices need a part of this range.</summary>
     private const long MaxMemory = 900L << 30;
 
-    /// <summary>Whether a node that can get VMs is below <see cref="VmProcessor.FeaturesLevel"/>.</summary>
+    /// <summary>Whether a node that can get VMs lacks <see cref="Feature.CpuFeatures"/>.</summary>
     public bool HasNodesWithoutFeatures { get; init; }
 
     public static ProcessorChoice Of(CatalogSnapshot now) => new(
@@ -30,9 +30,9 @@ internal sealed record ProcessorChoice(IReadOnlyList<(string Name, ProcessorFact
                from fact in (now.View.Origins.GetValueOrDefault(node.Key)?.Others ?? []).OfType<ProcessorFact>()
                select (node.Value.Name, fact),
         ],
-        OlderNodes.Below(VmProcessor.Level, now) is not null)
+        now.AnyLacks(Feature.CpuTypes))
     {
-        HasNodesWithoutFeatures = OlderNodes.AllBelow(VmProcessor.FeaturesLevel, now).Any(node => !node.Value.IsWitness),
+        HasNodesWithoutFeatures = now.Lacking(Feature.CpuFeatures).Any(node => !node.Value.IsWitness),
     };
 
     /// <summary>Refuses a requested model that a host cannot run. Without KVM, the model has no effect.</summary>

@@ -13,9 +13,6 @@ namespace Kcore.Daemon.Vms.Schedules;
 /// <summary>The schedules of the cluster. Each change is a fact of this node, so it needs no quorum.</summary>
 internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, CatalogHub catalog, EventLog events, TimeProvider time) : IDisposable
 {
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes make backups.</summary>
-    private const int Level = 4;
-
     private readonly HostZone _zone = new(time);
 
     // Serializes changes of this node's facts. Otherwise one could undo another.
@@ -28,7 +25,7 @@ internal sealed class BackupSchedules(LocalNode self, ClusterLoop cluster, Catal
 
     /// <summary>Returns the names of the nodes that are up and know schedules.</summary>
     public static HashSet<string> Live(CatalogSnapshot now) =>
-        [.. now.Gossip.Members.Members.Where(m => m.IsActive && now.View.Nodes.GetValueOrDefault(m.Id)?.Level >= Level).Select(m => m.Name)];
+        [.. now.Gossip.Members.Members.Where(m => m.IsActive && now.Has(m.Id, Feature.BackupSchedules)).Select(m => m.Name)];
 
     public ImmutableArray<ScheduleState> StatesOf(CatalogSnapshot now)
     {

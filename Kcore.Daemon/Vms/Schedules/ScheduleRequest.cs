@@ -13,12 +13,6 @@ namespace Kcore.Daemon.Vms.Schedules;
 /// <summary>Checks the request for a schedule, and adds the values that it left out. Each method throws a <see cref="RefusedException"/>.</summary>
 internal static class ScheduleRequest
 {
-    /// <summary>The first <see cref="Cluster.FeatureLevel"/> whose nodes check, limit and list backups, and know the options of a restore.</summary>
-    public const int OptionsLevel = 12;
-
-    /// <summary>The first level whose nodes know several times, time zones, copies at another site, and the identities of VMs.</summary>
-    public const int SitesLevel = 15;
-
     /// <summary>Every half hour.</summary>
     private const int TimesMax = 48;
 
@@ -71,7 +65,7 @@ internal static class ScheduleRequest
             CopyKeepDays = request.CopyKeepDays is 0 ? null : request.CopyKeepDays,
         };
         CheckNodes(spec, now);
-        return spec with { TimeZone = spec.TimeZone ?? (Older(SitesLevel, nodes, now) is null ? zone : null) };
+        return spec with { TimeZone = spec.TimeZone ?? (Lacking(Feature.ScheduleOptions, nodes, now).Any() ? null : zone) };
     }
 
     /// <summary>Refuses a schedule that does not fit into its setting.</summary>
@@ -88,20 +82,6 @@ internal static class ScheduleRequest
         }
     }
 
-    /// <summary>Refuses nodes that would ignore the newer options of schedules and restores.</summary>
-    /// <param name="lack">What such a node cannot do.</param>
-    public static void CheckLevel(int level, ImmutableArray<string> nodes, CatalogSnapshot now, string lack)
-    {
-        if (Older(level, nodes, now) is { } older)
-        {
-            throw new RefusedException(
-                ErrorCode.FailedPrecondition,
-                $"node {older.Name} runs version {older.Version}, which {lack}",
-                [$"upgrade kcored on {older.Name}"],
-                Remedy.ListVersions);
-        }
-    }
-
     public static string CheckVm(string text, CatalogSnapshot now, bool mayMiss)
     {
         string vm = ObjectName.Check(text, "VM");
@@ -110,15 +90,19 @@ internal static class ScheduleRequest
             : throw new RefusedException(ErrorCode.NotFound, $"VM '{vm}' does not exist", next: Remedy.ListVms);
     }
 
-    private static NodeFact? Older(int level, ImmutableArray<string> nodes, CatalogSnapshot now) =>
-        OlderNodes.AllBelow(level, now).Select(n => n.Value).FirstOrDefault(n => nodes.Contains(n.Name));
+    private static IEnumerable<NodeId> Lacking(Feature feature, ImmutableArray<string> nodes, CatalogSnapshot now) =>
+        now.Lacking(feature).Where(n => nodes.Contains(n.Value.Name)).Select(n => n.Key);
 
     private static void CheckNodes(CreateBackupRequest spec, CatalogSnapshot now)
     {
         ImmutableArray<string> nodes = spec.Nodes!.Value;
         bool isPlain = spec is { TimeZone: null, KeepLast: null, CopyTo: null } && !spec.At!.Contains(',', StringComparison.Ordinal);
-        CheckLevel(OptionsLevel, spec is { Limit: null, Check: null } ? [] : nodes, now, "can neither check nor limit backups");
-        CheckLevel(SitesLevel, isPlain ? [] : nodes, now, "knows no time zones, several times a day, --keep-last or offsite copies");
+        Feature? needed = !isPlain ? Feature.ScheduleOptions : spec is { Limit: null, Check: null } ? null : Feature.BackupChecks;
+        if (needed is not null && Lacking(needed, nodes, now).ToArray() is [var older, ..])
+        {
+            now.Require(needed, on: older);
+        }
+
         if (spec.Boot == true && now.View.Nodes.Values.FirstOrDefault(n => n.IsWitness && nodes.Contains(n.Name)) is { } witness)
         {
             throw new RefusedException(

@@ -9,9 +9,6 @@ namespace Kcore.Daemon.Vms.Seed;
 /// </remarks>
 internal static class DhcpIdentity
 {
-    /// <summary>Nodes below this <see cref="Cluster.FeatureLevel"/> write seeds that choose no client id.</summary>
-    public const int Level = 19;
-
     private const string Suffix = "-mac";
 
     /// <summary>Returns the instance id of a new guest that uses its MAC. Null if the guest chooses its client id itself.</summary>

@@ -43,7 +43,7 @@ public sealed class ReleasedStateTests : IDisposable
     private static readonly Dictionary<string, (int Nodes, int Log)> _levels = new(StringComparer.Ordinal)
     {
         ["6859027.tar.xz"] = (0, 0),
-        ["ad5b5cc.tar.xz"] = (NodeSubnets.Level, NodeSubnets.Level),
+        ["ad5b5cc.tar.xz"] = (2, 2),
         ["d4ee113.tar.xz"] = (9, 3),
         ["18e2f6a.tar.xz"] = (13, 4),
         ["b4e8cc8.tar.xz"] = (18, 4),

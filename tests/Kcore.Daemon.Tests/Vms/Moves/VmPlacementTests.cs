@@ -36,7 +36,7 @@ public sealed class VmPlacementTests
     [Fact]
     public void A_node_that_would_drop_a_link_or_CPU_features_does_not_get_the_VM()
     {
-        NodeFact newer = Now([]).View.Nodes[C] with { Level = VmRecord.WiringLevel };
+        NodeFact newer = Now([]).View.Nodes[C] with { Level = Feature.NicWiring.Level };
         CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
         VmRecord[] vms =
         [
@@ -109,28 +109,29 @@ public sealed class VmPlacementTests
     public void A_VM_with_data_disks_moves_only_to_a_node_whose_version_takes_them()
     {
         VmRecord vm = Vm with { Disks = [new VmDisk("data", 1 << 20, 0)] };
-        NodeFact newer = Now([]).View.Nodes[C] with { Level = VmMove.DataDisksLevel };
+        NodeFact newer = Now([]).View.Nodes[C] with { Level = Feature.DataDisks.Level };
         CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
 
         VmPlacement placement = VmPlacement.Of(vm, A, UsageOf(Free), now);
 
         Assert.Equal([C], placement.Nodes.ToArray());
         Problem refusal = Assert.Single(placement.Refusing).Problem;
-        Assert.Equal("node node-b runs version 0.1.0 of Kcore, which cannot take the data disks of VM 'web-01'", refusal.Message);
-        Assert.Contains("it can after an upgrade of kcored on node-b", refusal.Details);
+        Assert.Equal("VM 'web-01' cannot move, because node node-b runs version 0.1.0, which does not know data disks", refusal.Message);
+        Assert.Contains("it is possible after an upgrade of kcored on node-b", refusal.Details);
     }
 
     [Fact]
     public void A_VM_with_a_UUID_moves_only_to_a_node_whose_version_keeps_it()
     {
-        NodeFact newer = Now([]).View.Nodes[C] with { Level = MachineIdentity.Level };
+        NodeFact newer = Now([]).View.Nodes[C] with { Level = Feature.MachineIdentity.Level };
         CatalogSnapshot now = Now([Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(newer), version: 2)]);
 
         VmPlacement placement = VmPlacement.Of(Vm with { Identity = MachineIdentity.New() }, A, UsageOf(Free), now);
 
         Assert.Equal([C], placement.Nodes.ToArray());
         Assert.Equal(
-            "node node-b runs version 0.1.0 of Kcore, which would start VM 'web-01' without its UUID", Assert.Single(placement.Refusing).Problem.Message);
+            "VM 'web-01' cannot move, because node node-b runs version 0.1.0, which would start a VM without its UUID",
+            Assert.Single(placement.Refusing).Problem.Message);
     }
 
     [Fact]

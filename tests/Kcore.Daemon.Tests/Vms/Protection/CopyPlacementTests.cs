@@ -53,23 +53,25 @@ public sealed class CopyPlacementTests
     }
 
     [Theory]
-    [InlineData(3)]
+    [InlineData(2)]
     [InlineData(9)]
     public void No_copy_is_made_anywhere_while_a_node_is_too_old_for_labels(int level)
     {
         CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = level }), version: 2));
         Assert.Equal(
-            "VM 'web-01' cannot be protected: node node-c runs version 0.1.0, which keeps replicas without labels",
+            "VM 'web-01' cannot be protected, because node node-c runs version 0.1.0, which keeps replicas without labels",
             Assert.Throws<RefusedException>(() => CopyPlacement.Choose(Vm, A, new HashSet<NodeId>(), now)).Message);
     }
 
     [Fact]
     public void A_node_that_would_lose_a_TPM_is_refused()
     {
-        CatalogSnapshot now = Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = 12 }), version: 2));
+        CatalogSnapshot now =
+            Now(Entry(C, FactKeys.Node, FactKind.Node, FactCodec.Encode(Now().View.Nodes[C] with { Level = 9 }), version: 2));
         VmPlacement.CheckTakesTpm(Vm, B, now);
         Assert.Equal(
-            "node node-c runs version 0.1.0 of Kcore, which cannot take the TPM of VM 'web-01' in a live migration, a replica or a snapshot",
+            "the TPM of VM 'web-01' cannot be sent, because node node-c runs version 0.1.0, "
+                + "which takes no TPM in a live migration, a replica or a snapshot",
             Assert.Throws<RefusedException>(() => VmPlacement.CheckTakesTpm(Vm, C, now)).Message);
     }
 

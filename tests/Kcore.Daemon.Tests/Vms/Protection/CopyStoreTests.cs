@@ -227,8 +227,8 @@ public sealed class CopyStoreTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(VmProtection.FlushesLevel - 1, 20)]
-    [InlineData(VmProtection.FlushesLevel, 512)]
+    [InlineData((int)KcoreRelease.Build4, 20)]
+    [InlineData((int)KcoreRelease.Version020, 512)]
     public async Task One_node_has_no_more_replicas_than_connections_for_them(int level, int limit)
     {
         var owner = new NodeFact("node-b", IPAddress.Loopback, false, "", 1500, "", Votes: true) { Level = level };
